@@ -30,3 +30,43 @@ test("each person has one column, whose first editable calendar takes new events
     ],
   );
 });
+
+test("the colour of a category depends only on its name", async () => {
+  const { categoryColour, eventColour } = await load("categories");
+  for (const [colour, ...names] of [
+    ["red", "Red category", "Rote Kategorie", "Catégorie rouge", "Kategoria czerwona"],
+    ["green", "Travel (green)", "GRÜNE Kategorie", "Gru\u0308n", "Zelená kategorie"],
+    ["blue", "Blue category", "Categoria blu", "Categoría azul", "Blue or red"],
+    ["orange", "Orange Kategorie", "Oranje categorie"],
+    ["purple", "Purple category", "Lila Kategorie"],
+    ["yellow", "Yellow category", "Gelbe Kategorie"],
+  ]) {
+    for (const name of names) assert.equal(categoryColour(name), colour, name);
+  }
+  assert.equal(categoryColour("Travel"), categoryColour(" TRAVEL"));
+  const others = [
+    "Travel",
+    "Board",
+    "Customer",
+    "Private",
+    "Holiday",
+    "Training",
+    "Hundred",
+    "出張",
+  ];
+  assert.ok(new Set(others.map(categoryColour)).size >= 5);
+  assert.equal(eventColour({ keywords: { Red: true, Blue: true } }), "blue");
+  assert.equal(eventColour({}), undefined);
+});
+
+test("categories are typed as a list, and are suggested once", async () => {
+  const { distinctCategories, parseCategories, suggestCategories } = await load("categories");
+  assert.deepEqual(distinctCategories(parseCategories(" a/b, Tax;; tax ")), ["a/b", "Tax"]);
+  for (const [text, inUse, chosen, expected] of [
+    ["re", ["Press", "Red Category"], [], ["Press", "Red Category", "Green category"]],
+    ["re", ["Press"], ["press", "Red category"], ["Green category"]],
+    ["x", ["Press"], [], []],
+  ]) {
+    assert.deepEqual(suggestCategories(text, inUse, chosen), expected);
+  }
+});

@@ -118,3 +118,75 @@ scenario("people are shown side by side, and an event is created in its column",
   await page.getByLabel("People side by side").uncheck();
   await expect(page.locator(".cal-column")).toHaveCount(5);
 });
+
+async function openEvent(who, title) {
+  await showDay(who);
+  await box(who.page, title).click();
+}
+
+async function ews(who, body) {
+  const types = "http://schemas.microsoft.com/exchange/services/2006";
+  const response = await who.context.request.post(`${URL}/EWS/Exchange.asmx`, {
+    headers: {
+      Authorization: `Basic ${btoa(`${who.address}:${process.env.POSTHOUSE_PASSWORD}`)}`,
+      "Content-Type": "text/xml",
+    },
+    data: `<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/" xmlns:t="${types}/types"
+      xmlns="${types}/messages"><s:Header><t:RequestServerVersion Version="Exchange2016"/></s:Header>
+      <s:Body>${body}</s:Body></s:Envelope>`,
+  });
+  const text = await response.text();
+  assert.match(text, /ResponseClass="Success"/);
+  return text;
+}
+
+/** Returns the calendar as Outlook for Mac reads it. */
+const ewsCalendar = (who) =>
+  ews(
+    who,
+    `<FindItem Traversal="Shallow"><ItemShape><t:BaseShape>AllProperties</t:BaseShape></ItemShape>
+    <ParentFolderIds><t:DistinguishedFolderId Id="calendar"/></ParentFolderIds></FindItem>`,
+  );
+
+function ewsCreate(who, title, hour, { categories = "", status = "Busy" }) {
+  const time = (minute) => `${DAY}T${hour}:${minute}:00+01:00`;
+  return ews(
+    who,
+    `<CreateItem SendMeetingInvitations="SendToNone"><Items><t:CalendarItem>
+    <t:Subject>${title}</t:Subject>${categories}<t:Start>${time("00")}</t:Start><t:End>${time("59")}</t:End>
+    <t:LegacyFreeBusyStatus>${status}</t:LegacyFreeBusyStatus></t:CalendarItem></Items></CreateItem>`,
+  );
+}
+
+scenario("the owner, the delegate and Outlook see the same categories", async () => {
+  const { anna, bob } = await office();
+  const categories = "<t:Categories><t:String>Travel</t:String></t:Categories>";
+  await ewsCreate(anna, "Flight", "08", { categories });
+  await addEvent(anna, "Board", "10");
+  await addEvent(bob, "Filing", "12");
+  const field = bob.dialog.getByLabel("Add a category").first();
+  for (const [owner, title, suggestion] of [
+    [anna, "Board", "Travel"],
+    [bob, "Filing", "Red category"],
+  ]) {
+    await openEvent(bob, title);
+    await bob.button("Edit").click();
+    await field.click();
+    await bob.dialog.getByRole("option", { name: suggestion }).click();
+    await field.fill("Wrong, VIP <b>");
+    await field.press("Enter");
+    await bob.button("Remove Wrong").click();
+    if (owner === anna) await checkLayout(bob, "category-editor");
+    await bob.told("Event saved", () => bob.button("Save").click());
+    const expected = `<t:String>${suggestion}</t:String><t:String>VIP &lt;b&gt;</t:String>`;
+    expect(await ewsCalendar(owner)).toContain(expected);
+  }
+  await openEvent(anna, "Board");
+  await expect(anna.dialog.getByRole("listitem")).toHaveText(["Travel", "VIP <b>"]);
+  const fill = (who, title) =>
+    box(who.page, title).evaluate((element) => getComputedStyle(element).backgroundColor);
+  const travel = await fill(anna, "Flight");
+  assert.deepEqual([await fill(anna, "Board"), await fill(bob, "Board")], [travel, travel]);
+  await expect(box(bob.page, "Filing")).toHaveAttribute("data-category", "red");
+  await checkLayout(anna, "categories");
+});

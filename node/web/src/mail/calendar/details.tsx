@@ -7,6 +7,8 @@ import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { FRESH } from "../groupware/records";
 import { compose } from "../compose/open";
 import { Attachments } from "./attachments";
+import { categoriesOf } from "./categories";
+import { CategoryList } from "./category-fields";
 import { answer, type Scope, seriesOf } from "./changes";
 import { Description } from "./description";
 import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./events";
@@ -51,6 +53,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
         {event.description && <Fact icon="text"><Description text={event.description} /></Fact>}
         <Attachments accountId={event.accountId} links={event.links} />
         {alerts.length > 0 && <Fact icon="bell">{alerts.map(alertText).join(", ")}</Fact>}
+        {event.keywords && <Fact icon="label"><CategoryList names={categoriesOf(event)} /></Fact>}
         <Fact icon="calendar">
           <bdi>{calendar.label}</bdi>
           {calendar.mayRead && event.privacy === "private" && ` · ${t("Private")}`}{event.freeBusyStatus === "free" && ` · ${t("Shown as free")}`}

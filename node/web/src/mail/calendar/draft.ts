@@ -3,6 +3,7 @@ import { Temporal } from "temporal-polyfill";
 
 import type { Folder } from "../groupware/folders";
 import { difference, type Keyed, orNull, type Patch } from "../groupware/records";
+import { categoriesOf } from "./categories";
 import type { Subject } from "./changes";
 import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Link, nameOf, type Participant } from "./events";
 import { type Repeat, repeatOf, ruleOf, weekdaysMoved } from "./rule";
@@ -28,6 +29,7 @@ export interface Draft {
   description: string;
   alerts: Keyed<Alert>;
   links: Keyed<Link>;
+  categories: string[];
   isPrivate: boolean;
   isFree: boolean;
   participants: Keyed<Participant>;
@@ -42,7 +44,7 @@ export function draftOf({ calendar, event, subject }: Editing, readersZone: stri
     start: times.allDay ? times.start.with({ hour: 9 }) : times.start,
     end: times.allDay ? lastDay(times).toPlainDateTime({ hour: 10 }) : times.end,
     repeat: rule ? (repeatOf(rule, Temporal.PlainDate.from(event.start)) ?? "kept") : undefined,
-    place: Object.values(event.locations ?? {})[0]?.name ?? "", description: event.description ?? "",
+    place: Object.values(event.locations ?? {})[0]?.name ?? "", description: event.description ?? "", categories: categoriesOf(event),
     alerts: event.alerts ?? {}, links: event.links ?? {}, isPrivate: (event.privacy ?? "public") !== "public", participants: event.participants ?? {},
     isFree: event.freeBusyStatus ? event.freeBusyStatus === "free" : !subject && times.allDay,
   };
@@ -85,6 +87,7 @@ function recordOf(draft: Draft, event: Editing["event"], readersZone: string): P
     recurrenceRule: draft.repeat === "kept" ? event.recurrenceRule : draft.repeat ? ruleOf(draft.repeat, draft.start.toPlainDate()) : null,
     locations: orNull(Object.fromEntries([...(place ? [[key, { ...first, name: place }]] : []), ...further])),
     alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", freeBusyStatus: draft.isFree ? "free" : "busy",
+    keywords: orNull(Object.fromEntries(draft.categories.map((name) => [name, true]))),
     // An empty map keeps the attachments of single occurrences, which null would remove.
     links: draft.links,
   };

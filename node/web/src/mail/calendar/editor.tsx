@@ -10,6 +10,7 @@ import { isSame, newKey } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
 import { AttachmentEditor } from "./attachments";
+import { CategoryEditor } from "./category-fields";
 import { addEvent, changeEvent } from "./changes";
 import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
 import { localEnd, withZones } from "./end-zone";
@@ -110,6 +111,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
+            <CategoryEditor accountId={accountId} names={draft.categories} onChange={(categories) => change({ categories })} />
             {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && !canTransfer(subject) ? accountId : undefined} value={draft.calendar} onChange={setCalendar} />}
             {isTransfer && (
               <Text size="xs" c="dimmed">

@@ -7,6 +7,7 @@ import { type Folder, keyOf } from "../groupware/folders";
 import { findAll, findPage, FRESH, type Keyed, type Patch, useFresh } from "../groupware/records";
 import { call, type Got } from "../jmap/client";
 import { DEFAULT_REMINDER, preferences } from "../preferences";
+import { categoriesOf } from "./categories";
 import type { Rule } from "./rule";
 import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
 import { reminderText, whenText } from "./words";
@@ -54,6 +55,7 @@ export interface CalendarEvent extends Timing {
   status?: string;
   freeBusyStatus?: string;
   privacy?: string;
+  keywords?: Keyed<boolean> | null;
   locations?: Keyed<{ name?: string }> | null;
   virtualLocations?: Keyed<{ uri?: string }> | null;
   links?: Keyed<Link> | null;
@@ -143,7 +145,7 @@ export function show(event: CalendarEvent, calendar: Folder, zone: string, ident
 /** All that the eye takes from its box, for who hears it. */
 export function labelOf(shown: Shown): string {
   const state = shown.look === "cancelled" ? t("cancelled") : shown.look && answerText(shown.look);
-  return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
+  return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, ...categoriesOf(shown.event), !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
 }
 
 export const identitiesOf = (accountId: string) => ({

@@ -1,6 +1,7 @@
 // Making, moving and stretching events in a grid, by pointer and by keys. Nothing is stored before the gesture ends.
 import { type KeyboardEvent, type MouseEvent, type PointerEvent, useRef, useState } from "react";
 
+import { eventColour } from "./categories";
 import type { Shown } from "./events";
 import { at, type Day, daysBetween, isBefore, MINUTES_A_DAY, moved, parseDay, stretched, type Times } from "./time";
 
@@ -101,6 +102,7 @@ export function useGestures(actions: Actions) {
   const event = (shown: Shown, down: [number, number]) => ({
     "data-key": shown.key,
     "data-look": shown.look,
+    "data-category": eventColour(shown.event),
     "data-going": ghost?.shown?.key === shown.key || undefined,
     "aria-describedby": shown.mayMove ? "cal-how" : undefined,
     onClick: (click: MouseEvent) => isClick(click) && actions.open(shown, click.currentTarget),

@@ -6,6 +6,7 @@ import { plural, t } from "../../shared/language";
 import { Nothing, tinted } from "../groupware/parts";
 import { usePreferences } from "../preferences";
 import { Icon } from "../shell/icon";
+import { eventColour } from "./categories";
 import { bookingWarning, hasGuests, labelOf, placeOf, type Shown } from "./events";
 import type { Actions, Gestures } from "./gestures";
 import { inLanes, sideBySide } from "./layout";
@@ -212,7 +213,7 @@ export function List({ days, events, actions, empty }: Pick<ViewProps, "events" 
           <ul className="gw-list">
             {list.map((one) => (
               <li key={one.key}>
-                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} aria-label={labelOf(one)} style={tinted(one.calendar.colour)} onClick={({ currentTarget }) => actions.open(one, currentTarget)}>
+                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} data-category={eventColour(one.event)} aria-label={labelOf(one)} style={tinted(one.calendar.colour)} onClick={({ currentTarget }) => actions.open(one, currentTarget)}>
                   <span className="gw-dot" /><span className="cal-when">{hours(one, day)}</span>
                   {(one.event.baseEventId || one.event.recurrenceRule) && <Icon name="repeat" size={14} />}
                   <Warning shown={one} />

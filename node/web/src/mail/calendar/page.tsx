@@ -1,4 +1,5 @@
 import "./calendar.css";
+import "./categories.css";
 import "./print.css";
 
 import { Button, NativeSelect } from "@mantine/core";
@@ -117,8 +118,8 @@ export default function CalendarPage() {
     const subject = await subjectOf(shown.event, scope);
     setOpen({ what: "editor", editing: { calendar: shown.calendar, event: subject.event, subject } });
   });
-  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime } }: Shown) => {
-    const event = { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime };
+  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, keywords, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime } }: Shown) => {
+    const event = { title, description, locations, alerts, privacy, keywords, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime };
     setOpen({ what: "editor", editing: { calendar: calendar.mayWrite ? calendar : usual, event } });
   };
   const nextHour = (): Times => {
