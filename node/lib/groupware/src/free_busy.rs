@@ -3,13 +3,18 @@
 use crate::{
     calendar::Calendar,
     calendar_user::find_attendee,
-    content_line::{Property, escape_text, fold_lines},
+    content_line::{Component, Property, escape_text, fold_lines},
     date_time::format_utc,
     expand::MAX_EXPANDED_INSTANCES,
     filter::TimeRange,
     recurrence::{Instance, RecurrenceSet},
     time_zone::TimeZones,
 };
+
+/// The property with Outlook's free/busy state.
+pub(crate) const BUSY_STATUS: &str = "X-MICROSOFT-CDO-BUSYSTATUS";
+/// The property with the state that replaces a tentative one when the owner accepts.
+pub(crate) const INTENDED_STATUS: &str = "X-MICROSOFT-CDO-INTENDEDSTATUS";
 
 /// The free/busy type of a period (FBTYPE), in ascending order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,18 +59,22 @@ pub fn periods(
 
 /// Returns the free/busy type of an instance, or `None` if it leaves the owner free.
 pub fn busy_type(date: &Instance<'_>, owner: &[String]) -> Option<BusyType> {
-    let attendee = find_attendee(date.component, owner);
+    component_busy_type(date.component, owner)
+}
+
+pub(crate) fn component_busy_type(item: Component<'_>, owner: &[String]) -> Option<BusyType> {
+    let attendee = find_attendee(item, owner);
     let has_partstat =
         |status| attendee.is_some_and(|line: Property<'_>| line.has_parameter("PARTSTAT", status));
-    if date.is_cancelled() || has_partstat("DECLINED") {
+    if item.has_value("STATUS", "CANCELLED") || has_partstat("DECLINED") {
         return None;
     }
     // Outlook has more states than free and busy. It marks invitations as tentative, and
     // INTENDEDSTATUS gives the state that applies after acceptance.
-    let outlook_status = |name| date.component.text(name).map(|text| text.trim().to_uppercase());
-    let outlook_status = match outlook_status("X-MICROSOFT-CDO-BUSYSTATUS") {
+    let outlook_status = |name| item.text(name).map(|text| text.trim().to_uppercase());
+    let outlook_status = match outlook_status(BUSY_STATUS) {
         Some(text) if text == "TENTATIVE" && has_partstat("ACCEPTED") => {
-            outlook_status("X-MICROSOFT-CDO-INTENDEDSTATUS")
+            outlook_status(INTENDED_STATUS)
         }
         outlook_status => outlook_status,
     };
@@ -73,8 +82,8 @@ pub fn busy_type(date: &Instance<'_>, owner: &[String]) -> Option<BusyType> {
         Some("FREE") => None,
         Some("TENTATIVE") => Some(BusyType::Tentative),
         Some("OOF") => Some(BusyType::Unavailable),
-        _ if date.is_transparent() => None,
-        _ if date.component.has_value("STATUS", "TENTATIVE") => Some(BusyType::Tentative),
+        _ if item.has_value("TRANSP", "TRANSPARENT") => None,
+        _ if item.has_value("STATUS", "TENTATIVE") => Some(BusyType::Tentative),
         _ if has_partstat("TENTATIVE") || has_partstat("NEEDS-ACTION") => Some(BusyType::Tentative),
         _ => Some(BusyType::Busy),
     }

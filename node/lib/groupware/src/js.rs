@@ -17,6 +17,7 @@ mod overrides;
 mod participants;
 mod rule;
 mod search;
+mod show_as;
 mod times;
 
 pub use alert_triggers::AlertTrigger;

@@ -12,6 +12,7 @@ use crate::{
     attachment::omit_if_too_large,
     calendar::{Calendar, MAX_COMPONENTS},
     content_line::{Component, EditProperties, Property},
+    free_busy::INTENDED_STATUS,
     recurrence::RecurrenceSet,
     sharing::{has_private_class, is_private},
 };
@@ -30,6 +31,11 @@ fn is_personal(line: Property<'_>) -> bool {
 
 fn is_availability(line: Property<'_>) -> bool {
     AVAILABILITY.iter().any(|name| line.is(name))
+}
+
+/// Returns whether a line keeps an accepted meeting tentative.
+fn is_tentative_choice(line: Property<'_>) -> bool {
+    line.is(INTENDED_STATUS) && line.value() == "TENTATIVE"
 }
 
 /// Ranks the CLASS of a component. A higher value is stricter.
@@ -68,7 +74,9 @@ fn copy_settings(
     owner: CalendarOwner<'_>,
 ) {
     let keeps_reply = !is_rescheduled && !before.is_cancelled;
-    let is_kept = |line: Property<'_>| is_personal(line) || (keeps_reply && is_availability(line));
+    let is_kept = |line: Property<'_>| {
+        is_personal(line) || (keeps_reply && (is_availability(line) || is_tentative_choice(line)))
+    };
     for line in before.part.properties().filter(|line| is_kept(*line)) {
         if is_availability(line) {
             // Both availability properties are removed, so that the organizer's value in one cannot

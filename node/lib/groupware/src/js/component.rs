@@ -11,6 +11,7 @@ use super::{
         write_keywords,
     },
     in_property, participants,
+    show_as::SHOW_AS,
     times::{self, format_utc_time, utc_property},
 };
 use crate::{
@@ -26,7 +27,7 @@ const MAPPED_PROPERTIES: &[&str] = &[
     "isOrigin", "isDraft", "utcStart", "utcEnd", "title", "description", "color", "privacy", "priority", "status", "freeBusyStatus",
     "progress", "percentComplete", "keywords", "locations", "virtualLocations", "links", "alerts", "participants", participants::ORGANIZER,
     "start", "due", "duration", "timeZone", "endTimeZone", "showWithoutTime", "recurrenceRule", "recurrenceOverrides", "recurrenceId",
-    "recurrenceIdTimeZone", "excluded",
+    "recurrenceIdTimeZone", "excluded", SHOW_AS,
 ];
 
 enum ValueType {

@@ -14,6 +14,7 @@ use super::{
     PropertyError, TOO_LARGE, component,
     convert::{set_non_empty, set_or_remove},
     in_property, participants, rule,
+    show_as::{self, SHOW_AS},
     times::{TimeFormat, format_local_time},
 };
 use crate::{
@@ -44,6 +45,8 @@ pub struct CalendarEntry<'c> {
     pub(super) overrides_by_key: BTreeMap<i64, IndexedComponent<'c>>,
     /// The id with which the blob ids of attachments begin.
     pub(super) object_id: String,
+    /// The addresses of the calendar's owner in lower case. Without them, records lack `showAs`.
+    pub(super) owner: &'c [String],
 }
 
 /// One instance of an entry.
@@ -128,12 +131,26 @@ impl<'c> CalendarEntry<'c> {
             time_format,
             overrides_by_key,
             object_id: String::new(),
+            owner: &[],
         })
     }
 
     /// Sets the id under which the object can be read, for the blob ids of its attachments.
     pub fn with_object_id(self, object_id: String) -> Self {
         Self { object_id, ..self }
+    }
+
+    /// Sets the addresses of the calendar's owner in lower case, which adds `showAs` to events.
+    pub fn with_owner(self, owner: &'c [String]) -> Self {
+        Self { owner, ..self }
+    }
+
+    pub(super) fn read_component(&self, item: Component<'_>) -> Value {
+        let mut record = component::read(item, &self.reader, &self.object_id);
+        if !self.owner.is_empty() && item.is("VEVENT") {
+            record[SHOW_AS] = json!(show_as::read(item, self.owner));
+        }
+        record
     }
 
     pub fn kind(&self) -> ObjectKind {
@@ -176,7 +193,7 @@ impl<'c> CalendarEntry<'c> {
 
     /// Converts the whole entry to a JSCalendar record.
     pub fn to_json(&self) -> Value {
-        let mut record = component::read(self.base.1, &self.reader, &self.object_id);
+        let mut record = self.read_component(self.base.1);
         if self.kind() == ObjectKind::Event {
             let overrides = self.read_overrides(&record);
             set_non_empty(&mut record, "recurrenceOverrides", overrides);
@@ -233,7 +250,7 @@ impl<'c> CalendarEntry<'c> {
     /// Converts a component to a record. An override without attendees inherits those of the base
     /// component.
     pub(super) fn read_with_participants(&self, item: Component<'_>) -> Value {
-        let mut record = component::read(item, &self.reader, &self.object_id);
+        let mut record = self.read_component(item);
         if item.property("ATTENDEE").is_none() {
             participants::read(self.base.1, &mut record);
         }
@@ -260,6 +277,7 @@ impl<'c> CalendarEntry<'c> {
             return Ok(calendar.to_bytes());
         };
         component::write(part, (&old, record), zones, now)?;
+        show_as::write(part, (&old, record), self.owner)?;
         component::raise_sequence(part, record);
         let differs = |name: &str| old[name] != record[name];
         let rule = &record["recurrenceRule"];
@@ -398,6 +416,7 @@ impl<'c> CalendarEntry<'c> {
             let series = self.base.1.to_editable().into_static();
             *part = inherit_participants(part.clone().into_static(), Some(&series));
         }
-        component::write(part, (&old, record), self.reader.zones, now)
+        component::write(part, (&old, record), self.reader.zones, now)?;
+        show_as::write(part, (&old, record), self.owner)
     }
 }

@@ -7,7 +7,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use serde_json::{Map, Value, json};
 
 use super::{
-    CalendarEntry, PropertyError, TOO_LARGE, ValueResult, component, in_property, participants,
+    CalendarEntry, PropertyError, TOO_LARGE, ValueResult, in_property, participants,
     times::{format_local_time, parse_local_time, read_local_time},
 };
 use crate::{
@@ -95,7 +95,7 @@ impl CalendarEntry<'_> {
         for (key, (_, item)) in
             self.overrides_by_key.iter().filter(|(_, (at, _))| *at != self.base.0)
         {
-            let date = component::read(*item, &self.reader, &self.object_id);
+            let date = self.read_component(*item);
             let key = format_local_time(*key);
             let inherits_attendees = item.property("ATTENDEE").is_none();
             let names =
@@ -134,7 +134,7 @@ impl CalendarEntry<'_> {
         let written = Calendar::parse(&text).ok();
         let after =
             written.as_ref().and_then(|written| CalendarEntry::new(written, self.reader.zones));
-        let after = in_property(NAME, after.ok_or(TOO_LARGE))?;
+        let after = in_property(NAME, after.ok_or(TOO_LARGE))?.with_owner(self.owner);
         let mut dates = in_property(NAME, parse_overrides(&new[NAME]))?;
         let is_changed = |at: String| old[NAME][&at] != new[NAME][&at];
         if dates

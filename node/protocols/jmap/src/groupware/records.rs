@@ -27,6 +27,7 @@ pub(super) struct RecordReader {
     pub(super) kind: RecordKind,
     pub(super) view: CollectionView,
     pub(super) zones: TimeZones,
+    owner_addresses: Vec<String>,
 }
 
 impl RecordReader {
@@ -38,7 +39,7 @@ impl RecordReader {
         zones: Option<&TimeZones>,
     ) -> Self {
         let zones = zones.cloned().unwrap_or_else(|| service.time_zones(view));
-        Self { kind, view: view.clone(), zones }
+        Self { kind, view: view.clone(), zones, owner_addresses: service.addresses(view.owner) }
     }
 
     /// Parses the object as the viewer may see it and passes it to `action`. Returns `None` if it
@@ -51,7 +52,8 @@ impl RecordReader {
         let text = self.view.visible_content(object);
         let calendar = Calendar::parse(&text).ok()?;
         let id = RecordId::from_object(object.row.id).to_string();
-        Some(action(&CalendarEntry::new(&calendar, &self.zones)?.with_object_id(id)))
+        let entry = CalendarEntry::new(&calendar, &self.zones)?.with_object_id(id);
+        Some(action(&entry.with_owner(&self.owner_addresses)))
     }
 
     /// Returns the record of an object or of one occurrence, together with its time span.

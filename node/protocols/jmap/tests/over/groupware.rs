@@ -10,6 +10,7 @@ mod proposals;
 mod round_trip;
 mod sharing;
 mod working_hours;
+mod show_as;
 
 use posthouse_calendar::SendPolicy;
 use posthouse_groupware::{Calendar, Card, TimeZones, extract_metadata};
