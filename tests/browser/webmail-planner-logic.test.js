@@ -70,3 +70,29 @@ test("categories are typed as a list, and are suggested once", async () => {
     assert.deepEqual(suggestCategories(text, inUse, chosen), expected);
   }
 });
+
+test("only the free/busy states that take effect are offered and stored", async () => {
+  const { showAsChoices, showAsOf, withShowAs } = await load("show-as");
+  const all = ["free", "workingElsewhere", "tentative", "busy", "outOfOffice"];
+  const notBusy = all.filter((state) => state !== "busy");
+  for (const [event, response, expected] of [
+    [{}, undefined, all],
+    [{ status: "tentative", isOrigin: true }, undefined, all],
+    [{ isOrigin: false }, "accepted", all],
+    [{ isOrigin: false }, "needs-action", notBusy],
+    [{ isOrigin: false }, "tentative", notBusy],
+    [{ isOrigin: false, status: "tentative" }, "accepted", notBusy],
+    [{ isOrigin: false }, "declined", ["free"]],
+    [{ status: "cancelled" }, undefined, ["free"]],
+  ]) {
+    assert.deepEqual(showAsChoices(event, response), expected, JSON.stringify([event, response]));
+  }
+  for (const [event, showAs, expected] of [
+    [{}, "workingElsewhere", { freeBusyStatus: "free" }],
+    [{ status: "tentative" }, "outOfOffice", { freeBusyStatus: "busy" }],
+    [{ status: "tentative" }, "busy", { freeBusyStatus: "busy", status: "confirmed" }],
+  ]) {
+    assert.deepEqual(withShowAs(event, showAs), { showAs, ...expected });
+  }
+  assert.deepEqual([{}, { freeBusyStatus: "free" }].map(showAsOf), ["busy", "free"]);
+});

@@ -190,3 +190,53 @@ scenario("the owner, the delegate and Outlook see the same categories", async ()
   await expect(box(bob.page, "Filing")).toHaveAttribute("data-category", "red");
   await checkLayout(anna, "categories");
 });
+
+scenario("Show as is the same in the grid, in free/busy times and in Outlook", async () => {
+  const { anna, bob, chen } = await office();
+  const states = [
+    ["Free", "Free"],
+    ["WorkingElsewhere", "Working elsewhere"],
+    ["Tentative", "Tentative"],
+    ["OOF", "Out of office"],
+  ];
+  for (const [index, [status]] of states.entries()) {
+    await ewsCreate(anna, `Event ${index}`, 10 + index, { status });
+  }
+  await prefer(chen, { colleagues: [{ id: anna.accountId, name: "Anna Example" }] });
+  await showDay(anna);
+  await showDay(chen);
+  for (const [index, [, text]] of states.entries()) {
+    await expect(box(anna.page, `Event ${index}`)).toHaveAccessibleName(new RegExp(`, ${text}$`));
+  }
+  const periods = box(chen.page, "Anna Example");
+  await expect(periods).toHaveCount(2);
+  await expect(periods.first()).toHaveAttribute("data-show-as", "tentative");
+  await periods.last().click();
+  await expect(chen.dialog).toContainText("Shown as: Out of office");
+  await checkLayout(anna, "show-as");
+
+  await chen.page.keyboard.press("Escape");
+  await chen.button("New event").click();
+  await chen.dialog.getByLabel("Invite").first().fill(anna.address);
+  await chen.page.keyboard.press("Enter");
+  const strip = chen.dialog.getByRole("img", { name: /^anna.*\(Tentative\).*\(Out of office\)/i });
+  await expect(strip).toBeVisible();
+  await shot(chen.page, "webmail-show-as-availability");
+
+  await addEvent(bob, "Filing", "15");
+  await openEvent(bob, "Filing");
+  for (const [status, label] of states) {
+    await bob.button("Edit").click();
+    await bob.dialog.getByLabel("Show as").selectOption({ label });
+    await bob.told("Event saved", () => bob.button("Save").click());
+    expect(await ewsCalendar(bob)).toContain(`<t:LegacyFreeBusyStatus>${status}<`);
+    await box(bob.page, "Filing").click();
+    await expect(bob.dialog).toContainText(`Shown as: ${label}`);
+  }
+  await openEvent(bob, "Event 3");
+  await bob.button("Edit").click();
+  await expect(bob.dialog.getByLabel("Show as")).toHaveValue("outOfOffice");
+  await bob.dialog.getByLabel("Show as").selectOption("busy");
+  await bob.told("Event saved", () => bob.button("Save").click());
+  expect(await ewsCalendar(anna)).not.toContain(">OOF<");
+});

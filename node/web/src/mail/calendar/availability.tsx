@@ -9,6 +9,7 @@ import { ownAccount } from "../jmap/session";
 import { addressOf, type BusyPeriod as Busy, type CalendarEvent, EVENT, type FreeBusyAnswer, freeBusyOf, nameOf, type Participant } from "./events";
 import type { Principal } from "./guests";
 import { firstFree, type Span } from "./layout";
+import { showAsOfPeriod, showAsText } from "./show-as";
 import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn } from "./time";
 import { hoursText, hourText } from "./words";
 import { type Attendee, commonTime, spanOfDays, timeOff } from "./working-hours";
@@ -67,7 +68,10 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   const [left, right] = [firstHour, lastHour].map((hour) => instantOf(at(day, hour * 60), zone));
   const share = (time: number) => (Math.min(Math.max(time, left), right) - left) / (right - left) * 100;
   const place = ({ from, to }: Span) => ({ insetInlineStart: `${share(from)}%`, inlineSize: `${share(to) - share(from)}%` });
-  const inWords = (busy: Busy[]) => busy.map(({ from, to }) => hoursText({ start: localOf(from, zone), end: localOf(to, zone), allDay: false })).join(", ");
+  const inWords = (busy: Busy[]) => busy.map(({ from, to, status }) => {
+    const hours = hoursText({ start: localOf(from, zone), end: localOf(to, zone), allDay: false });
+    return status === "confirmed" ? hours : `${hours} (${showAsText(showAsOfPeriod(status))})`;
+  }).join(", ");
   const taken = rows.filter(({ isTaken }) => isTaken).map(({ one }) => nameOf(one));
   const off = rows.filter(({ isOff }) => isOff).map(({ one }) => nameOf(one));
   const isPending = rows.some((row) => row.isPending);

@@ -9,6 +9,7 @@ import { FRESH } from "../groupware/records";
 import { prefer, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { type BusyPeriod, busyPeriods, EVENT, show, type Shown } from "./events";
+import { showAsOfPeriod } from "./show-as";
 import { type Day, localOf, localText } from "./time";
 
 const ColleagueFinder = lazy(() => import("./guests").then((guests) => ({ default: guests.ColleagueFinder })));
@@ -24,8 +25,8 @@ function asEvent({ id, name }: Colleague, colour: string, period: BusyPeriod, zo
   const label = t("Free/busy of {name}", { name });
   const calendar: Folder = { accountId: id, id, key: id, name, title: name, label, owner: name, colour, myRights: {}, isOwn: false, mayRead: false, mayWrite: false, maySetReminders: false };
   const timing = { start: localText(localOf(period.from, "UTC")), duration: `PT${(period.to - period.from) / 1000}S`, timeZone: "Etc/UTC" };
-  const shown = show({ id: `${period.status}${period.from}`, accountId: id, calendarIds: {}, ...timing }, calendar, zone);
-  return { ...shown, title: name, look: period.status === "tentative" ? "tentative" : undefined };
+  const shown = show({ id: `${period.status}${period.from}`, accountId: id, calendarIds: {}, showAs: showAsOfPeriod(period.status), ...timing }, calendar, zone);
+  return { ...shown, title: name };
 }
 
 export function useFreeBusy(days: Day[], zone: string): FreeBusy {

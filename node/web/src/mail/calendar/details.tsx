@@ -16,6 +16,7 @@ import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import type { Actions } from "./gestures";
 import { JoinMeeting } from "./join";
 import { EventPopover } from "./popover";
+import { showAsNote } from "./show-as";
 import { moved, stretched, type Times } from "./time";
 
 interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onPropose: () => void; onCopy?: () => void; onClose: () => void }
@@ -38,6 +39,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
   const [note, setNote] = useState("");
   const action = useAction();
   const alerts = Object.values(event.alerts ?? {});
+  const state = showAsNote(event);
   const others = Object.entries(event.participants ?? {}).filter(([key, one]) => !isRoom(one) && (guest ? key !== guest : !one.roles?.owner));
   const write = () => {
     onClose();
@@ -56,7 +58,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
         {event.keywords && <Fact icon="label"><CategoryList names={categoriesOf(event)} /></Fact>}
         <Fact icon="calendar">
           <bdi>{calendar.label}</bdi>
-          {calendar.mayRead && event.privacy === "private" && ` · ${t("Private")}`}{event.freeBusyStatus === "free" && ` · ${t("Shown as free")}`}
+          {calendar.mayRead && event.privacy === "private" && ` · ${t("Private")}`}{state && ` · ${t("Shown as: {state}", { state })}`}
         </Fact>
         {guest && shown.mayChange && event.status !== "cancelled" && (
           <div className="cal-answering">

@@ -7,6 +7,7 @@ import { categoriesOf } from "./categories";
 import type { Subject } from "./changes";
 import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Link, nameOf, type Participant } from "./events";
 import { type Repeat, repeatOf, ruleOf, weekdaysMoved } from "./rule";
+import { type ShowAs, showAsOf, withShowAs } from "./show-as";
 import { daysBetween, knownZone, lastDay, type Local, type Times, timesIn, type Timing, timingOf } from "./time";
 
 /** Without `subject` the event is a new one. */
@@ -31,7 +32,7 @@ export interface Draft {
   links: Keyed<Link>;
   categories: string[];
   isPrivate: boolean;
-  isFree: boolean;
+  showAs: ShowAs;
   participants: Keyed<Participant>;
 }
 
@@ -46,7 +47,7 @@ export function draftOf({ calendar, event, subject }: Editing, readersZone: stri
     repeat: rule ? (repeatOf(rule, Temporal.PlainDate.from(event.start)) ?? "kept") : undefined,
     place: Object.values(event.locations ?? {})[0]?.name ?? "", description: event.description ?? "", categories: categoriesOf(event),
     alerts: event.alerts ?? {}, links: event.links ?? {}, isPrivate: (event.privacy ?? "public") !== "public", participants: event.participants ?? {},
-    isFree: event.freeBusyStatus ? event.freeBusyStatus === "free" : !subject && times.allDay,
+    showAs: !subject && times.allDay && !event.showAs && !event.freeBusyStatus ? "free" : showAsOf(event),
   };
 }
 
@@ -86,7 +87,7 @@ function recordOf(draft: Draft, event: Editing["event"], readersZone: string): P
     ...timingOf(timesOf(draft), knownZone(draft.zone) ?? readersZone, draft.zone), endTimeZone: draft.allDay ? null : draft.endZone,
     recurrenceRule: draft.repeat === "kept" ? event.recurrenceRule : draft.repeat ? ruleOf(draft.repeat, draft.start.toPlainDate()) : null,
     locations: orNull(Object.fromEntries([...(place ? [[key, { ...first, name: place }]] : []), ...further])),
-    alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", freeBusyStatus: draft.isFree ? "free" : "busy",
+    alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", ...withShowAs(event, draft.showAs),
     keywords: orNull(Object.fromEntries(draft.categories.map((name) => [name, true]))),
     // An empty map keeps the attachments of single occurrences, which null would remove.
     links: draft.links,

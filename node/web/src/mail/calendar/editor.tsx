@@ -1,4 +1,4 @@
-import { Checkbox, Group, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
+import { Checkbox, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -14,11 +14,12 @@ import { CategoryEditor } from "./category-fields";
 import { addEvent, changeEvent } from "./changes";
 import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
 import { localEnd, withZones } from "./end-zone";
-import { alertAt, alertText, defaultAlerts, hasGuests, identitiesOf } from "./events";
+import { alertAt, alertText, defaultAlerts, guestIn, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
 import { GuestEditor } from "./guests";
 import { Moment } from "./moment";
 import { RepeatEditor } from "./repeat";
+import { type ShowAs, showAsChoices, showAsText } from "./show-as";
 import { isBefore, knownZone } from "./time";
 import { canTransfer, transferEvent } from "./transfer";
 import { REMINDER_OFFSETS, reminderText } from "./words";
@@ -56,7 +57,8 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const uploading = useAction();
   const { accountId } = draft.calendar;
   const usual = <T extends { isDefault?: boolean }>(all: T[] = []) => all.find((one) => one.isDefault) ?? all[0];
-  const me = usual(useQuery(identitiesOf(accountId)).data);
+  const identities = useQuery(identitiesOf(accountId)).data;
+  const me = usual(identities);
   const meeting = withOrganiser(draft.participants, event, me);
 
   const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
@@ -73,7 +75,10 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   };
   const hasDefaultAlerts = !subject && isSame(draft.alerts, defaultAlerts(draft.calendar, draft.allDay));
   const alertsFor = (calendar: Folder, allDay: boolean): Draft["alerts"] => (hasDefaultAlerts ? defaultAlerts(calendar, allDay) : draft.alerts);
-  const setAllDay = (allDay: boolean): void => change({ allDay, ...withZones(draft, { endZone: null }), alerts: alertsFor(draft.calendar, allDay), ...(!subject && { isFree: allDay }) });
+  const hasDefaultShowAs = !subject && draft.showAs === (draft.allDay ? "free" : "busy");
+  const guest = subject && guestIn(subject.event, identities);
+  const states = showAsChoices(event, guest && event.participants?.[guest]?.participationStatus);
+  const setAllDay = (allDay: boolean): void => change({ allDay, ...withZones(draft, { endZone: null }), alerts: alertsFor(draft.calendar, allDay), ...(hasDefaultShowAs && { showAs: allDay ? "free" : "busy" }) });
   const setCalendar = (calendar: Folder): void => change({ calendar, alerts: alertsFor(calendar, draft.allDay) });
   const title = !subject ? t("New event") : isOneDate ? t("Edit this event") : subject.before ? t("Edit this and following events") : event.recurrenceRule ? t("Edit all events") : t("Edit event");
   return (
@@ -119,10 +124,8 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 {draft.isPrivate && !draft.calendar.isOwn && ` ${t("Because it is private, you may no longer be able to read or change it.")}`}
               </Text>
             )}
-            <Group>
-              <Checkbox label={t("Shown as free")} checked={draft.isFree} onChange={({ target }) => change({ isFree: target.checked })} />
-              {!isOneDate && <Checkbox label={t("Private")} checked={draft.isPrivate} onChange={({ target }) => change({ isPrivate: target.checked })} />}
-            </Group>
+            <NativeSelect label={t("Show as")} value={draft.showAs} data={states.map((value) => ({ value, label: showAsText(value) }))} onChange={({ target }) => change({ showAs: target.value as ShowAs })} />
+            {!isOneDate && <Checkbox label={t("Private")} checked={draft.isPrivate} onChange={({ target }) => change({ isPrivate: target.checked })} />}
           </div>
         </div>
         <FormEnd action={action} label={!isGuest && hasGuests(meeting) ? t("Save and send") : undefined} onCancel={onClose} />

@@ -9,6 +9,7 @@ import { call, type Got } from "../jmap/client";
 import { DEFAULT_REMINDER, preferences } from "../preferences";
 import { categoriesOf } from "./categories";
 import type { Rule } from "./rule";
+import { type ShowAs, showAsNote } from "./show-as";
 import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
 import { reminderText, whenText } from "./words";
 import type { WorkingHours } from "./working-hours";
@@ -54,6 +55,7 @@ export interface CalendarEvent extends Timing {
   description?: string | null;
   status?: string;
   freeBusyStatus?: string;
+  showAs?: ShowAs;
   privacy?: string;
   keywords?: Keyed<boolean> | null;
   locations?: Keyed<{ name?: string }> | null;
@@ -144,7 +146,7 @@ export function show(event: CalendarEvent, calendar: Folder, zone: string, ident
 
 /** All that the eye takes from its box, for who hears it. */
 export function labelOf(shown: Shown): string {
-  const state = shown.look === "cancelled" ? t("cancelled") : shown.look && answerText(shown.look);
+  const state = shown.look === "cancelled" ? t("cancelled") : shown.look ? answerText(shown.look) : showAsNote(shown.event);
   return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, ...categoriesOf(shown.event), !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
 }
 

@@ -3,6 +3,7 @@ import { type KeyboardEvent, type MouseEvent, type PointerEvent, useRef, useStat
 
 import { eventColour } from "./categories";
 import type { Shown } from "./events";
+import { showAsOf } from "./show-as";
 import { at, type Day, daysBetween, isBefore, MINUTES_A_DAY, moved, parseDay, stretched, type Times } from "./time";
 
 const STEP = 15;
@@ -103,6 +104,7 @@ export function useGestures(actions: Actions) {
     "data-key": shown.key,
     "data-look": shown.look,
     "data-category": eventColour(shown.event),
+    "data-show-as": showAsOf(shown.event),
     "data-going": ghost?.shown?.key === shown.key || undefined,
     "aria-describedby": shown.mayMove ? "cal-how" : undefined,
     onClick: (click: MouseEvent) => isClick(click) && actions.open(shown, click.currentTarget),

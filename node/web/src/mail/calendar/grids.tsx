@@ -11,6 +11,7 @@ import { bookingWarning, hasGuests, labelOf, placeOf, type Shown } from "./event
 import type { Actions, Gestures } from "./gestures";
 import { inLanes, sideBySide } from "./layout";
 import { OffHours, useScrollToStart } from "./off-hours";
+import { showAsNote } from "./show-as";
 import { at, type Day, hoursOf, instantOf, isBar, knownZone, lastDay, localOf, minuteOf, MINUTES_A_DAY, partOf, partOn } from "./time";
 import { useWorkingHours } from "./use-working-hours";
 import { dayText, hoursText, hourText, timeText, weekdayName } from "./words";
@@ -26,6 +27,7 @@ const LANE = 26;
 const NUMBER = 30;
 
 const share = (part: number, whole: number) => `${(part / whole) * 100}%`;
+const noteOf = ({ event, look }: Shown) => bookingWarning(event) ?? [!look && showAsNote(event), placeOf(event)].filter(Boolean).join(" · ");
 const ghostTint = ({ ghost }: Gestures) => ghost?.shown?.calendar.colour ?? "var(--mantine-primary-color-filled)";
 
 function useNow(zone: string) {
@@ -102,7 +104,7 @@ function Column({ day, events, gestures, minute, shading }: Pick<ViewProps, "day
           style={tinted(one.calendar.colour, { ...height(from, to), insetInlineStart: share(column * 0.94, columns), inlineSize: share(width * 0.94, columns) })}>
           <span className="cal-title"><Warning shown={one} /><b dir="auto">{one.title}</b><Marks shown={one} /></span>
           <span className="cal-time">{to - from < 50 ? timeText(one.start) : hoursText(one)}</span>
-          {to - from >= 75 && <span className="cal-time" dir="auto">{bookingWarning(one.event) ?? placeOf(one.event)}</span>}
+          {to - from >= 75 && <span className="cal-time" dir="auto">{noteOf(one)}</span>}
           {one.mayMove && lastDay(one).equals(day) && <span className="cal-grip" />}
         </button>
       ))}
@@ -217,7 +219,7 @@ export function List({ days, events, actions, empty }: Pick<ViewProps, "events" 
                   <span className="gw-dot" /><span className="cal-when">{hours(one, day)}</span>
                   {(one.event.baseEventId || one.event.recurrenceRule) && <Icon name="repeat" size={14} />}
                   <Warning shown={one} />
-                  <span className="gw-cut"><b dir="auto">{one.title}</b> <bdi className="gw-dim">{bookingWarning(one.event) ?? placeOf(one.event)}</bdi></span>
+                  <span className="gw-cut"><b dir="auto">{one.title}</b> <bdi className="gw-dim">{noteOf(one)}</bdi></span>
                 </button>
               </li>
             ))}

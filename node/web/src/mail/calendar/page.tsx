@@ -1,6 +1,7 @@
 import "./calendar.css";
 import "./categories.css";
 import "./print.css";
+import "./show-as.css";
 
 import { Button, NativeSelect } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
@@ -118,8 +119,8 @@ export default function CalendarPage() {
     const subject = await subjectOf(shown.event, scope);
     setOpen({ what: "editor", editing: { calendar: shown.calendar, event: subject.event, subject } });
   });
-  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, keywords, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime } }: Shown) => {
-    const event = { title, description, locations, alerts, privacy, keywords, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime };
+  const copy = ({ calendar, look, event: { title, description, locations, alerts, privacy, keywords, freeBusyStatus, showAs, start, duration, timeZone, endTimeZone, showWithoutTime } }: Shown) => {
+    const event = { title, description, locations, alerts, privacy, keywords, freeBusyStatus, showAs: look ? undefined : showAs, start, duration, timeZone, endTimeZone, showWithoutTime };
     setOpen({ what: "editor", editing: { calendar: calendar.mayWrite ? calendar : usual, event } });
   };
   const nextHour = (): Times => {
