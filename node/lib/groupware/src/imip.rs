@@ -1,5 +1,6 @@
 //! Builds the email that carries an iTIP message (iMIP), with a readable text and a calendar part.
 
+mod forward;
 mod rewrite;
 
 use std::fmt::Write;
@@ -9,7 +10,10 @@ use posthouse_mime::{
     format_date,
 };
 
-pub use self::rewrite::replace_object;
+pub use self::{
+    forward::{build_forward, build_forward_notification},
+    rewrite::replace_object,
+};
 use crate::{
     attachment::split_into_parts,
     calendar::Calendar,
@@ -43,7 +47,7 @@ const SENDER_HEADER: &str = "X-Posthouse-Sender: calendar\r\n";
 /// Builds the complete email. `now` and `id` become its Date and Message-ID. Times without a known
 /// zone are shown in the default zone of `zones`.
 pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str) -> Vec<u8> {
-    build(outgoing, zones, now, id, None)
+    build(outgoing, zones, now, id, None, |_| {})
 }
 
 /// Builds the email like [`build_email`], but with the event's files as MIME parts, as Outlook
@@ -55,16 +59,17 @@ pub fn build_email_with_files(
     id: &str,
 ) -> Vec<u8> {
     let split = Calendar::parse(&outgoing.object).ok().and_then(|one| split_into_parts(&one));
-    build(outgoing, zones, now, id, split)
+    build(outgoing, zones, now, id, split, |_| {})
 }
 
-/// `split` is the result of [`split_into_parts`].
+/// `split` is the result of [`split_into_parts`]. `reword` can change the readable text.
 fn build(
     outgoing: &ItipMessage,
     zones: &TimeZones,
     now: i64,
     id: &str,
     split: Option<(Vec<u8>, Vec<Vec<u8>>)>,
+    reword: impl FnOnce(&mut ReadableContent),
 ) -> Vec<u8> {
     let (object, files) = split.unzip();
     let object = object.as_deref().unwrap_or(&outgoing.object);
@@ -86,8 +91,9 @@ fn build(
         }
         _ => "undisclosed-recipients:;".into(),
     };
-    let content =
+    let mut content =
         readable_content(outgoing, item, calendar.as_ref(), zones, display_name(&outgoing.from));
+    reword(&mut content);
     let mut writer = MimeWriter::new()
         .formatted_fields(SENDER_HEADER)
         .field("Date", &format_date(u64::try_from(now).unwrap_or(0)))

@@ -8,6 +8,7 @@ mod attendee;
 mod cancel;
 mod comment;
 mod counter;
+mod forward;
 mod meeting;
 mod merge;
 pub(crate) mod object;
@@ -29,6 +30,7 @@ mod tests;
 
 pub use address::{with_attendee_address, with_member, with_participant_addresses};
 pub use counter::{ProposalAction, ProposalError, original_start, proposal_message};
+pub use forward::{ForwardError, forward_message};
 pub use merge::{after_removal, cancel_sequence};
 pub use outlook::{is_client_scheduled, with_server_scheduling};
 pub use partstat::{ParticipationStatus, with_partstat};

@@ -7,6 +7,7 @@ mod changes;
 mod content;
 mod filter;
 mod folders;
+mod forward;
 mod free_busy;
 mod kind;
 mod lookup;
@@ -62,6 +63,7 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("CalendarEvent/parse", PARSE, parse::parse),
         method!("CalendarEvent/proposeTime", POSTHOUSE, proposals::propose),
         method!("CalendarEvent/declineProposal", POSTHOUSE, proposals::decline),
+        method!("CalendarEvent/forward", POSTHOUSE, forward::forward),
         method!("ParticipantIdentity/get", CALENDARS, participants::get_identities),
         method!("ParticipantIdentity/changes", CALENDARS, participants::changes),
         method!("Principal/getAvailability", AVAILABILITY, free_busy::get_availability),

@@ -18,6 +18,7 @@ mod delegation;
 mod error;
 mod folder_changes;
 mod folders;
+mod forward;
 mod free_busy;
 mod future_meetings;
 mod global_address_list;
@@ -55,6 +56,7 @@ pub use card_index::CardIndex;
 pub use concurrent::{ClientCopy, OnConflict};
 pub use error::CalendarError;
 pub use folder_changes::{FolderActor, NewFolder};
+pub use forward::ForwardRequest;
 pub use free_busy::MAX_FREE_BUSY_RANGE;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
 pub use incoming::{

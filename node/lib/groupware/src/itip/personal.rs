@@ -38,6 +38,11 @@ fn is_tentative_choice(line: Property<'_>) -> bool {
     line.is(INTENDED_STATUS) && line.value() == "TENTATIVE"
 }
 
+/// Returns whether an attendee can have set a line, so that it is not passed on to others.
+pub(super) fn is_attendee_setting(line: Property<'_>) -> bool {
+    is_personal(line) || is_availability(line) || is_tentative_choice(line)
+}
+
 /// Ranks the CLASS of a component. A higher value is stricter.
 fn strictness(part: Component<'_>) -> u8 {
     match part.text("CLASS").map(|class| class.trim().to_ascii_uppercase()).as_deref() {

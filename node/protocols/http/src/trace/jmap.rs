@@ -15,8 +15,8 @@ const NAMES: &str = "AddressBook Blob Calendar CalendarEvent ContactCard Core Em
     EmailSubmission Identity MDN Mailbox Note Notebook ParticipantIdentity Preferences Principal \
     PushSubscription Quota SearchSnippet ShareNotification SieveScript Task TaskList Thread \
     VacationResponse WorkingHours \
-    changes copy declineProposal echo error get getAvailability import parse proposeTime query \
-    queryChanges send set unsubscribe validate \
+    changes copy declineProposal echo error forward get getAvailability import parse proposeTime \
+    query queryChanges send set unsubscribe validate \
     #ids $answered $draft $flagged $seen accountId added addressBookIds after alerts anchor \
     attachments before blobId body bodyStructure bodyValues calculateTotal calendarIds \
     canCalculateChanges collapseThreads conditions create created description destroy destroyed \

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The maximum length of a comment in bytes.
-const MAX_COMMENT_LEN: usize = 10_000;
+pub(super) const MAX_COMMENT_LEN: usize = 10_000;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -56,7 +56,7 @@ pub(super) async fn decline(call: &mut MethodCall, arguments: Object) -> MethodR
     Ok(response(send(call, &request.id, ProposalAction::Decline { attendee }, None).await))
 }
 
-fn response(result: Result<(), SetError>) -> Value {
+pub(super) fn response(result: Result<(), SetError>) -> Value {
     json!({ "notSent": result.err().map(|error| error.0) })
 }
 

@@ -6,6 +6,7 @@ mod cards;
 mod default_folder;
 mod end_zone;
 mod events;
+mod forward;
 mod proposals;
 mod round_trip;
 mod sharing;
