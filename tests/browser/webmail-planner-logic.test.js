@@ -96,3 +96,25 @@ test("only the free/busy states that take effect are offered and stored", async 
   }
   assert.deepEqual([{}, { freeBusyStatus: "free" }].map(showAsOf), ["busy", "free"]);
 });
+
+test("only the organiser is offered the sender of a reply as a new guest", async () => {
+  const { uninvitedSender } = await load("forwarded");
+  const listing = (...names) => ({
+    organizerCalendarAddress: "mailto:anna@a.test",
+    participants: Object.fromEntries(
+      ["anna", ...names].map((name) => [name, { calendarAddress: `mailto:${name}@a.test` }]),
+    ),
+  });
+  const reply = listing("chen");
+  assert.equal(uninvitedSender(reply, listing("bob"), "Chen@a.test"), reply.participants.chen);
+  for (const [stored, sender] of [
+    [listing("chen"), "chen@a.test"],
+    [listing("bob"), "mallory@a.test"],
+    [listing("bob"), "anna@a.test"],
+    [{ ...listing("bob"), isOrigin: false }, "chen@a.test"],
+    [{ ...listing("bob"), status: "cancelled" }, "chen@a.test"],
+    [{}, "chen@a.test"],
+  ]) {
+    assert.equal(uninvitedSender(reply, stored, sender), undefined, JSON.stringify(stored));
+  }
+});

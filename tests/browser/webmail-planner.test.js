@@ -240,3 +240,85 @@ scenario("Show as is the same in the grid, in free/busy times and in Outlook", a
   await bob.told("Event saved", () => bob.button("Save").click());
   expect(await ewsCalendar(anna)).not.toContain(">OOF<");
 });
+
+const guests = (who) => ({ participants: { 1: { calendarAddress: `mailto:${who.address}` } } });
+
+async function openMessage(who, subject) {
+  await who.page.goto(URL);
+  await who.row(subject).click();
+}
+
+async function responseOf(guest, owner) {
+  const [event] = await owner.find("CalendarEvent", {});
+  const isGuest = ({ calendarAddress }) => calendarAddress === `mailto:${guest.address}`;
+  return Object.values(event?.participants ?? {}).find(isGuest)?.participationStatus;
+}
+
+async function forward(who, title, recipient) {
+  await openEvent(who, title);
+  await who.button("Forward").click();
+  await who.dialog.getByLabel("To", { exact: true }).first().fill(recipient.address);
+  await who.page.keyboard.press("Enter");
+}
+
+for (const [calendar, guestName] of [
+  ["the user's own", "bob"],
+  ["the manager's", "anna"],
+]) {
+  scenario(`a meeting is forwarded from ${calendar} calendar, and accepted`, async () => {
+    const people = await office();
+    const { bob, chen } = people;
+    const dora = await newPerson("dora");
+    const guest = people[guestName];
+    await addEvent(chen, "Budget", "10", {
+      ...guests(guest),
+      recurrenceRule: { frequency: "weekly" },
+    });
+    await forward(bob, "Budget", dora);
+    await bob.dialog.getByLabel("Note to the recipients").fill("Please come too.");
+    await checkLayout(bob, "forward-meeting");
+    await bob.told("Meeting forwarded", () => bob.button("Send").click());
+
+    await openMessage(dora, "FW: Invitation: Budget");
+    const [message] = await dora.find("Email", {});
+    assert.equal(message.from[0].email, guest.address);
+    await dora.told("Response sent", () => dora.button("Accept").click());
+    await openMessage(chen, "Accepted: Budget");
+    await expect(chen.row("Meeting forwarded: Budget")).toBeVisible();
+    const card = chen.page.getByRole("region", { name: "Invitation" });
+    await expect(card).toContainText(
+      `${dora.address} has responded (accepted), but is not a guest`,
+    );
+    assert.equal(await responseOf(dora, chen), undefined);
+    await checkLayout(chen, "uninvited-reply");
+    await chen.told("Guest added", () => chen.button("Add to the guests").click());
+    assert.equal(await responseOf(dora, chen), "accepted");
+    await expect(chen.button("Add to the guests")).toHaveCount(0);
+
+    const [{ id }] = await chen.find("CalendarEvent", {});
+    const update = { [id]: { title: "Budget 2099" } };
+    await chen.jmap("CalendarEvent/set", { update, sendSchedulingMessages: true });
+    const titles = async () => (await dora.find("CalendarEvent", {})).map(({ title }) => title);
+    await expect.poll(titles).toEqual(["Budget 2099"]);
+    assert.equal(await responseOf(dora, dora), "accepted");
+  });
+}
+
+scenario(
+  "a delegate adds guests to the manager's meeting, by forwarding and from a reply",
+  async () => {
+    const { anna, bob, chen } = await office();
+    const dora = await newPerson("dora");
+    await addEvent(anna, "Board", "10", guests({ address: "admin@example.test" }));
+    await forward(bob, "Board", chen);
+    await bob.told("Invitations sent", () => bob.button("Send").click());
+    await forward(chen, "Board", dora);
+    await chen.told("Meeting forwarded", () => chen.button("Send").click());
+    await openMessage(dora, "FW: Invitation: Board");
+    await dora.told("Response sent", () => dora.button("Maybe").click());
+    await openMessage(bob, "Tentative: Board");
+    await bob.told("Guest added", () => bob.button("Add to the guests").click());
+    const responses = [await responseOf(chen, anna), await responseOf(dora, anna)];
+    assert.deepEqual(responses, ["needs-action", "tentative"]);
+  },
+);

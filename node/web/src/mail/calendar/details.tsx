@@ -19,7 +19,7 @@ import { EventPopover } from "./popover";
 import { showAsNote } from "./show-as";
 import { moved, stretched, type Times } from "./time";
 
-interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onPropose: () => void; onCopy?: () => void; onClose: () => void }
+interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onPropose: () => void; onForward: () => void; onCopy?: () => void; onClose: () => void }
 
 /** What dragging does, for who does not drag. */
 function moves(shown: Shown): [string, Times][] {
@@ -32,7 +32,7 @@ function moves(shown: Shown): [string, Times][] {
   ];
 }
 
-export default function Details({ shown, anchor, zone, actions, onEdit, onPropose, onCopy, onClose }: Props) {
+export default function Details({ shown, anchor, zone, actions, onEdit, onPropose, onForward, onCopy, onClose }: Props) {
   const { event, calendar, guest } = shown;
   const series = useQuery({ queryKey: [EVENT, "series", event.accountId, event.baseEventId], queryFn: () => seriesOf(event), enabled: !!event.baseEventId, ...FRESH }).data;
   const [scope, setScope] = useState<Scope>("all");
@@ -41,6 +41,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
   const alerts = Object.values(event.alerts ?? {});
   const state = showAsNote(event);
   const others = Object.entries(event.participants ?? {}).filter(([key, one]) => !isRoom(one) && (guest ? key !== guest : !one.roles?.owner));
+  const mayForward = shown.mayChange && (!!guest || shown.mayMove) && hasGuests(event) && event.status !== "cancelled" && shown.to > Date.now();
   const write = () => {
     onClose();
     compose({ kind: "new", subject: shown.title, to: others.map(([, one]) => ({ name: one.name, email: addressOf(one.calendarAddress) })) });
@@ -71,6 +72,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
         <Failure error={action.error} />
         <Group gap="xs" justify="flex-end">
           {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Email everyone")}</Button>}
+          {mayForward && <Button size="xs" variant="default" onClick={onForward}>{t("Forward")}</Button>}
           {onCopy && !shown.isHidden && <Button size="xs" variant="default" onClick={onCopy}>{t("Duplicate")}</Button>}
           {shown.mayMove && (
             <Menu withInitialFocusPlaceholder={false}>

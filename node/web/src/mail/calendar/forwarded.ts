@@ -22,3 +22,21 @@ export function uninvitedAttendee(
     participationStatus: "needs-action",
   };
 }
+
+/**
+ * Returns the attendee of a reply if the organiser's event does not list that person. Only the
+ * address in the From field counts, so that nobody replies for another.
+ */
+export function uninvitedSender(
+  reply: CalendarEvent,
+  stored: CalendarEvent,
+  sender: string,
+): Participant | undefined {
+  const isOrganiser = !!stored.organizerCalendarAddress && stored.isOrigin !== false;
+  const senderIn = ({ participants }: CalendarEvent) =>
+    Object.values(participants ?? {}).find(
+      ({ calendarAddress }) => calendarAddress?.toLowerCase() === `mailto:${sender.toLowerCase()}`,
+    );
+  if (!isOrganiser || stored.status === "cancelled" || senderIn(stored)) return undefined;
+  return senderIn(reply);
+}

@@ -29,7 +29,7 @@ function offered({ name, email, type, description, capacity }: Principal): Found
 const principals = async (filter: object, signal: AbortSignal) =>
   (await findPage<Principal>("Principal", ownAccount(), { filter, limit: MOST }, {}, signal)).list.flatMap(offered);
 
-async function people(text: string, signal: AbortSignal) {
+export async function people(text: string, signal: AbortSignal) {
   const [colleagues, cards] = await Promise.all([
     principals({ text }, signal),
     findPage<Card>(CARD, ownAccount(), { filter: { text }, limit: MOST }, { properties: ["name", "emails", "kind", "organizations"] }, signal),
@@ -42,7 +42,7 @@ async function rooms(text: string, signal: AbortSignal) {
   return (await Promise.all(["location", "resource"].map((type) => principals({ type, ...(text && { text }) }, signal)))).flat();
 }
 
-const typedAddresses = (text: string) => text.match(/[^\s<>,;:"]+@[^\s<>,;:"@]+\.[^\s<>,;:"@.]+/g)?.map((address) => [guest(address)]) ?? [];
+export const typedAddresses = (text: string) => text.match(/[^\s<>,;:"]+@[^\s<>,;:"@]+\.[^\s<>,;:"@.]+/g)?.map((address) => [guest(address)]) ?? [];
 
 export function ColleagueFinder({ onChoose }: { onChoose: (colleague: Colleague) => void }): ReactElement {
   const find = async (text: string, signal: AbortSignal): Promise<Found<Colleague>[]> => {
@@ -56,7 +56,7 @@ type Participants = Keyed<Participant>;
 interface Props { participants: Participants; meeting: Partial<CalendarEvent>; me?: Identity; onChange: (update: (participants: Participants) => Participants) => void }
 
 /** Adds those who are neither invited yet nor the organiser. */
-function including(participants: Participants, added: Participant[], me?: Identity): Participants {
+export function including(participants: Participants, added: Participant[], me?: Identity): Participants {
   const next = { ...participants };
   for (const one of added) {
     if (![me, ...Object.values(next)].some((other) => addressOf(other?.calendarAddress) === addressOf(one.calendarAddress))) next[newKey()] = one;

@@ -23,6 +23,7 @@ import { ProposalDecision } from "./proposal-decision";
 import { eventOfCounter } from "./proposals";
 import { furtherCalendarFiles, isPublished, publishedEvents } from "./published";
 import { knownZone, localOf, timesIn } from "./time";
+import { UninvitedReply } from "./uninvited-reply";
 import { hoursText } from "./words";
 
 const ProposeDialog = lazy(() => import("./propose-dialog"));
@@ -146,6 +147,7 @@ export default function Invitation(props: Props) {
       {!isCancelled && method !== "reply" && !isCounter && <JoinMeeting event={event} />}
       {update && <><Text size="sm" fw={500}>{t("After the update:")}</Text><WhenAndWhere event={update} zone={zone} /></>}
       {method === "reply" && <Guests event={event} />}
+      {method === "reply" && event === stored.data && sent && isReadable(sent, zone) && <UninvitedReply reply={sent} stored={event} sender={props.sender} zone={zone} />}
       <Attachments accountId={event === stored.data ? accountId : props.accountId} links={event.links} />
       {conflicts && !isCancelled && (
         <Fact icon="calendar">

@@ -33,13 +33,14 @@ import { shownOwner } from "./working-hours";
 
 const Editor = lazy(() => import("./editor"));
 const Details = lazy(() => import("./details"));
+const ForwardDialog = lazy(() => import("./forward-dialog"));
 const ProposeDialog = lazy(() => import("./propose-dialog"));
 const SideBySide = lazy(() => import("./side-by-side"));
 const Which = lazy(() => import("./details").then(({ Which }) => ({ default: Which })));
 
 type Open =
   | { what: "details"; shown: Shown; anchor: DOMRect }
-  | { what: "propose"; shown: Shown }
+  | { what: "propose" | "forward"; shown: Shown }
   | { what: "editor"; editing: Editing }
   | { what: "which"; shown: Shown; removes?: boolean; then: (scope: Scope) => Promise<unknown> };
 
@@ -179,8 +180,9 @@ export default function CalendarPage() {
         <span id="cal-how" hidden>{t("Shift and the arrows move it; with Ctrl they change its end.")}</span>
       </div>
       {detailed && <Suspense><Details key={detailed.key} shown={detailed} anchor={open.anchor} zone={zone} actions={actions} onEdit={() => edit(detailed)}
-        onPropose={() => setOpen({ what: "propose", shown: detailed })} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
+        onPropose={() => setOpen({ what: "propose", shown: detailed })} onForward={() => setOpen({ what: "forward", shown: detailed })} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
       {open?.what === "propose" && <Suspense><ProposeDialog event={open.shown.event} guest={open.shown.guest!} zone={zone} onClose={close} /></Suspense>}
+      {open?.what === "forward" && <Suspense><ForwardDialog shown={open.shown} onClose={close} /></Suspense>}
       {open?.what === "which" && <Suspense><Which {...open} onClose={close} /></Suspense>}
       {open?.what === "editor" && <Suspense><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
     </Frame>
