@@ -383,8 +383,10 @@ scenario(
 
     await openEvent(bob, "2099-01-05", "Meeting");
     await bob.button("Edit").click();
-    await expect(bob.button("Save and send")).toBeVisible();
-    await expect(bob.dialog.getByLabel("Calendar", { exact: true })).toHaveCount(0);
+    await bob.dialog
+      .getByLabel("Calendar", { exact: true })
+      .selectOption("Calendar (Anna Example)");
+    await expect(bob.dialog.getByRole("alert")).toContainText("cannot be moved to another account");
   },
 );
 

@@ -322,3 +322,24 @@ scenario(
     assert.deepEqual(responses, ["needs-action", "tentative"]);
   },
 );
+
+scenario("moving a meeting to the manager's calendar is refused with the remedy", async () => {
+  const { anna, bob, chen } = await office();
+  await addEvent(bob, "Organised", "10", guests(chen));
+  await addEvent(chen, "Invited", "12", guests(bob));
+  for (const [title, remedy] of [
+    ["Organised", "invite them again from the other calendar"],
+    ["Invited", "choose Forward"],
+  ]) {
+    await openEvent(bob, title);
+    await bob.button("Edit").click();
+    const calendar = bob.dialog.getByLabel("Calendar", { exact: true });
+    await calendar.selectOption("Calendar (Anna Example)");
+    await expect(bob.dialog.getByRole("alert")).toContainText(remedy);
+    await shot(bob.page, "webmail-meeting-stays");
+    await bob.dialog.getByRole("button", { name: /^Save/ }).click();
+    await expect(bob.dialog.locator(".gw-form-end").getByRole("alert")).toContainText(remedy);
+  }
+  assert.equal((await bob.find("CalendarEvent", {})).length, 2);
+  assert.deepEqual(await anna.find("CalendarEvent", {}), []);
+});

@@ -5,7 +5,7 @@ import { useState } from "react";
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
-import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
+import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { isSame, newKey } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
@@ -21,7 +21,7 @@ import { Moment } from "./moment";
 import { RepeatEditor } from "./repeat";
 import { type ShowAs, showAsChoices, showAsText } from "./show-as";
 import { isBefore, knownZone } from "./time";
-import { canTransfer, transferEvent } from "./transfer";
+import { canTransfer, transferEvent, transferRefusal } from "./transfer";
 import { REMINDER_OFFSETS, reminderText } from "./words";
 import { ZoneSelect } from "./zone-select";
 
@@ -63,6 +63,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
 
   const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
   const isTransfer = !!subject && accountId !== subject.event.accountId;
+  const refusal = isTransfer && !canTransfer(subject) && transferRefusal(subject.event);
   const times = timesOf(draft);
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
   const save = async () => {
@@ -117,8 +118,9 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
             <CategoryEditor accountId={accountId} names={draft.categories} onChange={(categories) => change({ categories })} />
-            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && !canTransfer(subject) ? accountId : undefined} value={draft.calendar} onChange={setCalendar} />}
-            {isTransfer && (
+            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject?.before ? accountId : undefined} value={draft.calendar} onChange={setCalendar} />}
+            {refusal && !action.error && <Failure error={refusal} />}
+            {isTransfer && !refusal && (
               <Text size="xs" c="dimmed">
                 {t("The event moves to another account. Details that only other clients show are lost.")} {!draft.calendar.maySetReminders && t("Its reminders are removed.")}
                 {draft.isPrivate && !draft.calendar.isOwn && ` ${t("Because it is private, you may no longer be able to read or change it.")}`}

@@ -19,10 +19,20 @@ export function canTransfer({ event, before }: Subject): boolean {
   return !before && !event.baseEventId && !isMeeting;
 }
 
+/** Explains why a meeting stays in its account, and how the user gets the same result. */
+export function transferRefusal({ isOrigin }: CalendarEvent): string {
+  const remedy =
+    isOrigin === false
+      ? t("The invitation is personal. To pass it on, open the event and choose Forward.")
+      : t(
+          "Its organiser cannot be changed. Delete it, which cancels it for the guests, and invite them again from the other calendar.",
+        );
+  return `${t("An event with guests cannot be moved to another account.")} ${remedy}`;
+}
+
 async function transfer(original: CalendarEvent, changes: Patch, target: Folder): Promise<void> {
   const event = await seriesOf(original);
-  if (!canTransfer({ event }))
-    throw new Error(t("An event with guests cannot be moved to another account."));
+  if (!canTransfer({ event })) throw new Error(transferRefusal(event));
   // As with the rest of a split series, the server cannot move the overrides of an event that it has not stored yet.
   const changed = { ...event, ...withExceptions({ event, before: event }, changes) };
   const withFiles = await saveFiles(event.accountId, {
