@@ -10,3 +10,6 @@ export const queries = new ReloadingQueryClient({
     },
   },
 });
+
+// Without a network, suggestions come from the stored contacts.
+queries.setQueryDefaults(["recipients"], { networkMode: "always" });

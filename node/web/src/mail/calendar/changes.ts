@@ -8,6 +8,7 @@ import { rebased } from "../groupware/concurrent";
 import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
 import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
+import { requireConnection } from "../offline/require-connection";
 import { type Answer, type CalendarEvent, datesBetween, defaultAlerts, EVENT, hasGuests, type Shown } from "./events";
 import { type Rule, ruleMoved } from "./rule";
 import { saveFiles } from "./saved-files";
@@ -48,6 +49,7 @@ async function datesBefore(series: CalendarEvent, date: string): Promise<number>
 
 export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Subject> {
   if (scope === "one" || !event.baseEventId) return { event };
+  await requireConnection();
   const [series, date] = [await seriesOf(event), event.recurrenceId!];
   if (scope === "all" || date <= series.start) return { event: series };
   const rule = series.recurrenceRule;
@@ -212,6 +214,7 @@ async function defaultAlertsOf({ accountId, calendarIds, showWithoutTime }: Cale
 }
 
 export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope, note = "") {
+  await requireConnection();
   const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
   const isFirstResponse = (event.participants?.[guest]?.participationStatus ?? "needs-action") === "needs-action";
   const alerts = isFirstResponse && status !== "declined" && !event.alerts && (await defaultAlertsOf(event));

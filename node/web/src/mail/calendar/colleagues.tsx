@@ -6,6 +6,7 @@ import { t } from "../../shared/language";
 import { colours, type Folder } from "../groupware/folders";
 import { tinted } from "../groupware/parts";
 import { FRESH } from "../groupware/records";
+import { WORKS_OFFLINE } from "../offline/fallback";
 import { prefer, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { type BusyPeriod, busyPeriods, EVENT, show, type Shown } from "./events";
@@ -37,7 +38,7 @@ export function useFreeBusy(days: Day[], zone: string): FreeBusy {
       queryKey: [EVENT, "colleague", id, first.toString(), end.toString(), zone],
       queryFn: ({ signal }: { signal: AbortSignal }) => busyPeriods(id, first, end, zone, signal),
       // The server sends no push events for calendars that are not shared.
-      ...FRESH, refetchInterval: 300_000,
+      ...FRESH, ...WORKS_OFFLINE, refetchInterval: 300_000,
     })),
     combine,
   });

@@ -1,11 +1,14 @@
 // Events (JSCalendar) as the server has them, and as they are shown.
-import { keepPreviousData, useQueries, useQuery } from "@tanstack/react-query";
+import { keepPreviousData, type QueryKey, useQueries, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 
 import { t } from "../../shared/language";
 import { type Folder, keyOf } from "../groupware/folders";
 import { findAll, findPage, FRESH, type Keyed, type Patch, useFresh } from "../groupware/records";
 import { call, type Got } from "../jmap/client";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { readRecord } from "../offline/record-store";
+import { noteViewed, storedEvents } from "../offline/stored-events";
 import { DEFAULT_REMINDER, preferences } from "../preferences";
 import { categoriesOf } from "./categories";
 import type { Rule } from "./rule";
@@ -150,10 +153,12 @@ export function labelOf(shown: Shown): string {
   return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, ...categoriesOf(shown.event), !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
 }
 
+export const fetchIdentities = async (accountId: string) => (await call<Got<Identity>>("ParticipantIdentity/get", { accountId, ids: null })).list;
+
 export const identitiesOf = (accountId: string) => ({
   queryKey: ["ParticipantIdentity", accountId],
-  queryFn: async () => (await call<Got<Identity>>("ParticipantIdentity/get", { accountId, ids: null })).list,
-  staleTime: 600_000,
+  queryFn: ({ queryKey }: { queryKey: QueryKey }) => withStored(queryKey, fetchIdentities(accountId), () => readRecord<Identity[]>(`identities/${accountId}`)),
+  staleTime: 600_000, ...WORKS_OFFLINE,
 });
 
 /** The dates of all events between two times on the clock of `timeZone`. */
@@ -192,12 +197,15 @@ export function useEvents(calendars: Folder[] | undefined, wanted: Wanted, zone:
   const identities = useQueries({ queries: accounts.map(identitiesOf), combine: lists });
   const query = useQuery({
     queryKey: [EVENT, "list", visible.map(({ key, mayRead }) => [key, mayRead]), JSON.stringify(wanted), zone],
-    queryFn: async ({ signal }) => {
+    queryFn: ({ queryKey, signal }) => {
       const idsOf = (accountId: string) => visible.filter((one) => one.accountId === accountId).map(({ id }) => id);
       // all or nothing: a calendar that cannot be read must not look like a free one
-      return (await Promise.all(accounts.map((accountId) => eventsOf(accountId, idsOf(accountId), wanted, zone, signal)))).flat();
+      const request = Promise.all(accounts.map((accountId) => eventsOf(accountId, idsOf(accountId), wanted, zone, signal))).then((lists) => lists.flat());
+      if ("text" in wanted) return request;
+      noteViewed(wanted.first, wanted.last);
+      return withStored(queryKey, request, () => storedEvents(visible, wanted.first, wanted.last, zone));
     },
-    enabled: !!calendars, placeholderData: keepPreviousData, ...FRESH,
+    enabled: !!calendars, placeholderData: keepPreviousData, ...FRESH, ...WORKS_OFFLINE,
   });
   useFresh(EVENT);
   const events = useMemo(() => (query.data ?? []).flatMap((event) => {

@@ -14,6 +14,7 @@ import { Failure, usePath, usePhone } from "../groupware/parts";
 import { attempt } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
 import { notify } from "../notices";
+import { StoredNotice } from "../offline/stored-notice";
 import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
@@ -164,6 +165,7 @@ export default function CalendarPage() {
   return (
     <Frame type="Calendar" folders={calendars} bar={bar} add={usual && { label: t("New event"), run: add }}
       side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />} below={<><Colleagues />{people.length > 1 && <SideBySideSwitch />}</>}>
+      <StoredNotice type="CalendarEvent" />
       <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
       <Failure error={freeBusy.failed.length > 0 && t("The free/busy times of {names} could not be loaded.", { names: freeBusy.failed.join(", ") })} />
       <div ref={area} className="cal-area" role="region" aria-label={t("Events")} aria-busy={isLoading} tabIndex={-1}>

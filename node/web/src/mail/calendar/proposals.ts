@@ -3,6 +3,7 @@ import { Temporal } from "temporal-polyfill";
 
 import { findAll } from "../groupware/records";
 import { type Arguments, call, type Got, problemOf, type SetError } from "../jmap/client";
+import { requireConnection } from "../offline/require-connection";
 import { type CalendarEvent, EVENT } from "./events";
 import { knownZone, localText } from "./time";
 
@@ -10,6 +11,7 @@ import { knownZone, localText } from "./time";
 export interface Counter extends CalendarEvent { comment?: string | null; originalUtcStart?: string | null; recurrenceIdTimeZone?: string }
 
 export async function sendProposal(method: "proposeTime" | "declineProposal", { accountId, id }: CalendarEvent, more: Arguments): Promise<void> {
+  await requireConnection();
   const { notSent } = await call<{ notSent: SetError | null }>(`${EVENT}/${method}`, { accountId, id, ...more });
   if (notSent) throw problemOf(notSent);
 }

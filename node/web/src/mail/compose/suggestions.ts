@@ -1,6 +1,9 @@
 // Finds the recipients that match typed text: colleagues, contacts, and people whom the user has written to.
 import { accountOf } from "../inbox/data/account";
 import { calls, from, type Got, ownAccount } from "../jmap/client";
+import { orStoredAfter } from "../offline/stalled";
+import { searchStoredCards } from "../offline/stored-contacts";
+import { reachable } from "../shell/state";
 import { distinct, isAddress } from "./addresses";
 import { type Field, FIELDS } from "./draft";
 import type { Address } from "./open";
@@ -8,8 +11,11 @@ import { foldersOf } from "./writing";
 
 /** The number of matching sent messages, newest first, whose recipients are considered. */
 const SENT_MESSAGES = 50;
+/** Milliseconds after which the stored contacts are used. They lack the recipients of sent mail. */
+const STORED_TIMEOUT = 1500;
 
-interface Card { name?: { full?: string; components?: { value: string }[] }; emails?: Record<string, { address: string }> }
+interface Card { name?: { full?: string; components?: { value: string }[] } | null; emails?: Record<string, { address: string }> | null }
+type Matches = [colleagues: Address[], cards: Card[], sent: Address[]];
 
 /** Returns no records if the request fails, so that the other sources still contribute. */
 function search<T>(type: string, query: object, properties: string[], signal: AbortSignal): Promise<T[]> {
@@ -36,12 +42,20 @@ async function sentRecipients(text: string, signal: AbortSignal): Promise<Addres
 const addressesOf = ({ name, emails }: Card): Address[] =>
   Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
 
+/** The stored contacts include the company's address book. */
+async function storedMatches(text: string): Promise<Matches | undefined> {
+  const cards = (await searchStoredCards(ownAccount(), text))?.value;
+  return cards?.length ? [[], cards, []] : undefined;
+}
+
 /** Those whose name or address begins with the text come first, and among them those written to most often. */
 export async function suggestions(text: string, limit: number, signal: AbortSignal): Promise<Address[]> {
   const query = { filter: { text }, limit };
-  const [people, cards, sent] = await Promise.all([
+  const request: Promise<Matches> = Promise.all([
     search<Address>("Principal", query, ["name", "email"], signal), search<Card>("ContactCard", query, ["name", "emails"], signal), sentRecipients(text, signal),
   ]);
+  const response = request.then(async (matches) => (!reachable.get() && (await storedMatches(text))) || matches);
+  const [people, cards, sent] = await orStoredAfter(STORED_TIMEOUT, response, () => storedMatches(text));
   const counts = new Map<string, number>();
   for (const { email } of sent) counts.set(email.toLowerCase(), (counts.get(email.toLowerCase()) ?? 0) + 1);
   const count = ({ email }: Address): number => counts.get(email.toLowerCase()) ?? 0;

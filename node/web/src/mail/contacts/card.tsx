@@ -7,11 +7,16 @@ import { compose } from "../compose/open";
 import { Failure, Linked } from "../groupware/parts";
 import { FRESH } from "../groupware/records";
 import { notify } from "../notices";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { storedMembers } from "../offline/stored-contacts";
 import { addressesOf, all, birthdayOf, birthdayText, CARD, type Card, type Entry, membersOf, nameOfCard, postalText, usageOf, usageText } from "./cards";
 import { Portrait } from "./portrait";
 
 export const useMembers = (accountId: string, card: Partial<Card>) =>
-  useQuery({ queryKey: [CARD, "members", accountId, card.members], queryFn: () => membersOf(accountId, card), enabled: card.kind === "group", ...FRESH });
+  useQuery({
+    queryKey: [CARD, "members", accountId, card.members], enabled: card.kind === "group", ...FRESH, ...WORKS_OFFLINE,
+    queryFn: ({ queryKey }) => withStored(queryKey, membersOf(accountId, card), () => storedMembers(accountId, card)),
+  });
 
 function write(cards: Card[]) {
   const to = cards.flatMap((card) => addressesOf(card).slice(0, 1).map((email) => ({ name: nameOfCard(card), email })));

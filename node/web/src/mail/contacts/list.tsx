@@ -1,5 +1,5 @@
 // The cards of a book. Only those in sight are fetched and drawn: the company's may have very many.
-import { useQueries, useQuery } from "@tanstack/react-query";
+import { type QueryKey, useQueries, useQuery } from "@tanstack/react-query";
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { type KeyboardEvent, useRef, useState } from "react";
 
@@ -7,6 +7,8 @@ import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { Failure, Nothing } from "../groupware/parts";
 import { findPage, FRESH } from "../groupware/records";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { storedPage } from "../offline/stored-contacts";
 import { addressesOf, BRIEF, CARD, type Card, companyOf, nameOfCard } from "./cards";
 import { Portrait } from "./portrait";
 
@@ -17,9 +19,10 @@ const ROW = 56;
 export function CardList({ book, text, chosen, onChoose }: { book: Folder; text: string; chosen?: string; onChoose: (id: string) => void }) {
   const pageOf = (page: number) => ({
     queryKey: [CARD, "page", book.key, text, page],
-    queryFn: ({ signal }: { signal: AbortSignal }) =>
+    queryFn: ({ queryKey, signal }: { queryKey: QueryKey; signal: AbortSignal }) => withStored(queryKey,
       findPage<Card>(CARD, book.accountId, { filter: text ? { text } : { inAddressBook: book.id }, position: page * PAGE, limit: PAGE }, BRIEF, signal),
-    ...FRESH,
+      () => storedPage(book, text, page * PAGE, PAGE)),
+    ...FRESH, ...WORKS_OFFLINE,
   });
   const first = useQuery(pageOf(0));
   const count = first.data?.total ?? 0;

@@ -10,6 +10,9 @@ import { type Folder, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { AskToRemove, Failure, Nothing, usePath, usePhone } from "../groupware/parts";
 import { changing, destroy, FRESH, getOne, useFresh } from "../groupware/records";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { storedCard } from "../offline/stored-contacts";
+import { StoredNotice } from "../offline/stored-notice";
 import { Recoverable } from "../recoverable";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
@@ -27,7 +30,10 @@ export default function ContactsPage() {
   const [typed, setTyped] = useState("");
   const [settled] = useDebouncedValue(typed.trim(), 150);
   const text = typed && settled;
-  const chosen = useQuery({ queryKey: [CARD, "one", book?.accountId, id], queryFn: () => getOne<Card>(CARD, book!.accountId, id!), enabled: !!book && !!id, ...FRESH });
+  const chosen = useQuery({
+    queryKey: [CARD, "one", book?.accountId, id], enabled: !!book && !!id, ...FRESH, ...WORKS_OFFLINE,
+    queryFn: ({ queryKey }) => withStored(queryKey, getOne<Card>(CARD, book!.accountId, id!), () => storedCard(book!.accountId, id!)),
+  });
   useFresh(CARD);
   const card = chosen.data;
   const home = books?.find((one) => one.accountId === book?.accountId && card?.addressBookIds?.[one.id]);
@@ -55,6 +61,7 @@ export default function ContactsPage() {
   );
   return (
     <Frame type="AddressBook" folders={books} choice={{ key: book?.key, choose: (to) => { setTyped(""); go([to]); } }} add={target && { label: t("New contact"), run: addPerson }} bar={bar}>
+      <StoredNotice type={CARD} />
       <Failure error={error} again={refetch} />
       {book && (
         <div className="gw-panes" data-open={id}>

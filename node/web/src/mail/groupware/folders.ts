@@ -6,6 +6,8 @@ import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { type Call, type Got, settled } from "../jmap/client";
 import { accountsWith, ownAccount, useJmapSession } from "../jmap/session";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { readRecord } from "../offline/record-store";
 import { useOwnerNames } from "./owners";
 import { changing, FRESH, type Patch, update, useFresh } from "./records";
 
@@ -55,7 +57,7 @@ export const keyOf = (accountId: string, id: string) => `${accountId}-${id}`;
 /** The query that holds the ids of the accounts that the last listing could not reach. */
 export const unavailableKey = (type: FolderType) => ["unavailable accounts", type];
 
-async function foldersOf(client: QueryClient, type: FolderType, accounts: string[]): Promise<Stored[]> {
+export async function foldersOf(client: QueryClient, type: FolderType, accounts: string[]): Promise<Stored[]> {
   const all: Stored[] = [];
   const unavailable: string[] = [];
   for (let at = 0; at < accounts.length; at += CALLS_AT_ONCE) {
@@ -86,10 +88,18 @@ function colourOf({ color, accountId, id, isDefault }: Stored): string {
   return given?.toLowerCase() ?? colours()[isDefault && accountId === ownAccount() ? 0 : 1 + (sum % 7)][0];
 }
 
+async function storedFolders(type: FolderType, accounts: string[]) {
+  const stored = await readRecord<Stored[]>(`folders/${type}`);
+  return stored && { ...stored, value: stored.value.filter(({ accountId }) => accounts.includes(accountId)) };
+}
+
 export function useFolders(type: FolderType) {
   const session = useJmapSession();
   const accounts = accountsWith(session, type === "AddressBook" ? "contacts" : "calendars");
-  const { data, error, refetch, isPlaceholderData } = useQuery({ queryKey: [type, "list", accounts], queryFn: ({ client }) => foldersOf(client, type, accounts), placeholderData: keepPreviousData, ...FRESH });
+  const { data, error, refetch, isPlaceholderData } = useQuery({
+    queryKey: [type, "list", accounts], placeholderData: keepPreviousData, ...FRESH, ...((type === "Calendar" || type === "AddressBook") && WORKS_OFFLINE),
+    queryFn: ({ client, queryKey }) => withStored(queryKey, foldersOf(client, type, accounts), () => storedFolders(type, accounts)),
+  });
   useFresh(type);
   const names = useOwnerNames(accounts);
   const folders = useMemo(() => data?.map((stored): Folder => {

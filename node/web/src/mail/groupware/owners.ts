@@ -2,13 +2,15 @@
 import { useQuery } from "@tanstack/react-query";
 
 import { call, type Got, ownAccount } from "../jmap/client";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { readRecord } from "../offline/record-store";
 
 interface Principal {
   id: string;
   name: string;
 }
 
-async function fetchNames(ids: string[]): Promise<Record<string, string>> {
+export async function fetchNames(ids: string[]): Promise<Record<string, string>> {
   const { list } = await call<Got<Principal>>("Principal/get", { ids, properties: ["name"] });
   return Object.fromEntries(list.map(({ id, name }) => [id, name]));
 }
@@ -18,7 +20,9 @@ export function useOwnerNames(accounts: string[]): Record<string, string> | unde
   const ids = accounts.filter((id) => id !== ownAccount());
   return useQuery({
     queryKey: ["owner names", ids],
-    queryFn: () => fetchNames(ids),
+    queryFn: ({ queryKey }) =>
+      withStored(queryKey, fetchNames(ids), () => readRecord("owner-names")),
+    ...WORKS_OFFLINE,
     enabled: ids.length > 0,
     staleTime: 600_000,
   }).data;

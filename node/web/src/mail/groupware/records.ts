@@ -2,6 +2,7 @@
 import { type Arguments, call, calls, from, type Got, problemOf, type Queried, set } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { complain } from "../notices";
+import { requireConnection } from "../offline/require-connection";
 import { queries } from "../queries";
 
 export type Patch = Record<string, unknown>;
@@ -79,7 +80,8 @@ export async function changing<R, T = never>(type: string, action: () => Promise
   if (shown) void queries.cancelQueries(lists);
   const before = shown ? queries.getQueriesData<T[]>(lists) : [];
   if (shown) queries.setQueriesData<T[]>(lists, (list) => list && shown(list));
-  const done = last.then(action);
+  // Notes are saved again until the server has them.
+  const done = last.then(type === "Note" ? undefined : requireConnection).then(action);
   last = done.catch(() => undefined);
   try {
     return await done;

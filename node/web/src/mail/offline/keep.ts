@@ -9,7 +9,7 @@ import { beforeSignOff, forgetting, removeDatabase } from "../shell/sign-off";
 import { reachable, signedOff } from "../shell/state";
 import { keepBodies } from "./bodies";
 import { followNotificationClicks, updatePush } from "./push";
-import { DRAFTS, mayKeep, PREFIX, shelf, storeList } from "./shelf";
+import { DRAFTS, mayKeep, PREFIX, RECORDS, shelf, storeList } from "./shelf";
 
 /** Where the worker looks for the page. */
 const PAGE = "posthouse-page";
@@ -31,7 +31,7 @@ function later(milliseconds: number, work: () => Promise<unknown>): () => void {
 
 /** Of whoever was signed on here before, or all. */
 async function removeOthers() {
-  const isOther = (name = "") => [PREFIX, DRAFTS].some((prefix) => name.startsWith(prefix) && !(mayKeep() && name === prefix + ownAccount()));
+  const isOther = (name = "") => [PREFIX, DRAFTS, RECORDS].some((prefix) => name.startsWith(prefix) && !(mayKeep() && name === prefix + ownAccount()));
   for (const { name } of await indexedDB.databases()) if (isOther(name)) await removeDatabase(name!);
   for (const name of await caches.keys()) if (isOther(name)) await caches.delete(name);
 }
@@ -104,6 +104,13 @@ async function keepPages() {
   if (page.ok && mayKeep() && !signedOff.get()) await (await caches.open(PAGE)).put("/", page);
 }
 
+async function keepRecords() {
+  const { sync, watchForChanges } = await import("./sync");
+  const schedule = later(1000, sync);
+  watchForChanges(schedule);
+  schedule();
+}
+
 export async function keep() {
   addEventListener("beforeunload", (event) => {
     if (!mayKeep() && !forgetting.signal.aborted && waiting.get().length > 0) event.preventDefault();
@@ -115,10 +122,12 @@ export async function keep() {
   keepLists();
   await removeOthers();
   let hasPages = false;
+  let records: Promise<void> | undefined;
   const refresh = later(2000, async () => {
     if (!reachable.get() || signedOff.get() || !mayKeep()) return;
     if (!hasPages) await keepPages().then(updatePush);
     hasPages = true;
+    await (records ??= keepRecords());
     await keepBodies();
   });
   arrived.subscribe(() => hasPages && refresh());

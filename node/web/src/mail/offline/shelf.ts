@@ -27,6 +27,8 @@ export const PREFIX = "posthouse-mail-";
 export const shelfName = () => PREFIX + ownAccount();
 /** The same for the database of drafts. */
 export const DRAFTS = "posthouse-drafts-";
+/** The same for the cache of calendars and contacts. */
+export const RECORDS = "posthouse-records-";
 
 /** Not at a public computer, nor where the company forbids it: the node says both in one. */
 export const mayKeep = () => appearance().allow?.offline !== false && !forgetting.signal.aborted;

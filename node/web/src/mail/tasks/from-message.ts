@@ -4,12 +4,14 @@ import { changing, destroy, getOne } from "../groupware/records";
 import { addressOf } from "../inbox/place";
 import { call, type Got, ownAccount } from "../jmap/client";
 import { notify } from "../notices";
+import { requireConnection } from "../offline/require-connection";
 import { history } from "../shell/address";
 import { addTask, TASK } from "./tasks";
 
 interface Message { subject: string | null; from: { name: string | null; email: string }[] | null; preview: string; mailboxIds: Record<string, boolean> }
 
 export async function addTaskForMessage(accountId: string, emailId: string): Promise<void> {
+  await requireConnection();
   const [message, { list: lists }] = await Promise.all([
     getOne<Message>("Email", accountId, emailId, { properties: ["subject", "from", "preview", "mailboxIds"] }),
     call<Got<{ id: string; isDefault?: boolean }>>("TaskList/get", { ids: null }),

@@ -7,6 +7,7 @@ import { keyOf } from "../../groupware/folders";
 import { changing, create, destroy, findAll } from "../../groupware/records";
 import { call, type Got, ownAccount } from "../../jmap/client";
 import { notify } from "../../notices";
+import { requireConnection } from "../../offline/require-connection";
 import { queries } from "../../queries";
 import { homeOf } from "../../settings/mailbox-choice";
 import { history } from "../../shell/address";
@@ -18,6 +19,7 @@ type SenderList = Schemas["SenderList"];
 interface AddressBook { id: string; isDefault?: boolean; myRights: { mayWrite?: boolean } }
 
 export async function addToContacts(sender: Address): Promise<void> {
+  await requireConnection();
   const accountId = ownAccount();
   const [{ list }, cards] = await Promise.all([
     call<Got<AddressBook>>("AddressBook/get", { ids: null }),
