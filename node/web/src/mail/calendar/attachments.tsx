@@ -1,4 +1,6 @@
 // The attachments of an event, in its details and in the editor.
+import "../offline/attachment-links";
+
 import { Button, FileButton } from "@mantine/core";
 import { type ReactElement, useEffect, useRef } from "react";
 

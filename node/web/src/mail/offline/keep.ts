@@ -4,6 +4,7 @@ import { type Change, version } from "../inbox/data/account";
 import { listings } from "../inbox/data/listing";
 import { arrived, enqueue, waiting, work } from "../inbox/data/queue";
 import { ownAccount } from "../jmap/client";
+import { onNews } from "../jmap/news";
 import { subscribe as onPreferencesChange } from "../preferences";
 import { beforeSignOff, forgetting, removeDatabase } from "../shell/sign-off";
 import { reachable, signedOff } from "../shell/state";
@@ -105,9 +106,10 @@ async function keepPages() {
 }
 
 async function keepRecords() {
-  const { sync, watchForChanges } = await import("./sync");
+  const { prune, sync, watchForChanges } = await import("./sync");
   const schedule = later(1000, sync);
   watchForChanges(schedule);
+  onNews(["Email", "Mailbox"], later(2000, prune));
   schedule();
 }
 

@@ -46,13 +46,16 @@ export async function deleteRecord(key: string): Promise<void> {
   await (await openCache()).delete(RECORD_PATH + key);
 }
 
+export async function recordKeys(prefix: string): Promise<string[]> {
+  const paths = (await (await openCache()).keys()).map(({ url }) => new URL(url).pathname);
+  const matching = paths.filter((path) => path.startsWith(RECORD_PATH + prefix));
+  return matching.map((path) => decodeURI(path.slice(RECORD_PATH.length)));
+}
+
 /** Removes the records whose keys begin with `prefix`, except the `wanted` ones. */
 export async function pruneRecords(prefix: string, wanted: string[]): Promise<void> {
-  const cache = await openCache();
-  const kept = new Set(wanted.map((key) => new Request(RECORD_PATH + key).url));
-  for (const { url } of await cache.keys()) {
-    const isCovered = new URL(url).pathname.startsWith(RECORD_PATH + prefix);
-    if (isCovered && !kept.has(url)) await cache.delete(url);
+  for (const key of await recordKeys(prefix)) {
+    if (!wanted.includes(key)) await deleteRecord(key);
   }
 }
 

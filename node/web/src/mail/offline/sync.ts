@@ -1,7 +1,8 @@
-// Decides when the stored calendars and contacts are brought up to date.
+// Decides when the stored calendars, contacts and attachments are brought up to date.
 import { onSign } from "../jmap/client";
 import { onNews } from "../jmap/news";
 import { reachable, signedOff } from "../shell/state";
+import { pruneAttachments } from "./attachments";
 import { exclusively } from "./record-store";
 import { mayKeep } from "./shelf";
 import { viewedMonths } from "./stored-events";
@@ -22,6 +23,9 @@ export function watchForChanges(schedule: () => void): void {
   setInterval(schedule, INTERVAL);
 }
 
-export async function sync(): Promise<void> {
-  if (reachable.get() && !signedOff.get() && mayKeep()) await exclusively("sync", syncRecords);
+async function whileConnected(work: () => Promise<void>): Promise<void> {
+  if (reachable.get() && !signedOff.get() && mayKeep()) await exclusively("sync", work);
 }
+
+export const sync = (): Promise<void> => whileConnected(() => syncRecords().then(pruneAttachments));
+export const prune = (): Promise<void> => whileConnected(pruneAttachments);

@@ -1,4 +1,4 @@
-// The service worker. It answers only with what the node has once answered: the files of the pages, the stored texts of messages,
+// The service worker. It answers only with what the node has once answered: the files of the pages, the stored texts and attachments of messages,
 // and without a working connection the page itself. It never sees the API. The build puts RELEASE and FILES before this.
 /* global RELEASE, FILES */
 const CACHE = `posthouse-files-${RELEASE}`;
@@ -6,7 +6,7 @@ const AREAS = /^\/((mail|calendar|contacts|tasks|notes|settings)(\/|$)|$)/;
 
 addEventListener("install", (event) => {
   // where the browser can, the API does not even wait for the worker to wake
-  const direct = ["/api/*", "/jmap/api", "/jmap/events", "/jmap/upload/*", "/jmap/download/*"];
+  const direct = ["/api/*", "/jmap/api", "/jmap/events", "/jmap/upload/*"];
   event.addRoutes?.(direct.map((pathname) => ({ condition: { urlPattern: { pathname } }, source: "network" })))?.catch(() => undefined);
   event.waitUntil(caches.open(CACHE).then((cache) => cache.addAll(FILES)).then(() => skipWaiting()));
 });
@@ -39,6 +39,9 @@ async function messageView(request) {
   return fetchOrStored(request, pathname, searchParams.has("remote") ? TIMEOUTS.remoteImages : TIMEOUTS.darkView);
 }
 
+/** An attachment never changes. Its query selects the media type and the disposition, so it must match too. */
+const attachment = async (request) => (await caches.match(request.url, { ignoreVary: true }).catch(() => undefined)) ?? fetch(request);
+
 addEventListener("fetch", (event) => {
   const { request } = event;
   const { origin, pathname } = new URL(request.url);
@@ -46,4 +49,6 @@ addEventListener("fetch", (event) => {
   if (FILES.includes(pathname)) event.respondWith(kept(pathname).then((answer) => answer ?? fetch(request)));
   else if (request.destination === "document" && AREAS.test(pathname)) event.respondWith(fetchOrStored(request, "/", TIMEOUTS.page));
   else if (request.destination === "iframe" && pathname.startsWith("/jmap/view/")) event.respondWith(messageView(request));
+  // The server refuses an attachment as a script or a style sheet, and so must the worker.
+  else if (["document", "iframe", "image"].includes(request.destination) && pathname.startsWith("/jmap/download/")) event.respondWith(attachment(request));
 });

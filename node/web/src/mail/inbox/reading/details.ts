@@ -41,7 +41,8 @@ export const DETAILS = [
   "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
 
-const storedDetails = async (accountId: string, id: string) => (await import("../../offline/shelf")).restoreDetails(accountId, id);
+const storedDetails = async (accountId: string, id: string) =>
+  (await (await import("../../offline/shelf")).restoreDetails(accountId, id)) ?? (await import("../../offline/attachments")).detailsWithAttachment(accountId, id);
 
 async function detailsOf(accountId: string, id: string): Promise<Details> {
   try {

@@ -1,3 +1,5 @@
+import "../../offline/attachment-links";
+
 import { useMutation } from "@tanstack/react-query";
 import { lazy, type MouseEvent, type ReactElement, useState } from "react";
 

@@ -2,9 +2,10 @@ import "../../more-styles";
 
 import { Modal } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
-import { type ReactElement, useState } from "react";
+import { type ReactElement, useEffect, useState } from "react";
 
 import { t } from "../../../shared/language";
+import { isUnavailable, storeAttachment } from "../../offline/attachments";
 import { useFocusBack } from "../../shell/focus";
 import { Icon, Tool } from "../../shell/icon";
 import type { ListedFile } from "./files";
@@ -13,6 +14,12 @@ interface Props { files: ListedFile[]; first: number; onClose: () => void }
 
 function Preview({ file: { name, type, address } }: { file: ListedFile }): ReactElement {
   const [hasFailed, setHasFailed] = useState(false);
+  const [isMissing, setIsMissing] = useState(false);
+  useEffect(() => {
+    storeAttachment(address);
+    void isUnavailable(address).then(setIsMissing);
+  }, [address]);
+  if (isMissing) return <p role="alert">{t("You are offline, and this is not stored in your browser.")} {t("Try again when you are online.")}</p>;
   if (hasFailed) return <p role="alert">{t("This file cannot be displayed.")}</p>;
   // Browsers do not display a PDF in a sandbox. The server sends the file inline only if it really is a PDF, and forbids scripts.
   return type === "application/pdf" ? <iframe src={address} title={name} /> : <img src={address} alt={name} onError={() => setHasFailed(true)} />;
