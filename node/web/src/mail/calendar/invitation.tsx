@@ -8,20 +8,23 @@ import { t } from "../../shared/language";
 import { useFolders } from "../groupware/folders";
 import { Failure, useAction } from "../groupware/parts";
 import { changing, create, findAll, FRESH, useFresh } from "../groupware/records";
-import type { Attached } from "../inbox/reading/details";
 import { Optional } from "../inbox/reading/optional";
-import { call } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
+import { withStored, WORKS_OFFLINE } from "../offline/fallback";
+import { readRecord } from "../offline/record-store";
+import { useStoredTime } from "../offline/stored-notice";
 import { timeZone } from "../preferences";
+import { reachable } from "../shell/state";
 import { Attachments } from "./attachments";
 import { answer, applyUpdate, removeEvent, seriesOf } from "./changes";
 import { addressOf, type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import { uninvitedAttendee } from "./forwarded";
 import { JoinMeeting } from "./join";
+import { OfflineInvitation } from "./offline-invitation";
+import { eventIn, invitationKey, type InvitationSource } from "./parse-invitation";
 import { ProposalDecision } from "./proposal-decision";
 import { eventOfCounter } from "./proposals";
-import { furtherCalendarFiles, isPublished, publishedEvents } from "./published";
 import { knownZone, localOf, timesIn } from "./time";
 import { UninvitedReply } from "./uninvited-reply";
 import { hoursText } from "./words";
@@ -29,24 +32,12 @@ import { hoursText } from "./words";
 const ProposeDialog = lazy(() => import("./propose-dialog"));
 const PublishedList = lazy(() => import("./published-list"));
 
-interface Props { accountId: string; sender: string; files: Attached[]; invitation: { uid: string; method: string | null; blobId: string } }
+interface Props extends InvitationSource { sender: string }
 
 /** So far, in milliseconds, a long event is held against others. */
 const MONTH = 31 * 86_400_000;
 
-/** The account for which the user handles the message as a delegate, or as the manager of a resource. */
-interface Owner { accountId: string; name: string; isResource: boolean }
-interface Parsed { parsed: Record<string, CalendarEvent[]> | null; receivedFor?: Record<string, Owner> }
-
-/** The event as the message has it. */
-async function eventIn({ accountId, files, invitation: { uid, method, blobId } }: Props): Promise<{ event: CalendarEvent | null; published: CalendarEvent[]; owner?: Owner }> {
-  const blobIds = [blobId, ...(isPublished(method) ? furtherCalendarFiles(files, blobId) : [])];
-  const { parsed, receivedFor } = await call<Parsed>("CalendarEvent/parse", { accountId, blobIds });
-  const published = isPublished(method) ? publishedEvents(Object.values(parsed ?? {}).flat()) : [];
-  return { event: parsed?.[blobId]?.find((event) => event.uid === uid && event.start) ?? null, published, owner: receivedFor?.[blobId] };
-}
-
-/** The same in the calendar: one date of its series, if the message is about one. */
+/** The event of the message in the calendar: one date of its series, if the message is about one. */
 async function eventOf(accountId: string, uid: string, sent: CalendarEvent | null | undefined, zone: string): Promise<CalendarEvent | null> {
   const [whole] = await findAll<CalendarEvent>(EVENT, accountId, { filter: { uid } });
   if (!whole || !sent?.recurrenceId) return whole ? { ...whole, accountId } : null;
@@ -70,7 +61,12 @@ export default function Invitation(props: Props) {
   const zone = knownZone(timeZone()) ?? "UTC";
   const { history } = useRouter();
   const { folders } = useFolders("Calendar");
-  const message = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
+  const message = useQuery({
+    queryKey: ["invitation", props.accountId, blobId, uid], staleTime: Infinity, ...WORKS_OFFLINE,
+    queryFn: ({ queryKey }) => withStored(queryKey, eventIn(props), () => readRecord(invitationKey(props))),
+  });
+  const isFromStorage = useStoredTime("invitation") !== undefined;
+  const isReachable = reachable.use();
   const { event: sent, published = [], owner } = message.data ?? {};
   // an invitation to a shared mailbox is answered in its calendar
   const accounts = owner ? [owner.accountId] : [props.accountId, ownAccount()];
@@ -93,6 +89,10 @@ export default function Invitation(props: Props) {
   const action = useAction();
   const [note, setNote] = useState("");
   const [isProposing, setProposing] = useState(false);
+  if ((isFromStorage || !isReachable) && !message.isPending && stored.data === undefined) {
+    const events = (published.length > 1 ? published : [sent]).filter((one): one is CalendarEvent => !!one && isReadable(one, zone));
+    return events.length > 0 ? <OfflineInvitation events={events} method={method} ownerName={owner?.name} zone={zone} /> : <Failure error={message.error} again={message.refetch} />;
+  }
   if (message.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
   if (published.length > 1) {
     const events = published.filter((one) => isReadable(one, zone)).sort((a, b) => timesIn(a, zone).from - timesIn(b, zone).from);

@@ -105,12 +105,15 @@ async function keepPages() {
   if (page.ok && mayKeep() && !signedOff.get()) await (await caches.open(PAGE)).put("/", page);
 }
 
+/** Returns a function to call when the stored messages have changed. */
 async function keepRecords() {
-  const { prune, sync, watchForChanges } = await import("./sync");
+  const { sync, syncMessages, watchForChanges } = await import("./sync");
   const schedule = later(1000, sync);
   watchForChanges(schedule);
-  onNews(["Email", "Mailbox"], later(2000, prune));
+  const scheduleMessages = later(1000, syncMessages);
+  onNews(["Email", "Mailbox"], scheduleMessages);
   schedule();
+  return scheduleMessages;
 }
 
 export async function keep() {
@@ -124,13 +127,13 @@ export async function keep() {
   keepLists();
   await removeOthers();
   let hasPages = false;
-  let records: Promise<void> | undefined;
+  let records: ReturnType<typeof keepRecords> | undefined;
   const refresh = later(2000, async () => {
     if (!reachable.get() || signedOff.get() || !mayKeep()) return;
     if (!hasPages) await keepPages().then(updatePush);
     hasPages = true;
-    await (records ??= keepRecords());
-    await keepBodies();
+    const scheduleMessages = await (records ??= keepRecords());
+    await keepBodies().finally(scheduleMessages);
   });
   arrived.subscribe(() => hasPages && refresh());
   // the pages were removed when the sign-on ended

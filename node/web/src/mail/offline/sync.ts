@@ -6,6 +6,7 @@ import { pruneAttachments } from "./attachments";
 import { exclusively } from "./record-store";
 import { mayKeep } from "./shelf";
 import { viewedMonths } from "./stored-events";
+import { syncInvitations } from "./sync-invitations";
 import { syncRecords } from "./sync-records";
 
 /** The date advances, and some changes cause no push event. */
@@ -28,4 +29,6 @@ async function whileConnected(work: () => Promise<void>): Promise<void> {
 }
 
 export const sync = (): Promise<void> => whileConnected(() => syncRecords().then(pruneAttachments));
-export const prune = (): Promise<void> => whileConnected(pruneAttachments);
+/** Updates what depends on the stored messages. */
+export const syncMessages = (): Promise<void> =>
+  whileConnected(() => pruneAttachments().then(syncInvitations));
