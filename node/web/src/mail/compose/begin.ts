@@ -17,6 +17,7 @@ import type { Address, Wish } from "./open";
 import { findOriginal } from "./original";
 import { idsOfNonDrafts, loadThread } from "./other-replies";
 import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
+import { withContentIds } from "./stored-images";
 import { quoteFromView } from "./stored-quote";
 import { identities, type Identity } from "./writers";
 
@@ -32,6 +33,8 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   quotedHtml?: string;
   isPrivate?: boolean;
   displayedBlobId?: string | null;
+  /** Only the beginning of the text is stored in the browser. */
+  isTruncated?: boolean;
   "header:Delivered-To:asText": string | null;
   "header:Importance:asText": string | null;
   "header:Disposition-Notification-To:asText": string | null;
@@ -49,10 +52,14 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const values = { fetchHTMLBodyValues: true, fetchTextBodyValues: isEdited };
   const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], ...values };
   const isReply = wish.kind === "reply" || wish.kind === "all";
-  const response = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && isReply ? asKept(wish, error) : Promise.reject(error)));
-  const got = isReply ? orStoredAfter(WRITING_TIMEOUT, response, async () => ((await storedView(wish)) ? asKept(wish, undefined) : undefined)) : response;
+  const response = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && !isEdited ? asKept(wish, error) : Promise.reject(error)));
+  const got = !isEdited ? orStoredAfter(WRITING_TIMEOUT, response, async () => ((await storedView(wish)) ? asKept(wish, undefined) : undefined)) : response;
   const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
+  if (source.isTruncated && wish.kind === "forward") {
+    notify({ text: t("Only the beginning of this message is stored in your browser, so it is forwarded as an attachment.") });
+    return begin({ ...wish, kind: "attach" });
+  }
   // The text and the attachments may be inside an S/MIME signature or winmail.dat.
   const displayed = source.displayedBlobId;
   if (displayed && !isDraft) {
@@ -66,7 +73,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, own, isInSent);
   if (source.isPrivate) draft.isPrivate = true;
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId, hasNewSender: false });
-  if (!state) draft.answers = { accountId, emailId: wish.emailId };
+  if (!state && isReply) draft.answers = { accountId, emailId: wish.emailId };
   if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
   const isForward = wish.kind === "forward" || wish.kind === "attach";
   const keyword = isForward ? "$forwarded" : "$answered";
@@ -77,7 +84,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
     draft.repliesTo = { accountId, emailId: wish.emailId, threadId: source.threadId, knownIds: idsOfNonDrafts(shown) };
   }
   if (isDraft) await linkToOriginal(draft, source.receivedAt);
-  return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward)];
+  return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward, !state)];
 }
 
 async function linkToOriginal(draft: Draft, savedAt: string): Promise<void> {
@@ -98,14 +105,19 @@ function asAttachment({ blobId, size, subject }: Source): MessageBody {
 
 const storedView = ({ accountId, emailId }: { accountId: string; emailId: string }) => globalThis.caches?.match(viewAddress(accountId, emailId), { ignoreSearch: true });
 
-/** Without the node, a message is answered as this browser has kept it for reading. */
-async function asKept({ accountId, emailId }: { accountId: string; emailId: string }, error: unknown): Promise<Got<Source>> {
+/** Without the node, a message is answered or forwarded as this browser has kept it for reading. */
+async function asKept({ kind, accountId, emailId }: Extract<Wish, { emailId: string }>, error: unknown): Promise<Got<Source>> {
   const header = accountOf(accountId).toldEmail(emailId);
   const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
   if (!header || !details) throw error;
   const view = await storedView({ accountId, emailId });
+  if (!view && kind === "forward") throw error;
   await loadSanitiser();
-  const source = { ...header, replyTo: details.replyTo, isPrivate: details.isPrivate, attachments: [], htmlBody: [], quotedHtml: quoteFromView((await view?.text()) ?? "") };
+  const text = (await view?.text()) ?? "";
+  // The blobs of another account would have to be downloaded, which must not prevent a reply.
+  const { html, images } = kind === "forward" ? withContentIds(text, randomId()) : { html: text, images: [] };
+  const attachments = kind === "forward" ? [...details.files, ...images] : [];
+  const source = { size: 0, ...details, ...header, attachments, htmlBody: [], quotedHtml: quoteFromView(html), isTruncated: /^[^>]*><html[^>]* data-cut>/.test(text) };
   return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
 }
 
@@ -156,14 +168,14 @@ function answer(kind: string, source: Source, identity: Identity, own: Identity[
 }
 
 /** A part is a picture of the text if the text names it, whatever it says of itself. Blobs belong to an account, so those of another are fetched. */
-async function takePieces(draft: Draft, source: MessageBody, accountId: string, withFiles: boolean): Promise<Map<string, Blob>> {
+async function takePieces(draft: Draft, source: MessageBody, accountId: string, withFiles: boolean, isOffline: boolean): Promise<Map<string, Blob>> {
   const bytes = new Map<string, Blob>();
   const parts = [...source.attachments, ...source.htmlBody.filter(({ type }) => !type.startsWith("text/"))];
   const take = async ({ blobId, name, type, size, cid }: Part): Promise<Piece[]> => {
     const isNamed = !!cid && !draft.isPlain && draft.body.includes(`data-cid="${cid}"`);
     if (!isNamed && !withFiles) return [];
     const piece = { key: randomId(), name: name ?? (type === "message/rfc822" ? `${t("Message")}.eml` : type === "text/calendar" ? "invite.ics" : t("attachment")), type, size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
-    if (isNamed || !piece.blobId) {
+    if ((isNamed && !isOffline) || !piece.blobId) {
       const fetched = await (await ask(downloadAddress(accountId, blobId, piece.name, type))).blob();
       // browsers know a picture by its bytes
       bytes.set(piece.key, fetched.slice(0, fetched.size, isNamed && !isPicture(type) ? "image/png" : type));

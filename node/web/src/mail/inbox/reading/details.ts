@@ -34,10 +34,14 @@ export interface Details extends Content {
   "header:Disposition-Notification-To:asAddresses"?: Address[] | null;
   oneClickUnsubscribe?: string | null;
   isPrivate?: boolean;
+  size?: number;
+  messageId?: string[] | null;
+  references?: string[] | null;
 }
 export const DETAILS = [
   "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation", "isPrivate",
   "header:Content-Type:asText", "importance", "header:List-Unsubscribe:asURLs",
+  "size", "messageId", "references",
   "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
 
