@@ -1,5 +1,4 @@
 // Tests drafts in shared and delegated mailboxes, the Outbox, and writing on a poor connection.
-import { connect, createServer } from "node:net";
 import { after, before } from "node:test";
 
 import { assertAccessible, launch, shot } from "./browser.js";
@@ -8,6 +7,7 @@ import { OUTLOOK, picture } from "./letters.js";
 import { newUsers } from "./new-users.js";
 import { reader, until, URL } from "./reading.js";
 import { defer, expect, scenario } from "./scenario.js";
+import { startStallingProxy } from "./stalling-proxy.js";
 
 const PHONE = { width: 390, height: 780 };
 const SECOND_REPLY = "Bob Example replied while you were writing.";
@@ -277,32 +277,6 @@ scenario("on a phone, Back closes the editor, and unsent messages wait in the Ou
   await expect(page.locator(".compose-outbox")).toHaveCount(0);
   expect((await anna.subjectsIn("sent")).sort()).toEqual(["Corrected", "First"]);
 });
-
-/** Starts an HTTP proxy for the node under test. After `stall()`, it accepts connections but passes no data. */
-async function startStallingProxy() {
-  const { hostname, port } = new globalThis.URL(URL);
-  const sockets = [];
-  let isStalled = false;
-  const server = createServer((client) => {
-    const upstream = connect(Number(port), hostname);
-    for (const socket of [client, upstream]) sockets.push(socket.on("error", () => undefined));
-    client.once("data", () => {
-      client.write("HTTP/1.1 200 OK\r\n\r\n");
-      client.on("data", (data) => isStalled || upstream.write(data));
-      upstream.on("data", (data) => isStalled || client.write(data));
-    });
-    upstream.on("close", () => isStalled || client.end());
-  });
-  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-  defer(() => {
-    sockets.forEach((socket) => socket.destroy());
-    server.close();
-  });
-  return {
-    proxy: { server: `http://127.0.0.1:${server.address().port}`, bypass: "<-loopback>" },
-    stall: () => (isStalled = true),
-  };
-}
 
 /** The details of a message are stored after its body. */
 const hasStoredMessage = (page) =>
