@@ -769,6 +769,12 @@ settings! {
     /// What all users see of each colleague's default calendar: `busy` (free/busy times only) or
     /// `read` (the details of all events that are not private).
     CALENDAR_DEFAULT_PERMISSION = "calendar.default_permission", SettingType::Choice { of: &["busy", "read"] }, "\"busy\"", since 56;
+    /// Maximum number of Internet calendars to which a user can subscribe. With 0, users' calendars
+    /// are no longer refreshed either. It does not apply to the calendars of a domain.
+    INTERNET_CALENDARS_PER_USER = "calendar.internet_calendars_per_user", integer(0, 100), "20", since 62;
+    /// Internal networks from which Internet calendars may be downloaded. Every user can then make
+    /// the nodes send HTTP requests to these addresses.
+    INTERNET_CALENDAR_NETWORKS = "calendar.internet_calendar_networks", SettingType::Networks { max: 4096 }, "\"\"", since 62;
     /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one LDAP search of the global address list, in seconds.

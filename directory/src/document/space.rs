@@ -247,6 +247,9 @@ document_spaces! {
     ReplyPresence: "reply presence", "presence mark", 61, Account;
     /// What the members of a team inbox share, such as the signature. Key: account id, then a name.
     TeamSetting: "team setting", "team inbox setting", 61, Account;
+    /// A subscription to an Internet calendar. Only stores hold this space. Key: account id, then
+    /// the slug of the calendar, 16 bytes each.
+    InternetCalendar: "internet calendar", "Internet calendar", 62, Account;
     /// The working hours of a user, a resource or a shared mailbox. Only stores hold this space.
     /// Key: account.
     WorkingHours: "working hours", "working hours setting", 63, Account;

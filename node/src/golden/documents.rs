@@ -151,6 +151,9 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
         DocumentSpace::PushSubscription => vec![json::<posthouse_push::Subscription>("")],
+        DocumentSpace::InternetCalendar => {
+            vec![json::<posthouse_internet_calendars::Subscription>("")]
+        }
         DocumentSpace::TlsPolicy => vec![json::<posthouse_mta::PartnerTls>("")],
         DocumentSpace::Journaling => vec![json::<posthouse_mta::Journaling>("")],
         DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],

@@ -36,6 +36,7 @@ mod group_activity;
 mod groups;
 mod http_proxy;
 mod imports;
+mod internet_calendars;
 mod jobs;
 mod leavers;
 mod login_failures;
@@ -140,6 +141,7 @@ pub use imports::{
     MigrationUserRow, MigrationUserTable, RowKind, RowState, TABLE_TOO_LARGE, TableReading,
     TableText, UserTable,
 };
+pub use internet_calendars::{InternetCalendarInput, InternetCalendarView};
 pub use jobs::{BackgroundJob, BackgroundJobList, BackgroundJobState};
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
 pub use login_failures::{FailureList, FailureView};

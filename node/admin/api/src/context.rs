@@ -38,6 +38,8 @@ pub struct HttpContext {
     pub stores: Stores,
     /// Calendars, task lists, notebooks and address books.
     pub calendar: Arc<CalendarService>,
+    /// The subscriptions to Internet calendars.
+    pub internet_calendars: Arc<posthouse_internet_calendars::InternetCalendars>,
     /// Recently read mailbox usage.
     pub usage_cache: UsageCache,
     /// Certificates of this node's listeners.

@@ -7,11 +7,11 @@ use posthouse_datadir::notice::SetupNotice;
 use crate::{
     CliSession, Target, alerts, aliases, api_tokens, appearance, archive, audit, auth, calendars,
     certificate, clock, cluster, connections, contacts, demo, devices, directory, disclaimers,
-    domains, etrn, export, floating_address, groups, http_proxy, journaling, log, mail, mail_flow,
-    migration, networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue,
-    recover, recoverable_items, relay, resolve, resources, retained_mailboxes, retention,
-    selfcheck, settings, setup_notice, sharing, sources, status, stores, support_bundle, templates,
-    tls_policies, users,
+    domains, etrn, export, floating_address, groups, http_proxy, internet_calendars, journaling,
+    log, mail, mail_flow, migration, networks_and_times, newsgroups, notice_languages, outlook,
+    quarantine, queue, recover, recoverable_items, relay, resolve, resources, retained_mailboxes,
+    retention, selfcheck, settings, setup_notice, sharing, sources, status, stores, support_bundle,
+    templates, tls_policies, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -54,6 +54,8 @@ pub enum ApiCommand {
     /// Import, export and publish users' calendars, task lists, notebooks and address books.
     #[command(subcommand)]
     Calendar(calendars::CalendarCommand),
+    /// Subscribe a domain to Internet calendars, such as public holidays.
+    InternetCalendar(internet_calendars::InternetCalendarArguments),
     /// List and recover the deleted items of a mailbox, and see who deleted them.
     #[command(subcommand)]
     #[command(name = "recoverable-items", alias = "bin")]
@@ -257,6 +259,9 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Alias(command) => aliases::alias(&session()?, command).await,
         ApiCommand::Contact(command) => contacts::contact(&session()?, command).await,
         ApiCommand::Calendar(command) => calendars::calendar(&session()?, command).await,
+        ApiCommand::InternetCalendar(arguments) => {
+            internet_calendars::run(&session()?, arguments).await
+        }
         ApiCommand::Bin(command) => recoverable_items::run(&session()?, command).await,
         ApiCommand::Folder(command) => sharing::folder(&session()?, command).await,
         ApiCommand::Delegate(command) => sharing::delegate(&session()?, command).await,

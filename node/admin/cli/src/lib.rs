@@ -57,6 +57,7 @@ mod forwards;
 mod groups;
 mod http_proxy;
 mod input_file;
+mod internet_calendars;
 mod jobs;
 mod journaling;
 mod leavers;

@@ -367,7 +367,7 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
 }
 
 /// Returns the id of the named domain or, without a name, of the primary domain.
-async fn domain(session: &CliSession, name: Option<&str>) -> Result<Uuid> {
+pub(super) async fn domain(session: &CliSession, name: Option<&str>) -> Result<Uuid> {
     if let Some(name) = name {
         return session.uuid("domains", name).await;
     }

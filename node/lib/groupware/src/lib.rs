@@ -16,6 +16,7 @@
 //! | Files that are attached to events | [`attachment`] |
 //! | Events for the dates of contacts | [`birthdays`] |
 //! | Concurrent edits | [`three_way`] |
+//! | Internet calendars | [`feed`] |
 //! | Shared calendars | [`sharing`] |
 //! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
@@ -32,6 +33,7 @@ mod date_time;
 mod describe;
 mod duplicates;
 mod expand;
+pub mod feed;
 mod file;
 pub mod filter;
 pub mod free_busy;

@@ -140,7 +140,7 @@ pub fn with_owner_alarms(new: &Calendar<'_>, stored: &Calendar<'_>, zones: &Time
     changed.to_bytes()
 }
 
-fn remove_alarms(part: &mut IcalCst<'_>) {
+pub(crate) fn remove_alarms(part: &mut IcalCst<'_>) {
     part.items.retain(|item| match item {
         IcalItem::Component(inner) => !Component(inner).is("VALARM"),
         _ => true,

@@ -13,6 +13,7 @@ use posthouse_certificates::http_challenge_response;
 use posthouse_dav::{DavContext, DavState};
 use posthouse_ews::Ews;
 use posthouse_http::Peer;
+use posthouse_internet_calendars::{HttpTransport, InternetCalendars};
 use posthouse_items::ItemService;
 use posthouse_jmap::{JmapContext, JmapSharedState};
 use posthouse_jobs::NodeState;
@@ -151,11 +152,14 @@ pub(super) fn api_context(
     let (bound, retrying) = (components.bound.clone(), unbound.clone());
     let config = node.config.clone();
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    let calendar = calendar_service(node, &components.mta);
+    let transport = Arc::new(HttpTransport::new(components.resolver.clone()));
     Ok(HttpContext {
         directory,
         auth,
         stores,
-        calendar: calendar_service(node, &components.mta),
+        internet_calendars: Arc::new(InternetCalendars::new(calendar.clone(), transport)),
+        calendar,
         usage_cache: Default::default(),
         tls: tls.clone(),
         host: node.config.host.clone(),

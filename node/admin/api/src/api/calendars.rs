@@ -4,6 +4,7 @@
 mod entries;
 mod export;
 mod import;
+mod internet;
 pub(super) mod naming;
 mod publication;
 mod url;

@@ -29,6 +29,7 @@ use posthouse_directory::{
     User, new_id,
 };
 use posthouse_http::Peer;
+use posthouse_internet_calendars::{InternetCalendars, NoTransport};
 use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
 use tower::ServiceExt;
@@ -180,6 +181,10 @@ impl TestNode {
             directory,
             auth,
             stores,
+            internet_calendars: Arc::new(InternetCalendars::new(
+                calendar.clone(),
+                Arc::new(NoTransport),
+            )),
             calendar,
             started: env.clock.now(),
             env,

@@ -20,6 +20,7 @@ use posthouse_dav::DavContext;
 use posthouse_devices::DeviceService;
 use posthouse_ews::Ews;
 use posthouse_http::{WebUi, with_activesync, with_dav, with_ews};
+use posthouse_internet_calendars::{InternetCalendars, NoTransport};
 use posthouse_jmap::{JmapContext, RemoteImageClient};
 use posthouse_push::{PushClient, PushService};
 use posthouse_testkit::{HOST, Services, TestNode};
@@ -75,6 +76,10 @@ fn api_context(node: &TestNode, services: &Services) -> HttpContext {
         auth: auth.clone(),
         stores: node.stores.clone(),
         calendar: services.calendar.clone(),
+        internet_calendars: Arc::new(InternetCalendars::new(
+            services.calendar.clone(),
+            Arc::new(NoTransport),
+        )),
         started: node.env.clock.now(),
         env: node.env.clone(),
         host: HOST.into(),

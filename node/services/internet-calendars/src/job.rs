@@ -1,0 +1,70 @@
+//! Refreshes the subscriptions that are due. Each node handles the stores that it leads.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{StreamExt, stream};
+use posthouse_directory::{AccountId, Document};
+use posthouse_documents::DocumentSet;
+use posthouse_jobs::{Job, fail_run};
+
+use crate::{
+    InternetCalendars, LEVEL, Subscription, SubscriptionError, subscription::SubscriptionKey,
+};
+
+const INTERVAL: Duration = Duration::from_secs(5 * 60);
+const CONCURRENT_REFRESHES: usize = 4;
+
+impl InternetCalendars {
+    /// Runs until the future is dropped.
+    pub async fn run(self: Arc<Self>) {
+        let mut job = Job::every(INTERVAL, &self.calendar.env);
+        while job.next_run().await {
+            self.refresh_due().await;
+        }
+    }
+
+    /// Performs one run of the job. Only errors of a store fail it, and not those of a download.
+    pub async fn refresh_due(&self) {
+        let directory = &self.calendar.directory;
+        let stores = &self.calendar.stores;
+        if stores.level() < LEVEL {
+            return;
+        }
+        let mut refreshes = Vec::new();
+        for store in stores.led_stores() {
+            match DocumentSet::of_store(directory, stores, store, Subscription::SPACE).await {
+                Ok(set) => {
+                    for (key, subscription) in set.get_all::<Subscription>() {
+                        if self.needs_refresh(key, &subscription) {
+                            refreshes.push(self.refresh_if_due(key));
+                        }
+                    }
+                }
+                Err(error) => fail_run(error),
+            }
+        }
+        let mut results = stream::iter(refreshes).buffer_unordered(CONCURRENT_REFRESHES);
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(()) | Err(SubscriptionError::InProgress) => {}
+                Err(error) => fail_run(error),
+            }
+        }
+    }
+
+    /// The retained mailbox of a removed user keeps its subscriptions, but nobody reads them.
+    fn needs_refresh(&self, key: SubscriptionKey, subscription: &Subscription) -> bool {
+        let owner = self.calendar.directory.account(AccountId(key.0));
+        subscription.is_due(self.now()) && owner.is_some_and(|owner| self.limit(&owner) > 0)
+    }
+
+    /// Reads the subscription again, because it may have waited for other downloads.
+    async fn refresh_if_due(&self, key: SubscriptionKey) -> Result<(), SubscriptionError> {
+        match self.load(key).await? {
+            Some((subscription, version)) if subscription.is_due(self.now()) => {
+                self.claim_and_refresh(key, subscription, version).await
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Subscriptions to Internet calendars. See `docs/decisions/0057-internet-calendars.md`.
+//!
+//! A subscription is a managed calendar and a [`Subscription`] document in the same mailbox. A
+//! domain's subscription belongs to the mailbox of its public folders.
+//!
+//! The URL may contain a secret. No error, log entry or result of this crate includes more of it
+//! than the host name.
+#![forbid(unsafe_code)]
+
+mod download;
+mod error;
+mod feed_url;
+mod job;
+mod refresh;
+mod subscribe;
+mod subscription;
+mod transport;
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_calendar::CalendarService;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::AccountId;
+use posthouse_documents::MailboxDocuments;
+
+pub use error::{FeedError, SubscriptionError};
+pub use subscribe::{InternetCalendar, NewSubscription};
+pub use subscription::Subscription;
+pub use transport::{FeedTransport, HttpTransport, NoTransport};
+
+/// The cluster level from which every node treats a subscribed calendar as read-only.
+const LEVEL: u32 = 62;
+/// The time for one download, including name resolution and all redirects.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The service for Internet calendars. Each node has one instance.
+pub struct InternetCalendars {
+    calendar: Arc<CalendarService>,
+    transport: Arc<dyn FeedTransport>,
+    timeout: Duration,
+    /// The accounts for which this node is adding a subscription.
+    subscribing: Mutex<HashSet<AccountId>>,
+}
+
+impl InternetCalendars {
+    pub fn new(calendar: Arc<CalendarService>, transport: Arc<dyn FeedTransport>) -> Self {
+        Self { calendar, transport, timeout: DOWNLOAD_TIMEOUT, subscribing: Mutex::default() }
+    }
+
+    /// Replaces the time limit of a download.
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.calendar.directory, &self.calendar.stores, owner)
+    }
+
+    fn now(&self) -> Timestamp {
+        self.calendar.env.clock.now()
+    }
+}
