@@ -5008,6 +5008,58 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/internet-calendars": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the caller's Internet calendars. */
+        get: operations["list_own_internet_calendars"];
+        put?: never;
+        /** Subscribes the caller to an Internet calendar, provided that it can be downloaded. */
+        post: operations["add_own_internet_calendar"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/internet-calendars/{calendar}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Unsubscribes the caller from an Internet calendar, and removes its events. */
+        delete: operations["remove_own_internet_calendar"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/internet-calendars/{calendar}/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Refreshes one of the caller's Internet calendars now. A failed download is reported in `error`. */
+        post: operations["refresh_own_internet_calendar"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/keeping": {
         parameters: {
             query?: never;
@@ -7203,6 +7255,61 @@ export interface paths {
         post?: never;
         /** Revokes a share of a user's folder. */
         delete: operations["unshare_user_folder"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/internet-calendars": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the Internet calendars of a user, a shared mailbox or a domain's public folders. */
+        get: operations["list_user_internet_calendars"];
+        put?: never;
+        /**
+         * Subscribes a mailbox to an Internet calendar, provided that it can be downloaded. To subscribe a
+         *     whole domain, pass the mailbox that `POST /domains/{id}/public-folders` returns.
+         */
+        post: operations["add_user_internet_calendar"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/internet-calendars/{calendar}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Unsubscribes a mailbox from an Internet calendar, and removes its events. */
+        delete: operations["remove_user_internet_calendar"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/internet-calendars/{calendar}/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Refreshes an Internet calendar of a mailbox now. A failed download is reported in `error`. */
+        post: operations["refresh_user_internet_calendar"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -11310,6 +11417,41 @@ export interface components {
             state: string;
             /** @description The version of the release. */
             version: string;
+        };
+        /** @description A new subscription to an Internet calendar. */
+        InternetCalendarInput: {
+            /** @description The colour, as `#rrggbb`. */
+            colour?: string | null;
+            /** @description The display name. */
+            name: string;
+            /** @description The `https`, `http` or `webcal` URL of an iCalendar file. */
+            url: string;
+        };
+        /** @description A subscribed Internet calendar. Its URL is never returned, because it may contain a secret. */
+        InternetCalendarView: {
+            /** @description The reason why the last refresh failed, if it did. */
+            error?: string | null;
+            /**
+             * Format: int32
+             * @description The number of events.
+             */
+            events: number;
+            /** @description The host name in the URL. */
+            host: string;
+            /** @description The collection ID, with which the calendar can also be renamed and shared. */
+            id: string;
+            /** @description The display name. */
+            name: string;
+            /**
+             * Format: int64
+             * @description The time of the last successful refresh, in milliseconds since the Unix epoch.
+             */
+            refreshed?: number | null;
+            /**
+             * Format: int32
+             * @description The number of entries that were left out: tasks, notes and unreadable events.
+             */
+            skipped: number;
         };
         /** @description An invite to create. */
         InviteInput: {
@@ -28205,6 +28347,125 @@ export interface operations {
             };
         };
     };
+    list_own_internet_calendars: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_own_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InternetCalendarInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_own_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                calendar: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Unsubscribed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    refresh_own_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                calendar: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_keeping: {
         parameters: {
             query?: never;
@@ -33205,6 +33466,131 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_user_internet_calendars: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_user_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InternetCalendarInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_user_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                calendar: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Unsubscribed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    refresh_user_internet_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                calendar: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InternetCalendarView"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
