@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useDomains } from "../parts/accounts";
+import { InternetCalendars } from "../parts/internet-calendars";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { Calendars } from "../../shared/parts/sharing/calendars";
@@ -35,6 +36,7 @@ function OfDomain({ id }: { id: string }) {
       {({ mailbox }) => mailbox ? (
         <Stack gap="lg">
           <Calendars home={`/users/${mailbox}`} />
+          <InternetCalendars home={`/users/${mailbox}`} />
           <MailFolders home={`/users/${mailbox}`} kind="public" />
         </Stack>
       ) : (

@@ -14,7 +14,7 @@ export const KEYWORDS: Record<string, string> = {
   "/resources": "rooms, resources, equipment, meeting room, booking, Räume, Ressourcen, Raumpostfach, Buchung",
   "/mailing-lists": "newsletter, moderation, subscribe, unsubscribe, Mailman, Mailingliste, Abonnenten",
   "/shared-mailboxes": "shared mailbox, team mailbox, Full Access, freigegebenes Postfach, Funktionspostfach, Gruppenpostfach, Vollzugriff",
-  "/public-folders": "public folders, public calendar, company holidays, Feiertage, öffentliche Ordner",
+  "/public-folders": "public folders, public calendar, company holidays, Internet calendars, webcal, ICS, Feiertage, Internetkalender, öffentliche Ordner",
   "/kept": "retained mailboxes, inactive mailbox, deleted user, leaver, offboarding, inaktives Postfach, gelöschter Benutzer, Austritt",
   "/devices": "ActiveSync, EAS, phone, smartphone, tablet, iPhone, iPad, Android, lost phone, remote wipe, quarantine, MDM, protocol trace, Mobilgeräte, Handy, Telefon, Fernlöschung, Quarantäne",
   "/outlook": "Outlook profile, Group Policy, GPO, PRF, free/busy, availability, Outlook-Profil, Gruppenrichtlinie, Frei/Gebucht, Verfügbarkeit",

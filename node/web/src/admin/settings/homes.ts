@@ -155,6 +155,10 @@ export const SECTIONS: Section[] = [
     "calendar.default_permission": [t("Default calendar permission"), t("This is what all users see of each colleague’s default calendar. Private events appear only as busy time.")],
     "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],
   } },
+  { at: "/limits", title: t("Internet calendars"), settings: {
+    "calendar.internet_calendars_per_user": [t("Maximum Internet calendars per user"), t("With 0, users cannot subscribe, and their calendars are no longer refreshed. The calendars of a domain are not affected.")],
+    "calendar.internet_calendar_networks": [t("Internal networks for Internet calendars"), t("Calendars are downloaded only from public addresses and from these networks. Every user can make the nodes send requests to them.")],
+  } },
   { at: "/limits", title: t("Connections"), settings: {
     "sessions.per_address": [t("Maximum connections per IP address or user"), t("This limit applies to each service. Connections that have signed in do not count towards the limit of the IP address.")],
     "sessions.total": [t("Maximum connections per service"), ""],

@@ -7,6 +7,7 @@ import { t } from "../../shared/language";
 import { ownAccount } from "../jmap/session";
 import { Recoverable } from "../recoverable";
 import { Icon, Tool } from "../shell/icon";
+import { ColourChoice } from "./colour-choice";
 import { changeFolder, colours, type Folder, type FolderType, hasDefaultName, keyOf } from "./folders";
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
 import { attempt, changing, create, destroy, difference } from "./records";
@@ -14,8 +15,16 @@ import { UnavailableAccounts } from "./unavailable-accounts";
 
 const ImportDialog = lazy(() => import("./import"));
 const Sharing = lazy(() => import("./sharing"));
+const internetCalendar = () => import("./internet-calendar");
+const SubscribeDialog = lazy(async () => ({ default: (await internetCalendar()).SubscribeDialog }));
+const StatusDialog = lazy(async () => ({ default: (await internetCalendar()).StatusDialog }));
+const UnsubscribeDialog = lazy(async () => ({ default: (await internetCalendar()).UnsubscribeDialog }));
+// The sidebar must still appear if this cannot be loaded.
+const RefreshWarning = lazy(async () => ({ default: (await internetCalendar().catch(() => undefined))?.RefreshWarning ?? (() => null) }));
 
-type Asked = { what: "edit"; folder?: Folder } | { what: "remove" | "share" | "import"; folder: Folder };
+const isInternetCalendar = (folder: Folder): boolean => folder.isOwn && folder.managedKind === "subscription";
+
+type Asked = { what: "edit" | "subscribe"; folder?: Folder } | { what: "remove" | "share" | "import" | "status" | "unsubscribe"; folder: Folder };
 
 const Closes = createContext(() => {});
 /** For what stands at the side: gives way to the rest after a choice. */
@@ -61,7 +70,13 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
     <Closes value={() => setOpen(false)}>
       {side}
       <div className="gw-heading"><h2>{words.all}</h2><Tool icon="plus" label={words.add} onClick={() => ask({ what: "edit" })} /></div>
-      {rows(folders.filter((folder) => folder.isOwn))}
+      {rows(folders.filter((folder) => folder.isOwn && !isInternetCalendar(folder)))}
+      {type === "Calendar" && (
+        <>
+          <div className="gw-heading"><h2>{t("Internet calendars")}</h2><Tool icon="plus" label={t("Subscribe to a calendar")} onClick={() => ask({ what: "subscribe" })} /></div>
+          {rows(folders.filter(isInternetCalendar))}
+        </>
+      )}
       {shared.length > 0 && <><div className="gw-heading"><h2>{t("Shared with you")}</h2></div>{rows(shared)}</>}
       <UnavailableAccounts type={type} />
       {below}
@@ -93,6 +108,9 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
         </AskToRemove>
       )}
       {asked?.what === "import" && <Suspense><ImportDialog type={type} folder={asked.folder} onClose={close} /></Suspense>}
+      {asked?.what === "subscribe" && <Suspense><SubscribeDialog count={folders.length} onClose={close} /></Suspense>}
+      {asked?.what === "status" && <Suspense><StatusDialog folder={asked.folder} onClose={close} /></Suspense>}
+      {asked?.what === "unsubscribe" && <Suspense><UnsubscribeDialog folder={asked.folder} onClose={close} /></Suspense>}
       {asked?.what === "share" && <Suspense><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}
     </div>
   );
@@ -106,6 +124,7 @@ function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { f
     <span className="gw-folder-name">
       <span dir="auto">{title}</span>
       {!folder.isOwn && <small><bdi>{detail}</bdi>{right && ` · ${right}`}</small>}
+      {isInternetCalendar(folder) && <Suspense><RefreshWarning folder={folder} /></Suspense>}
     </span>
   );
   return (
@@ -126,8 +145,10 @@ function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { f
           <Menu.Dropdown>
             <Menu.Item onClick={() => ask({ what: "edit", folder })}>{type === "AddressBook" ? t("Rename") : t("Name and colour")}</Menu.Item>
             {folder.myRights.mayShare && <Menu.Item onClick={() => ask({ what: "share", folder })}>{t("Share")}</Menu.Item>}
-            {folder.isOwn && <Menu.Item onClick={() => ask({ what: "import", folder })}>{t("Import or export")}</Menu.Item>}
-            {folder.myRights.mayDelete && !folder.isDefault && <Menu.Item onClick={() => ask({ what: "remove", folder })}>{t("Delete")}</Menu.Item>}
+            {isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "status", folder })}>{t("Status and refresh")}</Menu.Item>}
+            {isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "unsubscribe", folder })}>{t("Unsubscribe|from a calendar")}</Menu.Item>}
+            {folder.isOwn && !folder.managedKind && <Menu.Item onClick={() => ask({ what: "import", folder })}>{t("Import or export")}</Menu.Item>}
+            {folder.myRights.mayDelete && !folder.isDefault && !isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "remove", folder })}>{t("Delete")}</Menu.Item>}
           </Menu.Dropdown>
         </Menu>
       )}
@@ -152,13 +173,7 @@ function FolderEditor({ type, folder, count, onMade, onClose }: { type: FolderTy
     <Dialog title={folder?.label ?? wordsOf(type).add} onClose={onClose}>
       <Form onSubmit={() => action.run(save)}>
         <TextInput label={t("Name")} required withAsterisk={false} dir="auto" data-autofocus value={now.name} onChange={(event) => setNow({ ...now, name: event.target.value })} />
-        {type !== "AddressBook" && (
-          <div role="radiogroup" aria-label={t("Colour")} className="gw-colours">
-            {colours().map(([color, name]) => (
-              <input key={color} type="radio" name="colour" aria-label={name} title={name} style={tinted(color)} checked={now.color === color} onChange={() => setNow({ ...now, color })} />
-            ))}
-          </div>
-        )}
+        {type !== "AddressBook" && <ColourChoice value={now.color} onChange={(color) => setNow({ ...now, color })} />}
         <FormEnd action={action} onCancel={onClose} />
       </Form>
     </Dialog>
