@@ -235,9 +235,10 @@ async fn restore_scheduled(
     host: &str,
 ) -> Result<()> {
     let now = parts.env.clock.now();
+    let NodeState { directory, stores, .. } = parts;
     for skipped in scheduled.restore(store, now).await? {
         let notice =
-            unsent_notice(&parts.directory, host, now, &skipped, UnsentReason::NotRestored);
+            unsent_notice(directory, stores, host, now, &skipped, UnsentReason::NotRestored).await;
         // The store refuses the notice if the mailbox is full or its owner was deleted.
         match StoreClient::new(store).deliver_once(notice).await {
             Err(CallError::Refused(refusal)) => {

@@ -146,7 +146,7 @@ async fn check_mailbox(
             Err(CallError::Refused(_)) => return Ok(()),
             Err(error) => return Err(error.to_string()),
         };
-    let texts = Catalogue::for_account(directory, account.id);
+    let texts = Catalogue::for_account(directory, &parts.stores, account.id).await;
     let threshold = directory.integer(key::QUOTA_WARNING_PERCENT);
     let Some(text) = warning_text(&texts, quota, usage, threshold) else { return Ok(()) };
     let subject = texts.get(Text::QuotaSubject);

@@ -8,7 +8,10 @@ mod tests;
 mod texts;
 mod translation;
 
-use posthouse_directory::{AccountId, Directory, NoticeTranslation, Preferences};
+use posthouse_directory::{AccountId, Directory, DocumentSpace, NoticeTranslation, Preferences};
+use posthouse_documents::MailboxDocuments;
+use posthouse_mailbox::shared_store;
+use posthouse_store::{MailboxId, Stores};
 
 use crate::template;
 
@@ -30,10 +33,14 @@ pub struct Catalogue {
 
 impl Catalogue {
     /// Returns the texts in the language that the user has chosen in webmail, or else in the default
-    /// language of the user's domain or of the server.
-    pub fn for_account(directory: &Directory, account: AccountId) -> Self {
-        let preferences = directory.get(account).ok().flatten().unwrap_or_default();
-        Self::for_preferences(directory, account, &preferences)
+    /// language of the user's domain or of the server. A notice does not wait for an unreachable
+    /// mailbox, and is then in the default language.
+    pub async fn for_account(directory: &Directory, stores: &Stores, account: AccountId) -> Self {
+        let stores = shared_store(stores, MailboxId(account.0));
+        let documents = MailboxDocuments::new(directory, &stores, account);
+        let stored = documents.load_cached(DocumentSpace::Preferences).await.ok();
+        let preferences = stored.and_then(|stored| stored.get(account).ok().flatten());
+        Self::for_preferences(directory, account, &preferences.unwrap_or_default())
     }
 
     /// Like [`Self::for_account`], for a caller that has read the user's preferences.
@@ -50,9 +57,9 @@ impl Catalogue {
 
     /// Returns the texts for the reader at an email address. External addresses get English, because
     /// the server knows nothing about their language.
-    pub fn for_address(directory: &Directory, address: &str) -> Self {
+    pub async fn for_address(directory: &Directory, stores: &Stores, address: &str) -> Self {
         if let Some(owner) = directory.address_owner(address) {
-            return Self::for_account(directory, owner.id);
+            return Self::for_account(directory, stores, owner.id).await;
         }
         let domain = address.rsplit_once('@').and_then(|(_, host)| directory.domain_by_name(host));
         let default = domain.and_then(|domain| directory.appearance(domain.id).language);

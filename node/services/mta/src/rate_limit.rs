@@ -318,7 +318,7 @@ impl OutboundLimiter {
     /// Sends a notification in the user's language to the user and the postmaster, through the spool.
     async fn notify(&self, window: RateWindow, (subject, text): (Text, Text), count: u64) {
         let account = window.account;
-        let texts = Catalogue::for_account(&self.directory, account);
+        let texts = Catalogue::for_account(&self.directory, &self.stores, account).await;
         let period =
             texts.get(if window.length == HOUR { Text::PeriodHour } else { Text::PeriodDay });
         let (name, count) = (self.name(account), count.to_string());

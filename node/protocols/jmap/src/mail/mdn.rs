@@ -110,16 +110,18 @@ async fn send_one(
     let (context, viewer) = (call.context.clone(), &call.viewer);
     // The key lets the store discard a retry of a submission whose outcome was unknown.
     let key = blake3::keyed_hash(&email.body.0, spec.from.as_bytes());
+    let header = original.clone();
+    spec.to =
+        run_blocking(&context, viewer, move || mdn_recipients(&Header::parse(&header))).await?;
+    let not_requested = || SetError::new("notFound", "the message does not request a read receipt");
+    let reader = spec.to.first().ok_or_else(not_requested)?;
+    spec.texts = Catalogue::for_address(&context.directory, &context.stores, reader).await;
     let build = move || {
-        spec.to = mdn_recipients(&Header::parse(&original));
-        spec.texts = Catalogue::for_address(&context.directory, spec.to.first()?);
         spec.id = context.env.random.u128();
         let message = ParsedMessage::parse(build_mdn(&spec, &original).into());
-        Some((spec.to, parse::to_object(&message).unwrap_or_default(), message.bytes))
+        (spec.to, parse::to_object(&message).unwrap_or_default(), message.bytes)
     };
-    let (to, mdn, message) = run_blocking(&call.context, viewer, build)
-        .await?
-        .ok_or_else(|| SetError::new("notFound", "the message does not request a read receipt"))?;
+    let (to, mdn, message) = run_blocking(&call.context, viewer, build).await?;
     let to = to.into_iter().map(|address| EnvelopeAddress { address, parameters: Vec::new() });
     let request = SubmissionRequest {
         options: SubmissionOptions {

@@ -1,6 +1,7 @@
 //! Tests for the language of bounces.
 
-use posthouse_directory::{AccountId, Appearance, Change, Preferences};
+use posthouse_directory::{AccountId, Actor, Appearance, Change, Preferences};
+use posthouse_documents::MailboxDocuments;
 use serde_json::json;
 
 use crate::support::{NextHop, Script, TestServer, next_hop::WELL_BEHAVED};
@@ -16,7 +17,10 @@ async fn bounce_is_in_the_senders_language_and_its_status_part_is_not_translated
     site.change(Appearance { language: Some("de".into()), ..Appearance::default() }.set(None))
         .await;
     let english = Preferences(serde_json::from_value(json!({ "language": "en" })).unwrap());
-    site.change(Change::put(AccountId(site.mailbox("ben").0), &english)).await;
+    let ben = AccountId(site.mailbox("ben").0);
+    let documents = MailboxDocuments::new(&site.directory, &site.stores, ben);
+    assert!(documents.is_in_store());
+    documents.change(Actor::Account(ben), Change::put(ben, &english)).await.unwrap();
 
     let mut bounces = Vec::new();
     for user in ["anna", "ben"] {

@@ -34,7 +34,8 @@ pub(super) async fn deliver(
         diagnostic: reason.clone(),
     };
     let recipients: Vec<_> = refused.iter().map(recipient).collect();
-    let texts = Catalogue::for_account(&service.directory, session.account().id);
+    let texts =
+        Catalogue::for_account(&service.directory, &service.stores, session.account().id).await;
     let host = service.host.clone();
     let sender = request.from.address.clone();
     let now = service.env.clock.now();

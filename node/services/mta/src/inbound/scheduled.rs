@@ -56,7 +56,8 @@ impl Mta {
     ) {
         let now = self.env.clock.now();
         self.record(TrackingEvent::cancelled(held, now, text));
-        let notice = unsent_notice(&self.directory, &self.host, now, held, reason);
+        let notice =
+            unsent_notice(&self.directory, &self.stores, &self.host, now, held, reason).await;
         if let Err(error) = deliver_notice(&self.stores.with_timeout(STORE_TIMEOUT), notice).await {
             tracing::warn!(target: "warning", %error, "cannot notify the sender of a cancelled message");
         }

@@ -71,7 +71,8 @@ impl QueueContext {
     /// must be retried.
     async fn notify_unsent(&self, held: &Submission) -> bool {
         let (now, reason) = (self.env.clock.now(), UnsentReason::NotPermitted);
-        let notice = unsent_notice(&self.directory, &self.host, now, held, reason);
+        let notice =
+            unsent_notice(&self.directory, &self.stores, &self.host, now, held, reason).await;
         match deliver_notice(&self.stores.with_timeout(STORE_TIMEOUT), notice).await {
             // The owner was deleted, so there is nobody to notify.
             Ok(()) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => true,

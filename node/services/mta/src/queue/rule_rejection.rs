@@ -27,10 +27,12 @@ impl ActiveEntry<'_> {
         let failures: Vec<_> = recipients.into_iter().map(failure).collect();
         let delivery = self.derived_id("rejected");
         let now = context.env.clock.now();
+        let reader = AccountId(to.mailbox.0);
+        let texts = Catalogue::for_account(&context.directory, &context.stores, reader).await;
         let dsn = build_dsn(&DsnSpec {
             host: &context.host,
             to: &to.address,
-            texts: &Catalogue::for_account(&context.directory, AccountId(to.mailbox.0)),
+            texts: &texts,
             envelope_id: None,
             arrival: self.entry.accepted,
             expires: now,

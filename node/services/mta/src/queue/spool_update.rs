@@ -44,8 +44,9 @@ impl ActiveEntry<'_> {
     pub(super) async fn write_update(&self, update: EntryUpdate, due: Timestamp) {
         let Some(original) = self.original(&update).await else { return };
         let dsn = self.plan_dsn(&update, &original);
+        let texts = self.report_texts(&dsn).await;
         for route in [DsnRoute::Mailbox, DsnRoute::Spool, DsnRoute::Nowhere] {
-            let report = self.build_report(route, &dsn, &original);
+            let report = self.build_report(route, &dsn, &texts, &original);
             self.context.create_dsn_mailboxes(report.as_ref()).await;
             let has_report = report.is_some();
             match self.update_until_answered(&update, due, report).await {
@@ -106,10 +107,19 @@ impl ActiveEntry<'_> {
         }
     }
 
+    async fn report_texts(&self, dsn: &PlannedDsn<'_>) -> Catalogue {
+        // Most updates send no report, and must not pay for reading the sender's preferences.
+        if dsn.recipients.is_empty() {
+            return Catalogue::default();
+        }
+        Catalogue::for_address(&self.context.directory, &self.context.stores, &dsn.to).await
+    }
+
     fn build_report(
         &self,
         route: DsnRoute,
         dsn: &PlannedDsn<'_>,
+        texts: &Catalogue,
         original: &[u8],
     ) -> Option<DsnMessage> {
         let (context, entry) = (self.context, self.entry);
@@ -126,7 +136,7 @@ impl ActiveEntry<'_> {
         let bytes = build_dsn(&DsnSpec {
             host: &context.host,
             to: sender,
-            texts: &Catalogue::for_address(&context.directory, sender),
+            texts,
             envelope_id: entry.envelope.envelope_id.as_deref(),
             arrival: entry.accepted,
             expires: context.queue_lifetime().retry_until(entry.accepted, context.env.clock.now()),

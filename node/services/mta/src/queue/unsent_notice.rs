@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{LocalRecipient, NewDelivery, OutgoingMessage, Submission};
+use posthouse_store::{LocalRecipient, NewDelivery, OutgoingMessage, Stores, Submission};
 use serde_json::Value;
 
 use super::delivery_id::derive_id;
@@ -39,8 +39,9 @@ impl UnsentReason {
 
 /// Returns the notice for the owner of `held`, which must include its note. The mailbox receives it
 /// once, however often it is delivered.
-pub fn unsent_notice(
+pub async fn unsent_notice(
     directory: &Directory,
+    stores: &Stores,
     host: &str,
     at: Timestamp,
     held: &Submission,
@@ -52,7 +53,7 @@ pub fn unsent_notice(
     let own = directory.addresses_of(AccountId(held.owner.0)).into_iter().next();
     let to = own.unwrap_or_else(|| held.sender.clone());
     let (subject, explanation) = reason.texts();
-    let texts = Catalogue::for_account(directory, AccountId(held.owner.0));
+    let texts = Catalogue::for_account(directory, stores, AccountId(held.owner.0)).await;
     let subject = texts.get(subject);
     let user = match reason {
         UnsentReason::CancelledBy(id) => directory.account(id),

@@ -26,10 +26,11 @@ impl Quarantine {
         let mta = &self.0;
         let delivery = derive_id(held.record.release, "bounce");
         let original = self.body(held).await?;
+        let texts = Catalogue::for_address(&mta.directory, &mta.stores, &envelope.sender).await;
         let dsn = build_dsn(&DsnSpec {
             host: &mta.host,
             to: &envelope.sender,
-            texts: &Catalogue::for_address(&mta.directory, &envelope.sender),
+            texts: &texts,
             envelope_id: envelope.envelope_id.as_deref(),
             arrival: held.received,
             expires: self.expiry(held),

@@ -104,7 +104,7 @@ impl Quarantine {
         new: &[HeldMessage],
         public_url: &str,
     ) -> Result<()> {
-        let texts = Catalogue::for_account(&self.0.directory, reader.id);
+        let texts = Catalogue::for_account(&self.0.directory, &self.0.stores, reader.id).await;
         let subject = texts.format(Text::SummarySubject, &[("count", &new.len().to_string())]);
         let text = self.summary_text(&texts, new, public_url);
         let id = digest_id(reader.id.0.as_bytes(), new);

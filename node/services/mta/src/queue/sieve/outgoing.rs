@@ -138,7 +138,9 @@ impl QueueContext {
     ) {
         tracing::info!(target: "warning", user = primary, error = errors.join("; "), "the user's Sieve script failed");
         let now = self.env.clock.now();
-        let texts = Catalogue::for_account(&self.directory, AccountId(incoming.mailbox.0));
+        let texts =
+            Catalogue::for_account(&self.directory, &self.stores, AccountId(incoming.mailbox.0))
+                .await;
         let (summary, advice) = (texts.get(summary), texts.get(Text::RulesAdvice));
         let text = format!("{summary}\n\n    {}\n\n{advice}", errors.join("\n    "));
         let scripts = user_scripts(self.documents(AccountId(incoming.mailbox.0))).await;
