@@ -20,13 +20,16 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 6] = [
+const SPACES: [DocumentSpace; 9] = [
     DocumentSpace::Share,
     DocumentSpace::Delegate,
     DocumentSpace::SieveScript,
     DocumentSpace::Identity,
     DocumentSpace::Preferences,
     DocumentSpace::WorkingHours,
+    DocumentSpace::TeamSetting,
+    DocumentSpace::ConversationNote,
+    DocumentSpace::MessageAuthor,
 ];
 /// The version byte that precedes an account in its row.
 const ACCOUNT_ROW_VERSION: u8 = 1;

@@ -37,6 +37,7 @@ impl LiveSettings {
             DocumentSpace::Identity,
             DocumentSpace::Preferences,
             DocumentSpace::WorkingHours,
+            DocumentSpace::TeamSetting,
         ] {
             if !documents.load(space).await?.is_empty() {
                 live.used_spaces.push(space);
@@ -50,6 +51,9 @@ impl LiveSettings {
 #[derive(Default)]
 pub(super) struct SettingsPlan {
     pub(super) changes: Vec<Change>,
+    /// Documents about single messages. They may be too many for one change, and writing them again
+    /// does no harm.
+    pub(super) records: Vec<Change>,
     pub(super) restored: Vec<String>,
     pub(super) skipped: Vec<String>,
 }
@@ -103,6 +107,9 @@ impl SettingsPlanner<'_> {
                 self.add_documents(&mut plan, DocumentSpace::Identity, "identities and signatures");
                 self.add_documents(&mut plan, DocumentSpace::Preferences, "webmail preferences");
                 self.add_documents(&mut plan, DocumentSpace::WorkingHours, "working hours");
+                self.add_documents(&mut plan, DocumentSpace::TeamSetting, "the team's settings");
+                self.add_records(&mut plan, DocumentSpace::ConversationNote, "the team's notes");
+                self.add_records(&mut plan, DocumentSpace::MessageAuthor, "the authors of replies");
             }
         }
         // An account that existed at the time of the backup is not a recreated one, even if it has
@@ -181,6 +188,14 @@ impl SettingsPlanner<'_> {
             self.documents(space).into_iter().map(|document| self.copy(space, document)).collect();
         if !copies.is_empty() {
             plan.add(what, self.check_has_none(space).map(|()| copies));
+        }
+    }
+
+    fn add_records(&self, plan: &mut SettingsPlan, space: DocumentSpace, what: &str) {
+        let saved = self.documents(space);
+        if !saved.is_empty() {
+            plan.add(what, Ok(Vec::new()));
+            plan.records.extend(saved.into_iter().map(|document| self.copy(space, document)));
         }
     }
 

@@ -13,6 +13,9 @@ use crate::restore::{
     target::FolderPair,
 };
 
+/// With notes of the maximum length, this many stay below 2 MB.
+const RECORDS_PER_CHANGE: usize = 100;
+
 impl JobExecution<'_> {
     pub(super) fn report_note(&mut self, mut text: String) {
         // A preview must leave room for its lines in the ephemeral directory entry.
@@ -77,7 +80,7 @@ impl JobExecution<'_> {
         for text in plan.restored.iter().chain(&plan.skipped) {
             self.report_note(format!("{label}: {text}"));
         }
-        if self.is_preview || plan.changes.is_empty() {
+        if self.is_preview || (plan.changes.is_empty() && plan.records.is_empty()) {
             return Ok(());
         }
         // The notes are saved first, because a resumed job skips a scope that has been applied.
@@ -87,6 +90,9 @@ impl JobExecution<'_> {
         plan.changes.extend(audit);
         let in_mailbox = plan.take_mailbox_changes();
         let by = jobs.get(job.id, JobRecord::Started).unwrap_or_else(jobs::system_actor);
+        for records in plan.records.chunks(RECORDS_PER_CHANGE) {
+            documents.change(by.clone(), Change::All(records.to_vec())).await?;
+        }
         // A job that resumes after this write finds that the account has its own settings.
         if !in_mailbox.is_empty() {
             documents.change(by.clone(), Change::All(in_mailbox)).await?;

@@ -130,3 +130,34 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     assert_eq!(stored.unwrap().unwrap().0, preferences("new").0);
     assert_eq!(directory.shared_with(bob), []);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recreated_mailbox_gets_the_documents_of_its_team() {
+    let fixture = RestoreFixture::new().await;
+    let (old, directory, world) = (id(fixture.anna), &fixture.restores.directory, &fixture.world);
+    let documents = |owner| MailboxDocuments::new(directory, &fixture.restores.stores, owner);
+    // The notes need several changes.
+    let counts = [
+        (DocumentSpace::TeamSetting, 1),
+        (DocumentSpace::ConversationNote, 250),
+        (DocumentSpace::MessageAuthor, 2),
+    ];
+    for (space, count) in counts {
+        let put = |number: u8| {
+            let key = [old.0.as_bytes().as_slice(), &[number]].concat();
+            Change::PutDocument { space, key, value: Some("{}".into()) }
+        };
+        let all = Change::All((0..count).map(put).collect());
+        documents(old).change(actor(), all).await.unwrap();
+    }
+    let point = world.back_up().await;
+    fixture.apply(Change::RemoveAccount(old)).await;
+    let new = world.user("anna").await;
+
+    let job = fixture.preview_all(point, Missing, Some(new.0)).await;
+    fixture.finish_with_notes(job, &["restore the team's notes"]).await;
+    for (space, count) in counts {
+        let restored = documents(id(new)).load(space).await.unwrap();
+        assert_eq!(restored.iter().count(), usize::from(count), "{space:?}");
+    }
+}
