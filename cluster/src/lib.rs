@@ -78,8 +78,8 @@
 /// 61. Assignments, notes and shared settings of a team inbox.
 /// 62. Subscriptions to Internet calendars.
 /// 63. Working hours and the birthday calendar.
-/// 64. Persistent webmail sessions and options of delegates.
-/// 65. Snoozed and scheduled mail in shared mailboxes.
+/// 64. Persistent webmail sessions, options of delegates, and importance in message lists.
+/// 65. Web Push for other mailboxes, and their management by users with full access.
 pub const LEVEL: u32 = 65;
 
 #[cfg(test)]

@@ -834,6 +834,9 @@ settings! {
     QUOTA_WARNING_DAYS = "mailbox.quota_warning_days", integer(1, 365), "7", since 56;
     /// Local address that receives a copy of each quota warning. If empty, no copy is sent.
     QUOTA_WARNING_COPY = "mailbox.quota_warning_copy", SettingType::Text { max: 254 }, "\"\"", since 56;
+    /// Whether users with full access to another mailbox manage its automatic reply, rules, sender
+    /// lists and scheduled mail, and recover its deleted items. Setup turns this on.
+    FULL_ACCESS_MANAGES = "mailbox.full_access_manages", SettingType::Bool, "false", since 65;
     /// Seconds for which a node may be unreachable before its replicas are reassigned to another
     /// node.
     CLUSTER_REPLACE_AFTER = "cluster.replace_after_seconds", integer(30, 604_800), "600", since 2;

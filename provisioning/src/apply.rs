@@ -218,8 +218,9 @@ impl<'a> DomainBuilder<'a> {
         }
         // These are not the settings' defaults, because an existing installation may depend on
         // public office networks or internal zones that it has never had to list, on an alias
-        // that opens a restricted group, or on reminders that only their owner can change.
+        // that opens a restricted group, or on reminders and rules that only their owner can change.
         self.set(key::DELEGATE_REMINDERS, true);
+        self.set(key::FULL_ACCESS_MANAGES, true);
         self.set(key::RESTRICT_THROUGH_ALIASES, true);
         self.set(
             key::KERBEROS_AUTOMATIC_NETWORKS,

@@ -356,6 +356,7 @@ async fn setup_enters_private_networks_and_only_requested_block_lists() {
         let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS];
         assert_eq!(lists.map(|name| node.parts.directory.text(name)), expected);
         assert!(node.parts.directory.flag(key::DELEGATE_REMINDERS));
+        assert!(node.parts.directory.flag(key::FULL_ACCESS_MANAGES));
         assert_eq!(node.parts.directory.integer(key::WEB_PERSISTENT_SESSION), 30);
         let networks = node.parts.directory.text(key::KERBEROS_AUTOMATIC_NETWORKS);
         assert!(networks.starts_with("10.0.0.0/8") && !networks.contains("/0"), "{networks}");

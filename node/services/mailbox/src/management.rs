@@ -33,7 +33,7 @@ impl MailboxView {
     /// Returns whether the viewer may read and change the automatic reply, the rules and the sender
     /// lists, and may recover deleted items.
     pub fn may_manage_mailbox(&self) -> bool {
-        self.is_own() || (self.has_full_access() && self.has_inbox())
+        self.is_own() || (self.full_access_manages && self.has_full_access() && self.has_inbox())
     }
 
     /// Returns whether a manager of the mailbox may recover items into the folder with this name.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    Account, AccountId, Change, Directory, MailboxAccess, Share, ShareAccess,
+    Account, AccountId, Change, Directory, MailboxAccess, Share, ShareAccess, key,
 };
 use posthouse_store::{
     Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, SharedMailboxAuditEntry, Stores,
@@ -20,12 +20,14 @@ pub struct MailboxView {
     /// The access that has been granted to the viewer, or `None` if the viewer is the owner.
     pub shared_access: Option<MailboxAccess>,
     pub(crate) viewer: AccountId,
+    /// The value of the setting `mailbox.full_access_manages`.
+    pub(crate) full_access_manages: bool,
 }
 
 impl MailboxView {
     /// Returns the owner's view of the mailbox.
     pub fn for_owner(owner: Arc<Account>) -> Self {
-        Self { viewer: owner.id, owner, shared_access: None }
+        Self { viewer: owner.id, owner, shared_access: None, full_access_manages: false }
     }
 
     /// Returns the view of another account's mailbox, if the viewer has access to any part of it.
@@ -44,7 +46,12 @@ impl MailboxView {
         viewer: AccountId,
         grants: MailboxAccess,
     ) -> Option<Self> {
-        Some(Self { owner: directory.account(grants.owner)?, shared_access: Some(grants), viewer })
+        Some(Self {
+            owner: directory.account(grants.owner)?,
+            shared_access: Some(grants),
+            viewer,
+            full_access_manages: directory.flag(key::FULL_ACCESS_MANAGES),
+        })
     }
 
     pub fn mailbox(&self) -> MailboxId {

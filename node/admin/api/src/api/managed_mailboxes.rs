@@ -42,8 +42,10 @@ pub(super) fn open(
     let mailbox = MailboxView::shared(&context.directory, user, AccountId(id));
     let mailbox = mailbox.ok_or_else(|| Problem::not_found("mailbox"))?;
     if !mailbox.may_manage_mailbox() {
-        return Err(Problem::forbidden("you do not have full access to this mailbox")
-            .remedy("Ask its owner to let you manage all folders."));
+        return Err(Problem::forbidden("you may not manage this mailbox").remedy(
+            "You need full access to it, and an administrator must have turned on \
+             mailbox.full_access_manages.",
+        ));
     }
     if !context.auth.is_allowed(user, &peer.origin_for(Service::Jmap)) {
         let reason = "an access rule does not allow you to open mailboxes from this network";

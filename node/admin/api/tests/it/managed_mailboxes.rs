@@ -1,9 +1,14 @@
 //! Tests the settings of a mailbox that another user manages.
 
-use posthouse_directory::{Delegate, Rights, Share, ShareAccess};
+use posthouse_directory::{Change, Delegate, Rights, SettingChange, Share, ShareAccess, key};
 use serde_json::{Value, json};
 
 use crate::{calendars::send, support::TestNode};
+
+fn allow_management(is_allowed: bool) -> Change {
+    let (name, value) = (key::FULL_ACCESS_MANAGES.into(), Some(is_allowed.to_string()));
+    Change::Set(SettingChange { name, value })
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn managed_mailbox_needs_full_access_and_the_audit_log_names_the_manager() {
@@ -13,9 +18,13 @@ async fn managed_mailbox_needs_full_access_and_the_audit_log_names_the_manager()
     let ben_id = node.user("ben", Rights::Full, node.domain).await;
     let mut ben = node.login("ben").await;
     let home = format!("session/mailboxes/{}", anna.0);
-    for (access, status) in
-        [(None, 404), (Some(ShareAccess::Write), 403), (Some(ShareAccess::Own), 200)]
-    {
+    for (is_allowed, access, status) in [
+        (false, Some(ShareAccess::Own), 403),
+        (true, None, 404),
+        (true, Some(ShareAccess::Write), 403),
+        (true, Some(ShareAccess::Own), 200),
+    ] {
+        node.change(allow_management(is_allowed)).await;
         node.change(Share::set(anna, Share::ALL, ben_id, access)).await;
         for (method, path, body) in [
             ("GET", "rules", Value::Null),
@@ -50,6 +59,7 @@ async fn managed_mailbox_rules_forward_neither_private_mail_nor_externally() {
     let node = TestNode::start().await;
     let owner = node.user("anna", Rights::None, node.domain).await;
     let delegate = node.user("ben", Rights::None, node.domain).await;
+    node.change(allow_management(true)).await;
     node.change(Share::set(owner, Share::ALL, delegate, Some(ShareAccess::Own))).await;
     let mut ben = node.login("ben").await;
     let forward = |to: &str| json!({"actions": [{"do": "forward", "with": to}]});

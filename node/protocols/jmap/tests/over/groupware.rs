@@ -10,8 +10,8 @@ mod forward;
 mod proposals;
 mod round_trip;
 mod sharing;
-mod working_hours;
 mod show_as;
+mod working_hours;
 
 use posthouse_calendar::SendPolicy;
 use posthouse_groupware::{Calendar, Card, TimeZones, extract_metadata};

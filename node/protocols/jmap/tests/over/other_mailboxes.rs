@@ -2,8 +2,8 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, AccountKind, AccountState, Appearance, Delegate, DomainId, MailLimits, Share,
-    ShareAccess, User, UserPermissions, new_id,
+    AccountId, AccountKind, AccountState, Appearance, Change, Delegate, DomainId, MailLimits,
+    SettingChange, Share, ShareAccess, User, UserPermissions, key, new_id,
 };
 use posthouse_mailbox::snooze::SnoozeSchedule;
 use posthouse_store::{
@@ -30,8 +30,14 @@ pub enum Role {
 const MANAGER: Role = Role::Delegate(ShareAccess::Own);
 const EDITOR: Role = Role::Delegate(ShareAccess::Write);
 
+async fn allow_management(server: &TestServer, is_allowed: bool) {
+    let (name, value) = (key::FULL_ACCESS_MANAGES.into(), Some(is_allowed.to_string()));
+    server.change(Change::Set(SettingChange { name, value })).await;
+}
+
 /// Gives Ben a role, and returns the owner of the mailbox.
 pub async fn grant(server: &TestServer, role: Role) -> AccountId {
+    allow_management(server, true).await;
     let (anna, ben) = (server.anna.id, server.ben.id);
     let access = match role {
         Role::Delegate(access) => access,
@@ -134,6 +140,19 @@ async fn replies_and_scripts_of_another_mailbox_need_full_access() {
         let blob = text(&anna.call("SieveScript/set", set).await["created"]["s"]["blobId"]);
         let path = format!("/jmap/download/{}/{blob}/x", account_id(owner));
         assert_eq!(server.ben.get(&path).await.text == "stop;", may_reply, "{role:?}");
+    }
+}
+
+#[tokio::test]
+async fn full_access_manages_nothing_without_the_setting() {
+    for role in [Role::Member, Role::TrustedDelegate] {
+        let server = TestServer::new().await;
+        let ben = Client(&server.ben, grant(&server, role).await);
+        allow_management(&server, false).await;
+        for method in ["VacationResponse/get", "SieveScript/get"] {
+            let response = ben.call(method, json!({})).await;
+            assert_eq!(response["type"], "accountNotSupportedByMethod", "{role:?} {method}");
+        }
     }
 }
 

@@ -151,6 +151,9 @@ export const SECTIONS: Section[] = [
     "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
     "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
   } },
+  { at: "/limits", title: t("Shared mailboxes"), settings: {
+    "mailbox.full_access_manages": [t("Users with full access can manage a mailbox"), t("They can change its automatic reply, rules and blocked senders, cancel its scheduled messages and recover its deleted items. This also applies to delegates who manage all folders.")],
+  } },
   { at: "/limits", title: t("Shared calendars and task lists"), settings: {
     "calendar.default_permission": [t("Default calendar permission"), t("This is what all users see of each colleague’s default calendar. Private events appear only as busy time.")],
     "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],
