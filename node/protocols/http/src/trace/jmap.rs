@@ -14,8 +14,8 @@ const MAX_NAME_PARTS: usize = 4;
 const NAMES: &str = "AddressBook Blob Calendar CalendarEvent ContactCard Core Email \
     EmailSubmission Identity MDN Mailbox Note Notebook ParticipantIdentity Preferences Principal \
     PushSubscription Quota SearchSnippet ShareNotification SieveScript Task TaskList Thread \
-    VacationResponse WorkingHours \
-    changes copy declineProposal echo error forward get getAvailability import parse proposeTime \
+    VacationResponse WorkingHours Conversation ConversationNote ScheduledEmail TeamInbox \
+    cancel changes copy declineProposal echo error forward get getAvailability import parse proposeTime \
     query queryChanges send set unsubscribe validate \
     #ids $answered $draft $flagged $seen accountId added addressBookIds after alerts anchor \
     attachments before blobId body bodyStructure bodyValues calculateTotal calendarIds \
