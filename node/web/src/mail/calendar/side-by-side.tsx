@@ -49,7 +49,12 @@ function Pane({ person, onAdd, ...view }: Omit<Props, "people"> & { person: Pers
           />
         )}
       </div>
-      <Hours {...view} events={events} gestures={gesturesFor(view.gestures, accountId)} />
+      <Hours
+        {...view}
+        owner={accountId}
+        events={events}
+        gestures={gesturesFor(view.gestures, accountId)}
+      />
     </div>
   );
 }

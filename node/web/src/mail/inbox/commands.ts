@@ -4,7 +4,7 @@ import { complain } from "../notices";
 import { preferences } from "../preferences";
 import { countOf, destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
 import { ask } from "./asking";
-import { type Account, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
+import { type Account, accountOf, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
 import type { Listing, Row } from "./data/listing";
 import type { Choice } from "./list/choice";
 import { go, type Place } from "./place";

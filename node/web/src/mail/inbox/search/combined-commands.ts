@@ -33,5 +33,6 @@ export function combineCommands(all: Commands[]): Commands {
     move: undefined,
     snooze: undefined,
     label: undefined,
+    target: undefined,
   };
 }
