@@ -497,6 +497,47 @@ fn webmail_supports_an_assistant_with_invitations_and_bookings() -> Result<()> {
 }
 
 #[test]
+fn webmail_shows_working_hours_and_birthdays() -> Result<()> {
+    run(&mut scenarios("webmail-week-logic.test.js"), "the logic of working hours")?;
+    run_webmail_scenarios("webmail-week.test.js")
+}
+
+#[test]
+fn webmail_has_favourites_windows_and_a_search_in_all_mailboxes() -> Result<()> {
+    run(&mut scenarios("webmail-navigation-logic.test.js"), "the logic of navigation")?;
+    run_webmail_scenarios("webmail-navigation.test.js")
+}
+
+#[test]
+fn webmail_sets_up_delegates_and_stays_signed_in() -> Result<()> {
+    run(&mut scenarios("webmail-delegates-logic.test.js"), "the logic of delegates")?;
+    run_webmail_scenarios("webmail-delegates.test.js")
+}
+
+#[test]
+fn webmail_manages_rules_and_scheduled_mail_of_other_mailboxes() -> Result<()> {
+    run(&mut scenarios("webmail-access-logic.test.js"), "the logic of other mailboxes")?;
+    run_webmail_scenarios("webmail-access.test.js")
+}
+
+#[test]
+fn webmail_subscribes_to_internet_calendars() -> Result<()> {
+    run_webmail_scenarios("webmail-feeds.test.js")
+}
+
+#[test]
+fn webmail_shows_calendars_and_contacts_offline() -> Result<()> {
+    run(&mut scenarios("webmail-travel-logic.test.js"), "the logic of stored data")?;
+    run_webmail_scenarios("webmail-travel.test.js")
+}
+
+#[test]
+fn webmail_plans_for_several_people() -> Result<()> {
+    run(&mut scenarios("webmail-planner-logic.test.js"), "the logic of planning")?;
+    run_webmail_scenarios("webmail-planner.test.js")
+}
+
+#[test]
 fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
     run_webmail_scenarios("webmail-editor.test.js")
 }
