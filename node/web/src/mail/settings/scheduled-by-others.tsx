@@ -33,6 +33,8 @@ interface MailboxListing extends Listing {
 }
 
 const QUERY_KEY = ["scheduled by others"];
+/** Milliseconds between requests while the page is visible. */
+const POLL_INTERVAL = 10_000;
 
 const refresh = (): void => void queries.invalidateQueries({ queryKey: QUERY_KEY });
 
@@ -113,8 +115,10 @@ export function ScheduledByOthers({ fallback }: { fallback: ReactNode }): ReactN
     queryKey: QUERY_KEY,
     queryFn: loadListings,
     staleTime: 0,
+    // Another user's submission causes no event, and need not change the mailbox until it is sent.
+    refetchInterval: POLL_INTERVAL,
   });
-  // Another user's submission causes no event, but filing the message or marking its original does.
+  // Filing the message or marking its original reveals a submission sooner.
   useNews(["Email"], refresh);
   if (error) return <Alert color="red">{error.message}</Alert>;
   if (!mailboxes) return null;
