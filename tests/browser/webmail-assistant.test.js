@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, DESK, launch, shot } from "./browser.js";
+import { calendarFile, calendarPart } from "./calendar-files.js";
 import { api } from "./console.js";
 import { newUser } from "./new-users.js";
 import { person, URL } from "./planning.js";
@@ -37,26 +38,6 @@ async function managerAndDelegate() {
   });
   return { anna, bob };
 }
-
-function calendarFile(method, ...events) {
-  const components = events.flatMap((lines) => [
-    "BEGIN:VEVENT",
-    "DTSTAMP:20250101T000000Z",
-    ...lines,
-    "END:VEVENT",
-  ]);
-  return [
-    "BEGIN:VCALENDAR",
-    "VERSION:2.0",
-    "PRODID:test",
-    `METHOD:${method}`,
-    ...components,
-    "END:VCALENDAR",
-    "",
-  ].join("\r\n");
-}
-
-const calendarPart = (bytes, name = "event.ics") => ({ name, type: "text/calendar", bytes });
 
 async function upload(who, data, type, accountId = who.accountId) {
   const response = await who.context.request.post(`${URL}/jmap/upload/${accountId}`, {

@@ -3,6 +3,7 @@ import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, launch, shot } from "./browser.js";
 import { api } from "./console.js";
+import { editorHelpers } from "./mail-editor.js";
 import { newUsers } from "./new-users.js";
 import { deliver, reader, URL } from "./reading.js";
 import { defer, expect, scenario } from "./scenario.js";
@@ -30,35 +31,18 @@ async function member(name, url, options) {
   const { accounts } = await (await user.context.request.get(`${url}/jmap/session`)).json();
   const accountId = Object.keys(accounts).find((id) => accounts[id].name === SUPPORT);
   const views = page.getByRole("navigation", { name: "Team inbox" });
-  const editor = page.locator(".compose:visible");
-  const body = editor.locator(".compose-text");
   return {
     ...user,
-    editor,
-    body,
+    ...editorHelpers(user),
     views,
     bar: shown.getByRole("group", { name: "Team inbox" }),
     notes: shown.getByRole("group", { name: "Internal notes" }),
     go: (path) => page.goto(url + path),
     openInbox: () => page.goto(`${url}/mail/${accountId}/inbox`),
     showView: (view) => views.getByRole("link", { name: new RegExp(`^${view}`) }).click(),
-    setUndoPeriod: (undoSeconds) =>
-      user.call("Preferences/set", { update: { singleton: { undoSeconds } } }),
     async open(subject) {
       await user.row(new RegExp(subject)).click();
       await shown.getByRole("group", { name: "Team inbox" }).waitFor();
-    },
-    async beginReply(text) {
-      await shown
-        .locator(".mail-answers")
-        .getByRole("button", { name: "Reply", exact: true })
-        .click();
-      await expect(body).toBeFocused();
-      await page.keyboard.type(text);
-    },
-    async option(name) {
-      await user.button("Message options").click();
-      await page.getByRole("menuitem", { name }).click();
     },
   };
 }
