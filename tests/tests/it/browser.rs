@@ -497,6 +497,11 @@ fn webmail_supports_an_assistant_with_invitations_and_bookings() -> Result<()> {
 }
 
 #[test]
+fn webmail_supports_the_day_of_a_manager_and_an_assistant() -> Result<()> {
+    run_webmail_scenarios("webmail-assistant-day.test.js")
+}
+
+#[test]
 fn webmail_shows_working_hours_and_birthdays() -> Result<()> {
     run(&mut scenarios("webmail-week-logic.test.js"), "the logic of working hours")?;
     run_webmail_scenarios("webmail-week.test.js")
