@@ -76,7 +76,7 @@ impl SubmissionService for Spooler {
         &'a self,
         _: &'a Submission,
         _: posthouse_store::MailboxId,
-    ) -> BoxFuture<'a, ()> {
+    ) -> futures_util::future::BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }
