@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use super::{
     change_settings, check_properties, check_signatures,
-    signature::{Placeholders, team_signatures},
+    signature::{Placeholders, fill_team_signature, team_signatures},
     state_of, string_property,
 };
 use crate::{
@@ -165,11 +165,10 @@ pub(super) async fn records(
         // A user who has set either signature format gets neither the team's nor the domain's.
         let has_own =
             ["textSignature", "htmlSignature"].iter().any(|one| document.contains_key(*one));
-        let values = Placeholders::new(sender, &address);
         let (text, html) = match team_signatures.get(&author) {
             _ if has_own => (String::new(), String::new()),
-            Some(team) => (values.fill_text(&team.text), values.fill_html(&team.html)),
-            None => (values.fill_text(&template), String::new()),
+            Some(team) => fill_team_signature(team, sender, &address),
+            None => (Placeholders::new(sender, &address).fill_text(&template), String::new()),
         };
         let mut record = json!({
             "id": id, "email": address, "mayDelete": may_delete, "isOwn": author == user,

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_directory::{Account, AccountId};
+use posthouse_directory::{Account, AccountId, Disclaimer};
 use posthouse_mailbox::team::TeamSignature;
-use posthouse_mime::html::escape_html;
+use posthouse_mta::disclaimer::{RenderedDisclaimer, SenderFields};
 
 use super::string_property;
 use crate::{
@@ -48,7 +48,19 @@ pub(super) async fn team_signatures(
     all
 }
 
-/// The values of the placeholders in a signature template.
+/// Returns the text and the HTML of a team's signature for one member, by the rules for disclaimers.
+pub(super) fn fill_team_signature(
+    TeamSignature { text, html }: &TeamSignature,
+    sender: &Account,
+    address: &str,
+) -> (String, String) {
+    let template = Disclaimer { text: text.clone(), html: html.clone(), ..Disclaimer::default() };
+    let filled = RenderedDisclaimer::new(&template, &SenderFields::of(sender, address));
+    // A signature without HTML stays plain text.
+    (filled.text.replace("\r\n", "\n"), if html.is_empty() { String::new() } else { filled.html })
+}
+
+/// The values of the placeholders in a domain's signature.
 pub(super) struct Placeholders([(&'static str, String); 6]);
 
 impl Placeholders {
@@ -74,12 +86,5 @@ impl Placeholders {
             (used.is_empty() || used.iter().any(|(_, value)| !value.is_empty())).then_some(filled)
         };
         template.lines().filter_map(fill).collect::<Vec<_>>().join("\n")
-    }
-
-    pub(super) fn fill_html(&self, template: &str) -> String {
-        let fill = |html: String, (field, value): &(&str, String)| {
-            html.replace(field, &escape_html(value))
-        };
-        self.0.iter().fold(template.to_owned(), fill)
     }
 }

@@ -302,13 +302,12 @@ async fn team_signature_applies_until_a_member_sets_one() {
         let mut all = all["list"].as_array_mut().unwrap().iter_mut();
         all.find(|one| one["email"] == address).unwrap().take()
     };
-    let signature =
-        json!({ "textSignature": "{name}\n{phone}\nSupport", "htmlSignature": "<b>{name}</b>" });
+    let signature = json!({ "textSignature": "{name}\n{phone}\nSupport", "htmlSignature": "<div>{name}</div><div>Tel. {phone}</div>" });
     team.call(anna, "TeamInbox/set", json!({ "update": { "singleton": signature } })).await;
     let shared = identity(ben, "info@example.test").await;
     assert_eq!(
         [&shared["textSignature"], &shared["htmlSignature"]],
-        ["BEN\nSupport", "<b>BEN</b>"]
+        ["BEN\nSupport", "<div>BEN</div>"]
     );
     assert_eq!(identity(ben, "ben@example.test").await["textSignature"], "");
     for (own, expected) in [(json!("Ben"), "Ben"), (Value::Null, "BEN\nSupport")] {
