@@ -10,7 +10,9 @@ Object.defineProperty(globalThis, "navigator", {
 // A real channel, which the JMAP session module opens, would keep the process running.
 globalThis.BroadcastChannel = class extends EventTarget {};
 const { mayStoreDrafts } = await importSource("mail/compose/draft-location");
-const { hasNewReply, idsOfNonDrafts } = await importSource("mail/compose/other-replies");
+const { hasHiddenReply, hasNewReply, idsOfNonDrafts } = await importSource(
+  "mail/compose/other-replies",
+);
 const { orStoredAfter } = await importSource("mail/offline/stalled");
 
 test("a mailbox stores a draft only if its Drafts and Sent are writable", () => {
@@ -60,6 +62,22 @@ test("only an unseen reply to the same message stops another", () => {
   assert.deepEqual(idsOfNonDrafts([open, email("new", "drafts", null, { $draft: true })]), [
     "question",
   ]);
+});
+
+test("a reply that only the keyword reveals stops another once", () => {
+  const question = (keywords) => ({ id: "q", messageId: ["q@x"], inReplyTo: null, keywords });
+  const reply = (keywords) => ({ id: "r", messageId: ["r@x"], inReplyTo: ["q@x"], keywords });
+  const answered = question({ $answered: true });
+  for (const [emails, knowsAnswered, expected] of [
+    [[question({})], false, false],
+    [[answered], false, true],
+    [[answered], true, false],
+    [[answered, reply({ $draft: true })], false, true],
+    [[answered, reply({})], false, false],
+  ]) {
+    const actual = hasHiddenReply({ emails }, { emailId: "q", knowsAnswered });
+    assert.equal(actual, expected, JSON.stringify([emails, knowsAnswered]));
+  }
 });
 
 test("stored data replaces only a response that is late", async (t) => {

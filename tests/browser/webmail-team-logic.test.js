@@ -43,7 +43,7 @@ test("a colleague's reply stops the user's once", () => {
   for (const [authors, replying, known, expected] of [
     [{}, [], {}, undefined],
     [{}, mark("writing"), {}, undefined],
-    [{}, mark("sending"), {}, "Bob is sending a reply right now."],
+    [{}, mark("sending"), {}, "Bob was already sending a reply."],
     [{}, mark("sending"), { knownSenders: [bob.id] }, undefined],
     [{ e2: bob }, mark("sending"), {}, "Bob replied while you were writing."],
     [{ e2: bob }, [], { knownIds: ["e1", "e2"] }, undefined],

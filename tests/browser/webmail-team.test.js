@@ -40,6 +40,11 @@ async function member(name, url, options) {
     go: (path) => page.goto(url + path),
     openInbox: () => page.goto(`${url}/mail/${accountId}/inbox`),
     showView: (view) => views.getByRole("link", { name: new RegExp(`^${view}`) }).click(),
+    async replyMarks() {
+      const { ids } = await user.call("Email/query", { accountId, filter: { from: "Chen" } });
+      const [{ threadId }] = (await user.call("Email/get", { accountId, ids })).list;
+      return (await user.call("Conversation/get", { accountId, ids: [threadId] })).list[0].replying;
+    },
     async open(subject) {
       await user.row(new RegExp(subject)).click();
       await shown.getByRole("group", { name: "Team inbox" }).waitFor();
@@ -138,13 +143,46 @@ scenario("a second answer is stopped while the first waits in its undo period", 
   await bob.notice("Message sent.").waitFor();
   await anna.button("Send").click();
   await expect(anna.editor.getByRole("alertdialog")).toContainText(
-    "Bob Example is sending a reply right now. Yours has not been sent.",
+    "Bob Example was already sending a reply. Yours has not been sent.",
   );
   await shot(anna.page, "team-second-answer");
   await expect(bob.bar).toContainText("Anna Example is writing a reply.");
   await anna.button("Keep writing").click();
   await anna.button("Discard").click();
   await expect(bob.bar).not.toContainText("Anna Example");
+});
+
+scenario("a scheduled reply stops a later one, which stays a draft of the team", async () => {
+  const [anna, bob] = await team();
+  await receive({ subject: "Refund" });
+  await Promise.all([anna.openInbox(), bob.openInbox()]);
+  await bob.open("Refund");
+  await bob.beginReply("No refund.");
+  await bob.button("Send later").click();
+  await bob.page.getByRole("menuitem").first().click();
+  await expect(anna.row(/Refund/)).toHaveAccessibleName(/Answered/);
+  // Bob's mark expires after ten seconds, and would otherwise cause the warning.
+  await expect.poll(anna.replyMarks).toEqual([]);
+  await anna.open("Refund");
+  await anna.beginReply("Full refund.");
+  await anna.button("Send").click();
+  await expect(anna.editor.getByRole("alertdialog")).toContainText(
+    "This message already has a reply, which is scheduled or stored in another mailbox.",
+  );
+  await anna.button("Keep writing").click();
+  await expect(bob.shown.locator(".mail-folded")).toContainText(/Draft.*Full refund/);
+  await expect.poll(async () => (await anna.folder("drafts")).totalEmails).toBe(0);
+  await shot(bob.page, "team-stopped-draft");
+
+  await bob.go("/settings/waiting");
+  await bob.button("Cancel send").waitFor();
+  await anna.button("Send").click();
+  await anna.button("Send anyway").click();
+  await anna.notice("Message sent.").getByRole("button", { name: "Undo" }).click();
+  await expect(anna.body).toContainText("Full refund.");
+  await expect.poll(async () => (await anna.folder("drafts")).totalEmails).toBe(0);
+  await bob.openInbox();
+  await expect(bob.row(/Refund/)).toContainText("Draft");
 });
 
 scenario("members share a signature, templates and labels", async () => {

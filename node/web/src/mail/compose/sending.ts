@@ -13,7 +13,7 @@ import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
-import { hasNewReply, idsOfNonDrafts, loadThread } from "./other-replies";
+import { hasHiddenReply, hasNewReply, idsOfNonDrafts, loadThread } from "./other-replies";
 import { addToOutbox, removeFromOutbox } from "./outbox";
 import { identities } from "./writers";
 import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
@@ -72,6 +72,14 @@ async function outcomeOf(writing: Writing): Promise<Submission | "gone" | undefi
   }
 }
 
+/** Sending moves a reply to the writer's mailbox. If it does not leave, colleagues should see it again. */
+function returnDraft(writing: Writing): void {
+  const { accountId, repliesTo } = writing.draft;
+  if (!repliesTo || repliesTo.accountId === accountId) return;
+  void writing.note({ hasNewSender: true });
+  writing.change({});
+}
+
 /** Checked at the last moment, because a reply may have waited for a connection. Each other reply stops it once. */
 async function stopIfAnswered(writing: Writing): Promise<void> {
   const { repliesTo, source, sending } = writing.draft;
@@ -80,12 +88,15 @@ async function stopIfAnswered(writing: Writing): Promise<void> {
   const seconds = (sending.at ? 0 : preferences().undoSeconds) + 2 * SLACK;
   const team = repliesTo.accountId === ownAccount() ? undefined : await setMark(repliesTo, { state: "sending", seconds });
   const thread = await loadThread(repliesTo.accountId, repliesTo.threadId, patience());
-  const warning = team && colleagueWarning(team, repliesTo, ownAccount());
-  if (writing.draft.sending !== sending || !(warning || hasNewReply(thread, repliesTo, !!source))) return;
+  const isNew = hasNewReply(thread, repliesTo, !!source);
+  const hidden = !isNew && hasHiddenReply(thread, repliesTo) ? t("This message already has a reply, which is scheduled or stored in another mailbox. Yours has not been sent.") : undefined;
+  const warning = team && (colleagueWarning(team, repliesTo, ownAccount()) ?? hidden);
+  if (writing.draft.sending !== sending || !(warning || isNew)) return;
   // Without `source`, undoing this reply leaves the mark of the other one.
   const isMarked = thread.emails.some(({ id, keywords }) => id === repliesTo.emailId && keywords.$answered);
-  const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails), knownSenders: team && sendersOf(team).map(({ id }) => id) };
+  const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails), knowsAnswered: isMarked, knownSenders: team && sendersOf(team).map(({ id }) => id) };
   await writing.note({ sending: undefined, isAnsweredElsewhere: true, colleagueWarning: warning, repliesTo: known, source: isMarked ? undefined : source });
+  returnDraft(writing);
 }
 
 async function submit(writing: Writing): Promise<Submission | undefined> {
@@ -174,6 +185,7 @@ function tellOf(submission: Submission, { draft, bytes }: Writing) {
     mark(draft, false);
     const again = new Writing({ ...draft, sending: undefined }, bytes, await claim(draft.id));
     await again.note({});
+    returnDraft(again);
     compose({ kind: "kept", id: draft.id });
   };
   if (!draft.sending?.at) return void notify({ text: t("Message sent."), undo, seconds: preferences().undoSeconds });

@@ -35,6 +35,8 @@ export interface Known {
   knownIds: string[];
   /** The members whose reply was on its way. */
   knownSenders?: string[];
+  /** Whether the writer has been told that the message is marked as answered. */
+  knowsAnswered?: boolean;
 }
 
 export const sendersOf = ({ replying }: ConversationRecord): Member[] =>
@@ -56,6 +58,6 @@ export function colleagueWarning(
   const sender = sendersOf(record).find(({ id }) => !knownSenders.includes(id));
   return (
     sender &&
-    t("{name} is sending a reply right now. Yours has not been sent.", { name: sender.name })
+    t("{name} was already sending a reply. Yours has not been sent.", { name: sender.name })
   );
 }

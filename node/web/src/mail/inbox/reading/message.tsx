@@ -44,7 +44,7 @@ export function Folded({ accountId, email, unfold }: { accountId: string; email:
     <button type="button" className="mail-folded" data-draft={(email.keywords.$draft && !isEarlierDraft) || undefined} aria-expanded={false} onClick={unfold}>
       <Avatar name={from?.name ?? ""} address={from?.email ?? ""} />
       <span>
-        <span className="mail-folded-names"><bdi>{nameOf(from)}</bdi>{names && <bdi>{t("To: {names}", { names })}</bdi>}</span>
+        <span className="mail-folded-names"><bdi>{nameOf(from)}</bdi>{email.keywords.$draft && <span className="mail-row-draft">{t("Draft")}</span>}{names && <bdi>{t("To: {names}", { names })}</bdi>}</span>
         <Author accountId={accountId} email={email} />
         <bdi>{plain(email.preview)}</bdi>
       </span>
