@@ -223,7 +223,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
           <Tool icon="close" label={t("Save and close")} keys="Esc" onClick={close} />
         </div>
         <fieldset disabled={isSending}>
-          {writers.length > 1 && (
+          {all.length > 1 && (
             <div className="compose-row">
               <label htmlFor={`${id}-from`}>{t("From")}</label>
               <select id={`${id}-from`} value={draft.identityId} onChange={(event) => {

@@ -194,6 +194,9 @@ function PermissionFields({
       />
       <Radio.Group
         label={t("Invitations go to")}
+        description={t(
+          "An invitation from an external sender who cannot be verified goes only to you.",
+        )}
         value={permissions.meeting_messages}
         onChange={(value) => change({ meeting_messages: value as Permissions["meeting_messages"] })}
       >
