@@ -25,6 +25,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "public-folder",
             "newsgroup",
             "calendar",
+            "internet-calendar",
             "delegate",
             "rules",
             "forwards",
