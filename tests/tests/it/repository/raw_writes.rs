@@ -76,7 +76,7 @@ const ACCESS_NAMES: &[&str] = &[
 ];
 
 /// The receivers that have methods with the same names, but are not clients of the store.
-const OTHER_RECEIVERS: &[&str] = &["self", "calendar", "service"];
+const OTHER_RECEIVERS: &[&str] = &["self", "calendar", "internet_calendars", "service"];
 
 fn source_files(path: &Path) -> Vec<PathBuf> {
     let stem = path.file_stem().unwrap().to_str().unwrap();
