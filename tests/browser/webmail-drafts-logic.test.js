@@ -10,9 +10,8 @@ Object.defineProperty(globalThis, "navigator", {
 // A real channel, which the JMAP session module opens, would keep the process running.
 globalThis.BroadcastChannel = class extends EventTarget {};
 const { mayStoreDrafts } = await importSource("mail/compose/draft-location");
-const { hasHiddenReply, hasNewReply, idsOfNonDrafts } = await importSource(
-  "mail/compose/other-replies",
-);
+const { idsOfNonDrafts } = await importSource("mail/compose/other-replies");
+const { hasHiddenReply, hasNewReply } = await importSource("mail/compose/second-reply");
 const { orStoredAfter } = await importSource("mail/offline/stalled");
 
 test("a mailbox stores a draft only if its Drafts and Sent are writable", () => {

@@ -30,7 +30,7 @@ export function mistake(draft: Draft): string | undefined {
 /** Returns why the recipients may already have this message, or another answer. */
 export function duplicateWarning({ isSuperseded, isAnsweredElsewhere, colleagueWarning }: Draft): string | undefined {
   if (isSuperseded) return t("This message may have been sent already.");
-  return isAnsweredElsewhere ? colleagueWarning ?? t("Another reply to this message was sent while you were writing. Yours has not been sent.") : undefined;
+  return isAnsweredElsewhere ? colleagueWarning : undefined;
 }
 
 /** What may have been forgotten. */

@@ -52,7 +52,7 @@ export interface Draft extends Content {
   repliesTo?: RepliedMessage;
   /** Sending was stopped because of another reply, and needs a confirmation. */
   isAnsweredElsewhere?: boolean;
-  /** The question for that confirmation, if it can name the colleague. */
+  /** The question for that confirmation. */
   colleagueWarning?: string;
   /** Counts changes. */
   version: number;

@@ -1,4 +1,4 @@
-// Detects that a message was answered by someone else while a reply to it was being written.
+// Loads the thread of the message that a draft answers, to find the replies of others.
 import { calls, from, type Got } from "../jmap/client";
 import type { Known } from "../team/colleagues";
 import { ignoreRefusal } from "./draft-location";
@@ -50,37 +50,3 @@ export async function loadThread(
 export const idsOfNonDrafts = (
   emails: { id: string; keywords: Record<string, boolean | undefined> }[],
 ): string[] => emails.filter(({ keywords }) => !keywords.$draft).map(({ id }) => id);
-
-/**
- * Returns whether the message is marked as answered although its thread shows no reply. A reply that
- * is scheduled, or was sent from a personal address, is stored in its author's mailbox.
- */
-export function hasHiddenReply(
-  { emails }: ThreadState,
-  { emailId, knowsAnswered }: RepliedMessage,
-): boolean {
-  const original = emails.find(({ id }) => id === emailId);
-  if (knowsAnswered || !original?.keywords.$answered) return false;
-  const isReply = ({ keywords, inReplyTo }: ThreadEmail): boolean =>
-    !keywords.$draft && !!inReplyTo?.some((id) => original.messageId?.includes(id));
-  return !emails.some(isReply);
-}
-
-/**
- * Returns whether the message has a reply that the author has not seen. The keyword reveals a reply
- * that is stored in another mailbox, and Sent reveals one to a message that was answered before.
- */
-export function hasNewReply(
-  { emails, sentFolderId }: ThreadState,
-  { emailId, knownIds }: RepliedMessage,
-  wasUnanswered: boolean,
-): boolean {
-  const original = emails.find(({ id }) => id === emailId);
-  if (!original) return false;
-  if (wasUnanswered && original.keywords.$answered) return true;
-  const isSentReply = ({ mailboxIds, inReplyTo }: ThreadEmail): boolean =>
-    !!sentFolderId &&
-    mailboxIds[sentFolderId] &&
-    !!inReplyTo?.some((id) => original.messageId?.includes(id));
-  return emails.some((email) => isSentReply(email) && !knownIds.includes(email.id));
-}

@@ -13,8 +13,9 @@ import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
-import { hasHiddenReply, hasNewReply, idsOfNonDrafts, loadThread } from "./other-replies";
+import { idsOfNonDrafts, loadThread } from "./other-replies";
 import { addToOutbox, removeFromOutbox } from "./outbox";
+import { hasHiddenReply, hasNewReply } from "./second-reply";
 import { identities } from "./writers";
 import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
 
@@ -95,7 +96,8 @@ async function stopIfAnswered(writing: Writing): Promise<void> {
   // Without `source`, undoing this reply leaves the mark of the other one.
   const isMarked = thread.emails.some(({ id, keywords }) => id === repliesTo.emailId && keywords.$answered);
   const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails), knowsAnswered: isMarked, knownSenders: team && sendersOf(team).map(({ id }) => id) };
-  await writing.note({ sending: undefined, isAnsweredElsewhere: true, colleagueWarning: warning, repliesTo: known, source: isMarked ? undefined : source });
+  const text = warning ?? t("Another reply to this message was sent while you were writing. Yours has not been sent.");
+  await writing.note({ sending: undefined, isAnsweredElsewhere: true, colleagueWarning: text, repliesTo: known, source: isMarked ? undefined : source });
   returnDraft(writing);
 }
 

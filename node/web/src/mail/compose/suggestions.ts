@@ -2,7 +2,6 @@
 import { accountOf } from "../inbox/data/account";
 import { calls, from, type Got, ownAccount } from "../jmap/client";
 import { orStoredAfter } from "../offline/stalled";
-import { searchStoredCards } from "../offline/stored-contacts";
 import { reachable } from "../shell/state";
 import { distinct, isAddress } from "./addresses";
 import { type Field, FIELDS } from "./draft";
@@ -44,7 +43,9 @@ const addressesOf = ({ name, emails }: Card): Address[] =>
 
 /** The stored contacts include the company's address book. */
 async function storedMatches(text: string): Promise<Matches | undefined> {
-  const cards = (await searchStoredCards(ownAccount(), text))?.value;
+  // With a static import, the editor's script would list every file that this search needs.
+  const stored = await import("../offline/stored-contacts").catch(() => undefined);
+  const cards = (await stored?.searchStoredCards(ownAccount(), text))?.value;
   return cards?.length ? [[], cards, []] : undefined;
 }
 

@@ -1,0 +1,36 @@
+// Decides whether a reply would be the second one. It is loaded only for sending.
+import type { RepliedMessage, ThreadEmail, ThreadState } from "./other-replies";
+
+/**
+ * Returns whether the message is marked as answered although its thread shows no reply. A reply that
+ * is scheduled, or was sent from a personal address, is stored in its author's mailbox.
+ */
+export function hasHiddenReply(
+  { emails }: ThreadState,
+  { emailId, knowsAnswered }: RepliedMessage,
+): boolean {
+  const original = emails.find(({ id }) => id === emailId);
+  if (knowsAnswered || !original?.keywords.$answered) return false;
+  const isReply = ({ keywords, inReplyTo }: ThreadEmail): boolean =>
+    !keywords.$draft && !!inReplyTo?.some((id) => original.messageId?.includes(id));
+  return !emails.some(isReply);
+}
+
+/**
+ * Returns whether the message has a reply that the author has not seen. The keyword reveals a reply
+ * that is stored in another mailbox, and Sent reveals one to a message that was answered before.
+ */
+export function hasNewReply(
+  { emails, sentFolderId }: ThreadState,
+  { emailId, knownIds }: RepliedMessage,
+  wasUnanswered: boolean,
+): boolean {
+  const original = emails.find(({ id }) => id === emailId);
+  if (!original) return false;
+  if (wasUnanswered && original.keywords.$answered) return true;
+  const isSentReply = ({ mailboxIds, inReplyTo }: ThreadEmail): boolean =>
+    !!sentFolderId &&
+    mailboxIds[sentFolderId] &&
+    !!inReplyTo?.some((id) => original.messageId?.includes(id));
+  return emails.some((email) => isSentReply(email) && !knownIds.includes(email.id));
+}
