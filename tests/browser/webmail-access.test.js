@@ -214,7 +214,8 @@ for (const kind of ["delegated", "shared"]) {
       await inspect(page, `scheduled-${kind}`);
       await bob.button("Cancel send").click();
       await expect(page.getByLabel("Subject")).toHaveValue("Re: Order");
-      await expect(page.getByLabel("From", { exact: true })).toBeVisible();
+      // The owner of the delegated mailbox has only one sender address.
+      if (kind === "shared") await expect(page.getByLabel("From", { exact: true })).toBeVisible();
       expect(await subjectsIn("drafts")).toEqual(["Re: Order"]);
       expect((await call("Email/get", { ids: [original] })).list[0].keywords).toEqual({});
       expect((await callAs(anna, "EmailSubmission/get")).list[0].undoStatus).toBe("canceled");

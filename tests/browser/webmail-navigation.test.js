@@ -321,7 +321,9 @@ scenario(
 );
 
 /** Returns the window that `action` opens. Its errors fail the scenario. */
-async function windowFrom({ page, complaints }, action) {
+async function windowFrom({ page, complaints, expected }, action) {
+  // Playwright pauses the page inside `open`, and Chromium reports a callback that is due meanwhile.
+  expected.push(/'open' on 'Window': The provided callback is no longer runnable/);
   const [popup] = await Promise.all([page.waitForEvent("popup"), action()]);
   popup.on("pageerror", (error) => complaints.push(String(error)));
   popup.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
