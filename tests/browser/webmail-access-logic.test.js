@@ -44,6 +44,6 @@ test("a cancelled reply leaves its original unanswered unless Sent has another",
     ["not marked", [email("question", "inbox"), draft], undefined],
     ["not a reply", [original, email("draft", "drafts")], undefined],
   ]) {
-    assert.equal(unansweredOriginal({ emails, sentFolderId: "sent" }, "draft"), expected, name);
+    assert.equal(unansweredOriginal({ emails, sentFolderId: "sent" }, "draft")?.id, expected, name);
   }
 });

@@ -231,6 +231,35 @@ async function cancelScheduledMessage({ manager, assistant, chen }) {
   expect(await chen.find("Email", {})).toHaveLength(1);
 }
 
+async function answerTwice({ manager, assistant }) {
+  await deliver({ subject: "Keynote", name: "Chen", more: [`Reply-To: ${CHEN}`] });
+  await assistant.showFolder("Inbox");
+  await assistant.open("Keynote");
+  await assistant.beginReply("She will speak.");
+  await assistant.button("Send later").click();
+  await assistant.told("Message scheduled", () =>
+    assistant.page.getByRole("menuitem").first().click(),
+  );
+  await manager.showFolder("Inbox");
+  await expect(manager.row("Keynote")).toHaveAccessibleName(/Answered/);
+  await manager.open("Keynote");
+  await manager.beginReply("I cannot come.");
+  await manager.button("Send later").click();
+  await manager.page.getByRole("menuitem").first().click();
+  await expect(manager.editor.getByRole("alertdialog")).toContainText(
+    "This message already has a reply, which is scheduled or stored in another mailbox.",
+  );
+  await screenshots({ manager, assistant }, "second-reply");
+  await manager.told("Message scheduled", () => manager.button("Send anyway").click());
+
+  await manager.showSettings("Scheduled messages");
+  const scheduled = manager.page.getByRole("region", { name: "Scheduled by colleagues" });
+  await scheduled.getByRole("button", { name: "Cancel send" }).click();
+  await expect(manager.body).toContainText("She will speak.");
+  const emails = await manager.find("Email", {});
+  expect(emails.find(({ subject }) => subject === "Keynote").keywords.$answered).toBe(true);
+}
+
 const managersMailbox = { label: `Anna Example (${ANNA})` };
 
 async function grantFullAccess({ manager, assistant }) {
@@ -288,6 +317,7 @@ const STEPS = [
   ["the manager grants full access", grantFullAccess],
   ["the assistant sets the automatic reply", setAutomaticReply],
   ["the assistant recovers a deleted message", recoverMessage],
+  ["the manager is warned of the assistant's scheduled reply", answerTwice],
 ];
 
 scenario("a manager and her assistant see each other's work without a reload", async () => {

@@ -38,6 +38,7 @@ use serde_json::{Value, json};
 
 pub(crate) use email::stored_property;
 pub(crate) use mail_account::MailAccount;
+pub(crate) use message::headers::message_ids;
 
 use crate::{
     codec::Object,

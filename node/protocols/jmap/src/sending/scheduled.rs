@@ -15,9 +15,15 @@ use super::{
 };
 use crate::{
     codec::{MethodError, Object, format_utc_date, parse_arguments},
-    mail::{MailAccount, ids},
+    mail::{MailAccount, ids, message_ids},
     server::{JmapAccount, MethodCall, MethodResult},
 };
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct GetRequest {
+    in_reply_to: Option<String>,
+}
 
 #[derive(Deserialize)]
 struct CancelRequest {
@@ -44,11 +50,29 @@ async fn describe(
     Ok(Some((subject, Envelope::from_headers(&submission.sender, &header))))
 }
 
-pub(super) async fn get(call: &mut MethodCall, _: Object) -> MethodResult {
+/// Returns whether a message answers the one with this message id.
+async fn is_reply(
+    call: &MethodCall,
+    scheduled: &ScheduledMessage,
+    message_id: &str,
+) -> Result<bool, MethodError> {
+    let Some(message) = scheduled.body(&call.context.stores).await? else { return Ok(false) };
+    let header = MessageStructure::parse(Header::parse(&message).bytes()).envelope;
+    let parents = message_ids(header.in_reply_to.as_deref().unwrap_or_default());
+    Ok(parents.as_array().is_some_and(|ids| ids.iter().any(|id| id == message_id)))
+}
+
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let GetRequest { in_reply_to } = parse_arguments(&arguments)?;
     let directory = &call.context.directory;
     let found = load(call).await?;
     let mut list = Vec::new();
     for scheduled in &found.messages {
+        if let Some(message_id) = &in_reply_to
+            && !is_reply(call, scheduled, message_id).await?
+        {
+            continue;
+        }
         let Some((subject, envelope)) = describe(call, scheduled).await? else { continue };
         let submission = &scheduled.submission;
         let user = directory.account(AccountId(submission.owner.0)).map(|user| {

@@ -96,6 +96,7 @@ impl Client<'_> {
         let (drafts, sent) = (self.folder("drafts").await, self.folder("sent").await);
         let draft = json!({
             "mailboxIds": { drafts: true }, "subject": "Offer", "bcc": [{ "email": "boss@far.test" }],
+            "inReplyTo": ["order@far.test"],
         });
         let created = self.call("Email/set", json!({ "create": { "d": draft } })).await;
         let email = &created["created"]["d"]["id"];
@@ -235,6 +236,10 @@ async fn scheduled_message_that_a_colleague_cancels_becomes_a_draft() {
             assert_eq!(list.as_array().unwrap().len(), 1, "{role:?}: {list}");
             assert_eq!(list[0]["scheduledBy"]["email"], "ben@example.test");
             assert_eq!(list[0]["subject"], "Offer");
+            for (parent, expected) in [("order@far.test", &list), ("der@far.test", &json!([]))] {
+                let replies = anna.call("ScheduledEmail/get", json!({ "inReplyTo": parent })).await;
+                assert_eq!(&replies["list"], expected, "{role:?}: {parent}");
+            }
 
             let cancel = json!({ "id": list[0]["id"] });
             let id = anna.call("ScheduledEmail/cancel", cancel.clone()).await["emailId"].take();

@@ -28,9 +28,8 @@ export function mistake(draft: Draft): string | undefined {
 }
 
 /** Returns why the recipients may already have this message, or another answer. */
-export function duplicateWarning({ isSuperseded, isAnsweredElsewhere, colleagueWarning }: Draft): string | undefined {
-  if (isSuperseded) return t("This message may have been sent already.");
-  return isAnsweredElsewhere ? colleagueWarning : undefined;
+export function duplicateWarning({ isSuperseded, colleagueWarning }: Draft): string | undefined {
+  return isSuperseded ? t("This message may have been sent already.") : colleagueWarning;
 }
 
 /** What may have been forgotten. */

@@ -50,9 +50,7 @@ export interface Draft extends Content {
   /** The message that is answered, if that was begun without the node: its ids are asked for with the first save. */
   answers?: { accountId: string; emailId: string };
   repliesTo?: RepliedMessage;
-  /** Sending was stopped because of another reply, and needs a confirmation. */
-  isAnsweredElsewhere?: boolean;
-  /** The question for that confirmation. */
+  /** Why sending was stopped because of another reply. The user must confirm it. */
   colleagueWarning?: string;
   /** Counts changes. */
   version: number;

@@ -118,7 +118,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
     if (isSending) void carryOn(writing).then((hasGone) => {
       if (hasGone) return latest.current.done();
       latest.current.show(true);
-      if (writing.draft.isAnsweredElsewhere) go(at ? new Date(at) : undefined);
+      if (writing.draft.colleagueWarning) go(at ? new Date(at) : undefined);
     });
   }, [isSending, writing]);
 

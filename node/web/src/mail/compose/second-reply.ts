@@ -1,19 +1,25 @@
 // Decides whether a reply would be the second one. It is loaded only for sending.
 import type { RepliedMessage, ThreadEmail, ThreadState } from "./other-replies";
 
+/** Returns the message if it is marked as answered, and the author has not been warned of that. */
+export function answeredOriginal(
+  { emails }: ThreadState,
+  { emailId, knowsAnswered }: RepliedMessage,
+): ThreadEmail | undefined {
+  const original = emails.find(({ id }) => id === emailId);
+  return !knowsAnswered && original?.keywords.$answered ? original : undefined;
+}
+
 /**
  * Returns whether the message is marked as answered although its thread shows no reply. A reply that
  * is scheduled, or was sent from a personal address, is stored in its author's mailbox.
  */
-export function hasHiddenReply(
-  { emails }: ThreadState,
-  { emailId, knowsAnswered }: RepliedMessage,
-): boolean {
-  const original = emails.find(({ id }) => id === emailId);
-  if (knowsAnswered || !original?.keywords.$answered) return false;
+export function hasHiddenReply(thread: ThreadState, replied: RepliedMessage): boolean {
+  const original = answeredOriginal(thread, replied);
+  if (!original) return false;
   const isReply = ({ keywords, inReplyTo }: ThreadEmail): boolean =>
     !keywords.$draft && !!inReplyTo?.some((id) => original.messageId?.includes(id));
-  return !emails.some(isReply);
+  return !thread.emails.some(isReply);
 }
 
 /**

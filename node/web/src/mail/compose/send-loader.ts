@@ -13,7 +13,7 @@ export function send(writing: Writing, at?: Date): void {
   void writing.note({
     sending: { at: at?.toISOString().replace(/\.\d+/, "") },
     isSuperseded: false,
-    isAnsweredElsewhere: false,
+    colleagueWarning: undefined,
     version: writing.draft.version + 1,
   });
 }

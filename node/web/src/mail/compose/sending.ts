@@ -13,9 +13,10 @@ import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
-import { idsOfNonDrafts, loadThread } from "./other-replies";
+import { idsOfNonDrafts, loadThread, type RepliedMessage, type ThreadState } from "./other-replies";
 import { addToOutbox, removeFromOutbox } from "./outbox";
-import { hasHiddenReply, hasNewReply } from "./second-reply";
+import { hasPendingReplyByColleague } from "./pending-replies";
+import { answeredOriginal, hasHiddenReply, hasNewReply } from "./second-reply";
 import { identities } from "./writers";
 import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
 
@@ -81,23 +82,29 @@ function returnDraft(writing: Writing): void {
   writing.change({});
 }
 
+/** In the user's own mailbox, the keyword alone usually means that the sent copy was deleted. */
+async function hasReplyElsewhere(thread: ThreadState, replied: RepliedMessage): Promise<boolean> {
+  if (replied.accountId !== ownAccount() && hasHiddenReply(thread, replied)) return true;
+  return hasPendingReplyByColleague(replied.accountId, answeredOriginal(thread, replied)?.messageId?.[0], patience());
+}
+
 /** Checked at the last moment, because a reply may have waited for a connection. Each other reply stops it once. */
 async function stopIfAnswered(writing: Writing): Promise<void> {
   const { repliesTo, source, sending } = writing.draft;
   if (!repliesTo || !sending) return;
-  // The mark lasts until the copy in Sent reveals the reply.
+  // The mark lasts until the copy in Sent, or the keyword of a scheduled reply, takes its place.
   const seconds = (sending.at ? 0 : preferences().undoSeconds) + 2 * SLACK;
   const team = repliesTo.accountId === ownAccount() ? undefined : await setMark(repliesTo, { state: "sending", seconds });
   const thread = await loadThread(repliesTo.accountId, repliesTo.threadId, patience());
   const isNew = hasNewReply(thread, repliesTo, !!source);
-  const hidden = !isNew && hasHiddenReply(thread, repliesTo) ? t("This message already has a reply, which is scheduled or stored in another mailbox. Yours has not been sent.") : undefined;
-  const warning = team && (colleagueWarning(team, repliesTo, ownAccount()) ?? hidden);
+  const hidden = !isNew && (await hasReplyElsewhere(thread, repliesTo)) ? t("This message already has a reply, which is scheduled or stored in another mailbox. Yours has not been sent.") : undefined;
+  const warning = (team && colleagueWarning(team, repliesTo, ownAccount())) ?? hidden;
   if (writing.draft.sending !== sending || !(warning || isNew)) return;
   // Without `source`, undoing this reply leaves the mark of the other one.
   const isMarked = thread.emails.some(({ id, keywords }) => id === repliesTo.emailId && keywords.$answered);
   const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails), knowsAnswered: isMarked, knownSenders: team && sendersOf(team).map(({ id }) => id) };
   const text = warning ?? t("Another reply to this message was sent while you were writing. Yours has not been sent.");
-  await writing.note({ sending: undefined, isAnsweredElsewhere: true, colleagueWarning: text, repliesTo: known, source: isMarked ? undefined : source });
+  await writing.note({ sending: undefined, colleagueWarning: text, repliesTo: known, source: isMarked ? undefined : source });
   returnDraft(writing);
 }
 
@@ -178,13 +185,20 @@ export async function cancel(accountId: string, { id }: Submission) {
   if (!answer) throw new Problem(400, "cannotUnsend", t("The message has already been sent."));
 }
 
+/** A colleague may have sent a second reply in the meantime, to which the mark then belongs. */
+async function unmark(draft: Draft): Promise<void> {
+  const { source, repliesTo, inReplyTo } = draft;
+  const isAnswered = source && repliesTo && (await hasPendingReplyByColleague(repliesTo.accountId, inReplyTo?.[0]).catch(() => false));
+  if (!isAnswered) mark(draft, false);
+}
+
 function tellOf(submission: Submission, { draft, bytes }: Writing) {
   mark(draft, true);
   void queries.invalidateQueries({ queryKey: ["waiting"] });
   if (submission.undoStatus !== "pending") return void notify({ text: t("Message sent.") });
   const undo = async () => {
     await cancel(draft.accountId, submission);
-    mark(draft, false);
+    void unmark(draft);
     const again = new Writing({ ...draft, sending: undefined }, bytes, await claim(draft.id));
     await again.note({});
     returnDraft(again);

@@ -1,11 +1,11 @@
 // Decides whether cancelling a reply leaves its original unanswered.
 import type { ThreadEmail, ThreadState } from "../compose/other-replies";
 
-/** Returns the id of the message that only the draft has answered, and that is still marked as answered. */
+/** Returns the message that only the draft has answered, and that is still marked as answered. */
 export function unansweredOriginal(
   { emails, sentFolderId }: ThreadState,
   draftId: string,
-): string | undefined {
+): ThreadEmail | undefined {
   const repliesTo = (reply: ThreadEmail | undefined, original: ThreadEmail): boolean =>
     !!reply?.inReplyTo?.some((id) => original.messageId?.includes(id));
   const draft = emails.find(({ id }) => id === draftId);
@@ -13,7 +13,5 @@ export function unansweredOriginal(
   if (!original || !sentFolderId) return undefined;
   const isSent = ({ id, mailboxIds }: ThreadEmail): boolean =>
     id !== draftId && mailboxIds[sentFolderId];
-  return emails.some((email) => isSent(email) && repliesTo(email, original))
-    ? undefined
-    : original.id;
+  return emails.some((email) => isSent(email) && repliesTo(email, original)) ? undefined : original;
 }

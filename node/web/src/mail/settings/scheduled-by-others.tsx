@@ -6,6 +6,7 @@ import type { ReactElement, ReactNode } from "react";
 import { t } from "../../shared/language";
 import { compose } from "../compose/open";
 import { loadThread } from "../compose/other-replies";
+import { hasPendingReplyByColleague, hasPendingReplyByUser } from "../compose/pending-replies";
 import { longTime } from "../inbox/words";
 import { call, type Got, set } from "../jmap/client";
 import { useNews } from "../jmap/news";
@@ -55,8 +56,11 @@ async function clearAnsweredMark(accountId: string, draftId: string): Promise<vo
   const [draft] = (await call<Got<{ threadId: string }>>("Email/get", request)).list;
   const original =
     draft && unansweredOriginal(await loadThread(accountId, draft.threadId), draftId);
-  if (original)
-    await set("Email", { accountId, update: { [original]: { "keywords/$answered": null } } });
+  if (!original?.messageId) return;
+  const [messageId] = original.messageId;
+  if (await hasPendingReplyByUser(messageId)) return;
+  if (await hasPendingReplyByColleague(accountId, messageId)) return;
+  await set("Email", { accountId, update: { [original.id]: { "keywords/$answered": null } } });
 }
 
 /** Opens a message whose sending was cancelled. */

@@ -43,7 +43,7 @@ export default function EditorPresence({ writing }: { writing: Writing }): React
   const text = data?.replying.map(describeMark).join(" ");
   // The question before sending names the colleague itself.
   return (
-    !writing.draft.isAnsweredElsewhere &&
+    !writing.draft.colleagueWarning &&
     text && (
       <p className="compose-bar" data-wrong role="alert">
         {text}

@@ -1,0 +1,28 @@
+// Finds replies that are scheduled or in their undo period. They are stored in their authors' mailboxes.
+import { call, calls, from, type Got, ownAccount } from "../jmap/client";
+import { accountsOffering, jmapSession } from "../jmap/session";
+import { ignoreRefusal } from "./draft-location";
+
+/** Returns whether a colleague's reply to a message is pending. Only users with full access can tell. */
+export async function hasPendingReplyByColleague(
+  accountId: string,
+  inReplyTo: string | undefined,
+  init?: RequestInit,
+): Promise<boolean> {
+  if (!inReplyTo) return false;
+  if (!accountsOffering(await jmapSession(), "mayManageScheduled").includes(accountId))
+    return false;
+  const request = call<Got<unknown>>("ScheduledEmail/get", { accountId, inReplyTo }, init);
+  return !!(await request.catch(ignoreRefusal))?.list.length;
+}
+
+export async function hasPendingReplyByUser(inReplyTo: string): Promise<boolean> {
+  const accountId = ownAccount();
+  const emailIds = from(1, "EmailSubmission/get", "/list/*/emailId");
+  const [, , { list }] = await calls<[unknown, unknown, Got<{ inReplyTo: string[] | null }>]>([
+    ["EmailSubmission/query", { accountId, filter: { undoStatus: "pending" } }],
+    ["EmailSubmission/get", { accountId, "#ids": from(0, "EmailSubmission/query", "/ids") }],
+    ["Email/get", { accountId, "#ids": emailIds, properties: ["inReplyTo"] }],
+  ]);
+  return list.some((email) => email.inReplyTo?.includes(inReplyTo));
+}
