@@ -13,6 +13,7 @@ mod upkeep;
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use posthouse_directory::{Account, AccountId, AccountState, Actor, Directory};
 use posthouse_documents::MailboxDocuments;
 use posthouse_store::{CallError, Email, Emails, Flags, FolderScope, ModSeq, Stores, ThreadId};
@@ -29,6 +30,9 @@ use crate::{MailboxBackend, MailboxError, MailboxView, MailboxWriter, shared_sto
 
 /// The minimum cluster level for team inboxes.
 pub const TEAM_INBOX_LEVEL: u32 = 61;
+
+/// The number of documents that are read at once for one conversation.
+const CONCURRENT_READS: usize = 16;
 
 type Result<T> = std::result::Result<T, TeamError>;
 
@@ -113,6 +117,20 @@ fn is_member(directory: &Directory, mailbox: AccountId, user: &Account) -> bool 
 /// Returns a hash for use in a document key.
 fn hash(text: &str) -> [u8; 16] {
     blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
+}
+
+/// Returns the results of `reads` in their order. A long thread must not occupy all of a store's
+/// readers.
+async fn read_all<T, E, F>(mut reads: Vec<F>) -> std::result::Result<Vec<T>, E>
+where
+    F: Future<Output = std::result::Result<T, E>>,
+{
+    let mut results = Vec::with_capacity(reads.len());
+    while !reads.is_empty() {
+        let batch: Vec<F> = reads.drain(..reads.len().min(CONCURRENT_READS)).collect();
+        results.extend(try_join_all(batch).await?);
+    }
+    Ok(results)
 }
 
 /// Returns the first message id in a header field, without its angle brackets.

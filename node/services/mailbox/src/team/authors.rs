@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use posthouse_directory::{Account, AccountId, Actor, Directory, Document, DocumentSpace};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_mime::Header;
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Conversation, Person, Result, Revision, TEAM_INBOX_LEVEL, TeamInbox, first_message_id, hash,
-    key,
+    key, read_all,
 };
 
 /// How long an author is remembered. The activity log is the lasting record.
@@ -71,8 +70,8 @@ impl SentMessage {
 impl TeamInbox<'_> {
     /// Returns the authors of those messages that members have sent.
     pub async fn authors(&self, conversation: &Conversation) -> Result<Vec<(EmailId, Person)>> {
-        let all = try_join_all(conversation.emails.iter().map(|email| self.author(email))).await?;
-        Ok(all.into_iter().flatten().collect())
+        let reads = conversation.emails.iter().map(|email| self.author(email)).collect();
+        Ok(read_all(reads).await?.into_iter().flatten().collect())
     }
 
     async fn author(&self, email: &Email) -> Result<Option<(EmailId, Person)>> {

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join_all;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Change, Document, DocumentSpace};
 use posthouse_store::{DocumentKeys, Email, ThreadId};
@@ -12,6 +11,7 @@ use uuid::Uuid;
 
 use super::{
     Conversation, Person, Result, Revision, TeamError, TeamInbox, first_message_id, hash, key,
+    read_all,
 };
 
 /// Identifies a message independently of its folder and its email id.
@@ -80,7 +80,7 @@ impl TeamInbox<'_> {
             let keys = DocumentKeys::Prefix(key(self.view.owner.id, &[anchor]));
             self.documents().select(Note::SPACE, keys)
         };
-        let sets = try_join_all(anchors.iter().map(read)).await?;
+        let sets = read_all(anchors.iter().map(read).collect()).await?;
         let stored = sets.iter().flat_map(|set| set.get_all::<Note>());
         let mut notes: Vec<_> =
             stored.filter_map(|(key, note)| Some((NoteId::from_key(&key)?, note))).collect();
