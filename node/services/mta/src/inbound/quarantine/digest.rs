@@ -81,9 +81,11 @@ impl Quarantine {
                 || is_administrator && !matches!(held.record.reason, HoldReason::Moderation(_))
         };
         new.retain(|held| !held.is_announced && held.received < cutoff && is_listed(held));
+        if new.is_empty() {
+            return Ok(false);
+        }
         let texts = Catalogue::for_account(&self.0.directory, &self.0.stores, owner.id).await;
         let subject = match new.len() {
-            0 => return Ok(false),
             1 => texts.get(Text::DigestSubjectOne).to_owned(),
             count => texts.format(Text::DigestSubject, &[("count", &count.to_string())]),
         };
