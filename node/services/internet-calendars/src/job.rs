@@ -52,9 +52,11 @@ impl InternetCalendars {
         }
     }
 
-    /// The retained mailbox of a removed user keeps its subscriptions, but nobody reads them.
+    /// The mailbox of a removed or disabled user keeps its subscriptions, but nobody reads them.
     fn needs_refresh(&self, key: SubscriptionKey, subscription: &Subscription) -> bool {
         let owner = self.calendar.directory.account(AccountId(key.0));
+        let now = self.calendar.env.clock.now();
+        let owner = owner.filter(|owner| owner.is_public() || !owner.has_left(now));
         subscription.is_due(self.now()) && owner.is_some_and(|owner| self.limit(&owner) > 0)
     }
 

@@ -36,6 +36,15 @@ async fn job_refreshes_every_six_hours_and_backs_off() {
 }
 
 #[tokio::test]
+async fn calendar_of_a_disabled_user_is_not_refreshed() {
+    let it = Fixture::start().await;
+    it.subscribe(URL).await.unwrap();
+    assert_eq!(requests_after(&it, 360).await, 1);
+    it.node.disable(it.view().await.mailbox()).await;
+    assert_eq!(requests_after(&it, 360).await, 0);
+}
+
+#[tokio::test]
 async fn two_nodes_download_a_calendar_once() {
     let it = Fixture::start().await;
     it.subscribe(URL).await.unwrap();
