@@ -25,6 +25,7 @@ pub(super) type Extension = (&'static str, &'static str);
 
 const ORGANIZER: &str = "organizerCalendarAddress";
 const BUSY_STATUS: &str = "X-MICROSOFT-CDO-BUSYSTATUS";
+const INTENDED_STATUS: &str = "X-MICROSOFT-CDO-INTENDEDSTATUS";
 const WORKING_ELSEWHERE: &str = "WORKINGELSEWHERE";
 const PERSONAL: &str = "X-POSTHOUSE-PERSONAL";
 const RESPONSES: [(Response, &str); 4] = [
@@ -188,9 +189,11 @@ pub(super) fn merge(record: &mut Value, old: &Details, patch: &DetailsPatch) -> 
     personal.into_iter().chain(merge_busy_status(record, old, patch)).collect()
 }
 
-fn merge_busy_status(record: &mut Value, old: &Details, patch: &DetailsPatch) -> Option<Extension> {
+fn merge_busy_status(record: &mut Value, old: &Details, patch: &DetailsPatch) -> Vec<Extension> {
     let is_refined = patch.is_working_elsewhere.is_some_and(|new| new != old.is_working_elsewhere);
-    let status = patch.busy_status.filter(|new| *new != old.busy_status || is_refined)?;
+    let Some(status) = patch.busy_status.filter(|new| *new != old.busy_status || is_refined) else {
+        return Vec::new();
+    };
     record["freeBusyStatus"] = json!(if status == BusyStatus::Free { "free" } else { "busy" });
     let name = match status {
         BusyStatus::Tentative => "TENTATIVE",
@@ -198,7 +201,10 @@ fn merge_busy_status(record: &mut Value, old: &Details, patch: &DetailsPatch) ->
         BusyStatus::Free if patch.is_working_elsewhere == Some(true) => WORKING_ELSEWHERE,
         BusyStatus::Free | BusyStatus::Busy => "",
     };
-    Some((BUSY_STATUS, name))
+    // Invitations are marked as tentative too, so for an accepted meeting that mark alone means busy.
+    let intended = if status == BusyStatus::Tentative { name } else { "" };
+    let intended = (!old.attendees.is_empty()).then_some((INTENDED_STATUS, intended));
+    [(BUSY_STATUS, name)].into_iter().chain(intended).collect()
 }
 
 fn write_reminder(record: &mut Value, side: Side, minutes: Option<u32>) {

@@ -28,6 +28,17 @@ fn refined_values_come_back_and_can_be_changed() {
 }
 
 #[test]
+fn an_accepted_meeting_keeps_each_busy_status() {
+    let phone = Phone::new(Version::V16_1);
+    let mut stored = OUTLOOK.replace("PARTSTAT=NEEDS-ACTION", "PARTSTAT=ACCEPTED");
+    assert_eq!(phone.read(&stored).child(c::BusyStatus), Some(&c::BusyStatus.text(2)));
+    for status in [1, 3, 1, 0, 1, 2].map(|number| c::BusyStatus.text(number)) {
+        stored = phone.change(&stored, std::slice::from_ref(&status));
+        assert_eq!(phone.read(&stored).child(c::BusyStatus), Some(&status));
+    }
+}
+
+#[test]
 fn an_address_belongs_to_its_location() {
     let phone = Phone::new(Version::V16_1);
     let named = |name| base::Location.of([base::DisplayName.text(name)]);
