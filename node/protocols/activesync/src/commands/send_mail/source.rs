@@ -4,7 +4,7 @@ use bytes::Bytes;
 use posthouse_exchange::message::ResponseKind;
 use posthouse_groupware::{
     Calendar, imip,
-    itip::{self, ItipMessage, ItipMethod},
+    itip::{self, CalendarOwner, ForwardError, ItipMessage, ItipMethod},
 };
 use posthouse_items::mail;
 use posthouse_store::Uid;
@@ -73,18 +73,35 @@ async fn invitation(session: &Session, folder: ObjectFolder, server_id: &str) ->
         let content = folder.view.visible_content(&object);
         let event =
             Calendar::parse(&content).map_err(|_| Error::conversion("the event is not valid"))?;
-        let owner = || service.addresses(folder.view.owner).into_iter().next();
+        let own_address = || service.addresses(folder.view.owner).into_iter().next();
+        let addresses = &service.addresses_in(folder.view.owner, &[&event]);
+        let zones = &service.time_zones(&folder.view);
+        let owner = CalendarOwner { addresses, zones, now, previous_stamp: None };
         let request = ItipMessage {
             method: ItipMethod::Request,
             is_update: false,
-            from: itip::organizer(&event).or_else(owner).unwrap_or_default(),
+            from: itip::organizer(&event).or_else(own_address).unwrap_or_default(),
             sent_by: None,
             to: itip::attendees(&event),
-            object: as_request(&content),
+            object: forwarded_object(&event, &content, owner)?,
         };
-        Ok(imip::build_email(&request, &service.time_zones(&folder.view), now, "").into())
+        Ok(imip::build_email(&request, zones, now, "").into())
     };
     session.server.calendar.compute(false, build).await
+}
+
+/// Returns the REQUEST for a stored event. That of an attendee's copy has none of the attendee's
+/// own settings.
+fn forwarded_object(
+    event: &Calendar<'_>,
+    content: &[u8],
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<u8>> {
+    match itip::forward_message(event, &[], owner) {
+        Ok(message) => Ok(message.object),
+        Err(ForwardError::Prohibited) => Err(Error::Status(SUBMISSION_FAILED)),
+        Err(_) => Ok(as_request(content)),
+    }
 }
 
 /// Adds METHOD to a stored event, and removes its alarms, which are the owner's own.
@@ -106,7 +123,30 @@ fn as_request(event: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_groupware::TimeZones;
+
     use super::*;
+
+    #[test]
+    fn an_attendee_forwards_no_own_settings_and_only_if_the_organizer_allows_it() {
+        let forward = |line: &str| {
+            let stored = format!(
+                "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nUID:1\r\nDTSTART:20900313T090000Z\r\n\
+                 SUMMARY:Tea\r\n{line}\r\nORGANIZER:mailto:olga@far.test\r\n\
+                 ATTENDEE:mailto:anna@example.test\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
+            );
+            let addresses = &["anna@example.test".to_owned()];
+            let zones = &TimeZones::default();
+            let owner = CalendarOwner { addresses, zones, now: 0, previous_stamp: None };
+            let event = Calendar::parse(stored.as_bytes()).unwrap();
+            let object = forwarded_object(&event, stored.as_bytes(), owner).ok()?;
+            Some(String::from_utf8(object).unwrap())
+        };
+        let request = forward("CATEGORIES:Dull").unwrap();
+        assert!(request.contains("METHOD:REQUEST") && request.contains("Tea"), "{request}");
+        assert!(!request.contains("Dull"), "{request}");
+        assert_eq!(forward("X-MICROSOFT-DONOTFORWARDMEETING:TRUE"), None);
+    }
 
     #[test]
     fn a_forwarded_event_is_a_request_without_alarms() {
