@@ -40,6 +40,7 @@ use crate::{
     compression::{self, EncodingPolicy},
 };
 pub(crate) use compaction::{Compaction, Effort, Step};
+pub(crate) use garbage_collection::{BodyPosition, LoggedBody};
 pub(crate) use hard_links::link_files;
 use load::FileFormat;
 use record::{HEADER_LEN, Marker};

@@ -11,6 +11,7 @@ mod maintenance;
 mod objects;
 pub(crate) mod query;
 mod replicate;
+mod scrub;
 mod search;
 mod structures;
 mod sweep;
@@ -51,7 +52,9 @@ use flag_search_cache::FlagSearchCache;
 use full_text::FullText;
 pub(crate) use full_text::IndexingCoordinator;
 use group_commit::GroupCommit;
-pub use maintenance::ScrubReport;
+#[cfg(test)]
+pub(crate) use scrub::Scrub;
+pub use scrub::ScrubReport;
 use structures::StructureCache;
 
 /// The number of change events by which a receiver may lag.

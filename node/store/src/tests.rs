@@ -18,6 +18,7 @@ mod reads;
 mod recoverable_items;
 mod renewal;
 mod response_cache;
+mod scrub;
 mod sort_thread;
 mod submissions;
 mod sweep;

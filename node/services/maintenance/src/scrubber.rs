@@ -16,13 +16,23 @@ const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 pub(super) async fn run(parts: NodeState) {
     let mut job = Job::every(SCRUB_INTERVAL, &parts.env).start_after(INITIAL_DELAY);
     while job.next_run().await {
-        for store in parts.stores.local() {
+        for store in least_recently_scrubbed_first(&parts).await {
             // A replica with a corrupt database is about to be replaced.
             if store.damage().is_none() {
                 scrub(&store).await;
             }
         }
     }
+}
+
+/// In this order, the store whose scrub a restart has interrupted does not wait for the others.
+async fn least_recently_scrubbed_first(parts: &NodeState) -> Vec<Store> {
+    let mut stores = Vec::new();
+    for store in parts.stores.local() {
+        stores.push((store.last_scrub().await, store));
+    }
+    stores.sort_by_key(|(completed, store)| (*completed, store.id().0));
+    stores.into_iter().map(|(_, store)| store).collect()
 }
 
 async fn scrub(store: &Store) {

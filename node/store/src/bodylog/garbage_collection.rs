@@ -2,13 +2,29 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use super::{BodyLog, BodyLogError};
+use serde::{Deserialize, Serialize};
+
+use super::{BodyLog, BodyLogError, Location};
 use crate::BodyHash;
 
 /// The number of bodies that are dropped per lock of the index.
 const DROP_BATCH_SIZE: usize = 4096;
 
-/// The result of verifying all bodies.
+/// The place of a body in the order of the log. Compaction only moves a body to a later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct BodyPosition {
+    file: u32,
+    offset: u64,
+}
+
+pub(crate) struct LoggedBody {
+    pub hash: BodyHash,
+    pub position: BodyPosition,
+    /// The number of stored bytes.
+    pub length: u32,
+}
+
+/// The result of verifying bodies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScrubStats {
     /// The number of intact bodies.
@@ -18,14 +34,24 @@ pub(crate) struct ScrubStats {
 }
 
 impl BodyLog {
-    /// Verifies the bodies in file order. `throttle` is called with the length of each body and may sleep.
-    /// This function blocks.
-    pub(crate) fn scrub(&self, mut throttle: impl FnMut(u64)) -> ScrubStats {
+    /// Returns the bodies that follow `position`, or all, in the order of the log.
+    pub(crate) fn bodies_after(&self, position: Option<BodyPosition>) -> Vec<LoggedBody> {
+        let describe = |(hash, at): (&BodyHash, &Location)| LoggedBody {
+            hash: *hash,
+            position: BodyPosition { file: at.file, offset: at.offset },
+            length: at.length,
+        };
+        let mut bodies: Vec<_> = self.shared.index.read().bodies.iter().map(describe).collect();
+        bodies.retain(|body| Some(body.position) > position);
+        bodies.sort_unstable_by_key(|body| body.position);
+        bodies
+    }
+
+    /// Verifies bodies. `throttle` is called with the length of each body and may sleep. This
+    /// function blocks.
+    pub(crate) fn verify(&self, hashes: &[BodyHash], mut throttle: impl FnMut(u64)) -> ScrubStats {
         let mut result = ScrubStats::default();
-        let position = |(hash, at): (&BodyHash, &super::Location)| ((at.file, at.offset), *hash);
-        let mut bodies: Vec<_> = self.shared.index.read().bodies.iter().map(position).collect();
-        bodies.sort_unstable_by_key(|(position, _)| *position);
-        for (_, hash) in bodies {
+        for &hash in hashes {
             match self.get(hash) {
                 Ok(body) => {
                     result.intact += 1;

@@ -235,7 +235,7 @@ fn corrupt_body_is_detected_and_repaired_when_staged_again() {
     put(&log, 2).unwrap();
     disk.flip_bits(&file(), HEADER_LEN as u64 + 5, 1);
     assert!(matches!(log.get(body(1).0), Err(BodyLogError::Damaged(_))));
-    let scrub = log.scrub(|_| ());
+    let scrub = log.verify(&log.hashes(), |_| ());
     assert_eq!((scrub.intact, scrub.damaged.len(), scrub.damaged[0].0), (1, 1, body(1).0));
     put(&log, 1).unwrap();
     assert!(contains(&log, 1));

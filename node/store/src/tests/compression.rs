@@ -58,14 +58,14 @@ impl StoreLocator for FixedLevel {
 const HEADER: &str = "Subject: figures\r\nContent-Transfer-Encoding: base64\r\n\r\n";
 
 /// Returns a message with a file of random bytes.
-fn message(seed: u64, size: usize) -> Vec<u8> {
+pub(super) fn message(seed: u64, size: usize) -> Vec<u8> {
     let mut file = vec![0; size];
     StdRng::seed_from_u64(seed).fill_bytes(&mut file);
     let line = |bytes| base64::engine::general_purpose::STANDARD.encode(bytes) + "\r\n";
     (HEADER.to_owned() + &file.chunks(57).map(line).collect::<String>()).into_bytes()
 }
 
-async fn open(folder: &Path, level: &Arc<FixedLevel>) -> (Node, Store, Stores) {
+pub(super) async fn open(folder: &Path, level: &Arc<FixedLevel>) -> (Node, Store, Stores) {
     let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
     let (group, folder) = (GroupId(1), folder.join("store"));
@@ -77,7 +77,7 @@ async fn open(folder: &Path, level: &Arc<FixedLevel>) -> (Node, Store, Stores) {
     (node, store, stores)
 }
 
-async fn append(stores: &Stores, messages: &[Vec<u8>]) -> FolderId {
+pub(super) async fn append(stores: &Stores, messages: &[Vec<u8>]) -> FolderId {
     let messages = messages.iter().map(|message| new_item(message, 0, &[])).collect();
     match stores.request(Request::Append { mailbox: ADA, folder: "INBOX".into(), messages }).await {
         Ok(Response::Appended { folder, .. }) => folder,
