@@ -80,7 +80,9 @@
 /// 63. Working hours and the birthday calendar.
 /// 64. Persistent webmail sessions, options of delegates, and importance in message lists.
 /// 65. Web Push for other mailboxes, and their management by users with full access.
-pub const LEVEL: u32 = 65;
+/// 66. Greylisting.
+/// 67. Training of the linear spam model.
+pub const LEVEL: u32 = 67;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -443,8 +443,8 @@ settings! {
     /// for the rest of the hour.
     SMTP_MAX_UNKNOWN_RECIPIENTS = "smtp.max_unknown_recipients", integer(1, 100_000), "100", since 19;
     /// Comma-separated networks that are exempt from the greeting delay, the reverse DNS check, the
-    /// sender checks and the hourly message limit. Private, trusted and relay networks are always
-    /// exempt.
+    /// sender checks, greylisting and the hourly message limit. Private, trusted and relay networks
+    /// are always exempt.
     SMTP_EXEMPT_NETWORKS = "smtp.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"", since 19;
     /// Whether the Received header field omits the name and IP address of clients in
     /// `smtp.relay_networks`.
@@ -454,6 +454,12 @@ settings! {
     FILTER_JUNK_SCORE = "filter.junk_points" alias "filter.junk_score", integer(0, 100), "6", since 9;
     /// Spam score at or above which external mail is rejected. 0 disables this action.
     FILTER_REJECT_SCORE = "filter.refuse_points" alias "filter.reject_score", integer(0, 100), "0", since 9;
+    /// Spam score at or above which external mail is deferred until its server retries
+    /// (greylisting). Known correspondents whose mail is authenticated are never delayed. 0
+    /// disables greylisting.
+    FILTER_GREYLIST_SCORE = "filter.greylist_score", integer(0, 100), "0", since 66;
+    /// Time after the first attempt from which a greylisted message is accepted, in seconds.
+    FILTER_GREYLIST_DELAY = "filter.greylist_delay_seconds", integer(1, 3_600), "300", since 66;
     /// Comma-separated DNS block lists of IP addresses, such as `zen.spamhaus.org`. By adding a
     /// list, you accept its terms of use. If the list requires an access key, the key is part of
     /// the name. If empty, no list is queried.

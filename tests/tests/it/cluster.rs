@@ -15,6 +15,7 @@ mod diverged;
 mod ews;
 mod faults;
 pub(crate) mod floating_lease;
+mod greylisting;
 mod internal_errors;
 mod jmap;
 mod mail_flow_rules;

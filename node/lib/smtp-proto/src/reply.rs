@@ -74,6 +74,8 @@ replies! {
     ReverseDnsUnavailable = 450, "4.7.25", "reverse DNS lookup of your IP address failed, try again later";
     /// The DNS lookup of the sender's domain failed temporarily.
     SenderDomainUnavailable = 450, "4.1.8", "DNS lookup of the sender domain failed, try again later";
+    /// The message is suspicious, and its server has yet to show that it retries (RFC 6647).
+    Greylisted = 451, "4.7.1", "greylisted, try again later";
     /// The virus scanner is unavailable or too slow.
     ScannerUnavailable = 451, "4.7.1", "virus scanner unavailable, try again later";
     /// Content filtering timed out.

@@ -226,13 +226,17 @@ impl TrackingEvent {
             points: reason.points,
             text: reason.text.clone().into_owned(),
         };
+        // The action of a deferred message has not been taken, and is not the cause.
+        let action = Some(verdict.action).filter(|_| self.what != EventKind::Postponed);
         Self {
-            junk: verdict.action == FilterAction::Junk,
+            junk: action == Some(FilterAction::Junk),
             points: verdict.points,
             by: verdict.decided_by.explanation(),
-            cause: match verdict.action {
-                FilterAction::Accept | FilterAction::Hold => self.cause.clone(),
-                FilterAction::Junk | FilterAction::Reject => verdict.decided_by.cause().to_owned(),
+            cause: match action {
+                None | Some(FilterAction::Accept | FilterAction::Hold) => self.cause.clone(),
+                Some(FilterAction::Junk | FilterAction::Reject) => {
+                    verdict.decided_by.cause().to_owned()
+                }
             },
             because: verdict.reasons.iter().map(because).collect(),
             ..self

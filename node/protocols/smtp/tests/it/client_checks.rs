@@ -18,7 +18,7 @@ use crate::support::{Client, TestServer};
 const ANNA: &str = "anna@example.test";
 const MESSAGE: &str = "From: a@good.test\r\nSubject: x\r\n\r\nx\r\n";
 
-async fn proxied_listener(server: &TestServer, mode: ListenerMode) -> SocketAddr {
+pub(crate) async fn proxied_listener(server: &TestServer, mode: ListenerMode) -> SocketAddr {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
     let socket = ListenSocket { socket, requires_proxy_header: Box::new(|_| true) };

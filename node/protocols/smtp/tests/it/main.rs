@@ -16,6 +16,7 @@ mod filter_controls;
 mod filtering;
 mod forwarded_spam;
 mod generated_mail;
+mod greylisting;
 mod hostile;
 mod imip;
 mod journaling;

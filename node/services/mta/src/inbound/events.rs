@@ -47,6 +47,7 @@ fn cause(reply: Reply) -> String {
         RelayDenied => "relaying",
         TooLarge | TooLargeForAccount | HeaderTooLarge => "size",
         MailboxFull => "full",
+        Greylisted => "greylist",
         ScannerUnavailable | FilterTimeout => "unchecked",
         OutboundLimitExceeded
         | TooManyHeld

@@ -6,6 +6,7 @@
 pub(crate) mod attachment_policy;
 mod disinfection;
 mod external_filter;
+mod greylist;
 mod inbound;
 mod internal_score;
 pub(crate) mod received;
@@ -65,6 +66,7 @@ pub(crate) struct FilterState {
     pub(crate) scanners: super::virus_scan::VirusScanners,
     pub(super) bayes_tables: BayesTableCache,
     pub(super) trainer: Option<TrainingQueue>,
+    pub(super) greylist_writes: greylist::WriteBudget,
 }
 
 /// The configured virus scanners.
@@ -127,6 +129,8 @@ struct FilterResult {
     train_as_spam: Option<bool>,
     /// The message without the attachments that were removed, if there are any.
     modified: Option<Vec<u8>>,
+    /// The sending server, if the message can be greylisted.
+    greylist_source: Option<greylist::Source>,
 }
 
 impl Mta {
@@ -151,7 +155,16 @@ impl Mta {
         let rejection = rejection(&result);
         // A message that is deferred because no scanner was available has no verdict to record.
         let is_decided = rejection.is_none() || result.verdict.action == FilterAction::Reject;
+        let is_greylisted = match &result.greylist_source {
+            Some(source) if rejection.is_none() && !self.is_exempt_client(mail.peer.address) => {
+                self.is_greylisted(source, &result.verdict, transaction).await
+            }
+            _ => false,
+        };
         mail.verdict = is_decided.then_some(result.verdict);
+        if is_greylisted {
+            return Err(Reply::Greylisted.into());
+        }
         rejection.map_or(Ok(()), Err)
     }
 

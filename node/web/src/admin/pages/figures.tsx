@@ -23,7 +23,7 @@ const KINDS: [string, string][] = [
 const CAUSES: Record<string, string> = {
   rating: t("Spam score"), policy: t("DMARC or SPF failure"), list: t("Sender list"), rule: t("Mail flow rule"), attachment: t("Attachment"),
   virus: t("Virus"), trap: t("Spam trap"), recipient: t("Unknown recipient"), relaying: t("Relaying denied"), size: t("Too large"), full: t("Mailbox full"),
-  client: t("SMTP client check"), sender: t("Sender domain check"),
+  client: t("SMTP client check"), sender: t("Sender domain check"), greylist: t("Greylisting"),
   unchecked: t("Could not be checked"), limit: t("Limit exceeded"), rights: t("Sender not permitted"), storage: t("Storage"), other: t("Other|cause"),
 };
 

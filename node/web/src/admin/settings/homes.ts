@@ -114,6 +114,8 @@ export const SECTIONS: Section[] = [
     "smtp.reject_unknown_sender_domain": [t("Reject unknown sender domains"), t("The domain of the envelope sender must have an MX or address record.")],
     "smtp.reject_unauthenticated_local_sender": [t("Require authentication for local senders"), t("External servers cannot use an envelope sender in your domains.")],
     "smtp.client_messages_hourly": [t("Messages per IP address per hour"), t("Further messages are deferred. 0 means unlimited.")],
+    "filter.greylist_score": [t("Spam score threshold for greylisting"), t("Mail with at least this score is deferred until its server retries. Known correspondents whose mail is authenticated are never delayed. 0 disables greylisting.")],
+    "filter.greylist_delay_seconds": [t("Greylisting delay"), ""],
     "smtp.exempt_networks": [t("Networks exempt from client checks"), t("These networks are exempt from the checks above. Private addresses, trusted inbound gateways and relay networks are always exempt.")],
     "smtp.max_unknown_recipients": [t("Unknown recipients per IP address per hour"), t("An external server that reaches this limit is blocked for the rest of the hour (directory harvest protection).")],
   } },

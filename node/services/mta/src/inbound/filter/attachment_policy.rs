@@ -332,5 +332,6 @@ fn outbound_result(
         scanner_unavailable,
         train_as_spam: None,
         modified: None,
+        greylist_source: None,
     })
 }

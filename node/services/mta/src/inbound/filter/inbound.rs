@@ -21,8 +21,8 @@ use posthouse_mime::Header;
 use tokio::time::Instant;
 
 use super::{
-    ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, not_scanned,
-    reject, reputation::is_in_domain,
+    ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, greylist,
+    not_scanned, reject, reputation::is_in_domain,
 };
 use crate::{
     DnsRouter,
@@ -224,14 +224,22 @@ impl InboundCheck {
             reputation: &reputation,
         };
         let (verdict, fields) = self.combined_verdict(checked, &opinions);
+        let is_known = reputation.is_known_correspondent && sender.authenticated_domain().is_some();
         let train_as_spam = match () {
             () if self.hit_spam_trap || reputation.dnsbl_hits > 1 => Some(true),
-            () if reputation.is_known_correspondent && sender.authenticated_domain().is_some() => {
-                Some(false)
-            }
+            () if is_known => Some(false),
             () => None,
         };
-        FilterResult { verdict, scanner_unavailable, fields, train_as_spam, modified }
+        let may_be_delayed = !(is_known || self.is_collected || self.only_role_recipients);
+        let greylist_source = may_be_delayed.then(|| greylist::Source::new(client, &sender));
+        FilterResult {
+            verdict,
+            scanner_unavailable,
+            fields,
+            train_as_spam,
+            modified,
+            greylist_source,
+        }
     }
 
     fn check_attachments(

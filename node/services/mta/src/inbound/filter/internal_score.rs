@@ -45,6 +45,7 @@ impl Mta {
             scanner_unavailable: false,
             train_as_spam: None,
             modified: None,
+            greylist_source: None,
         }))
     }
 

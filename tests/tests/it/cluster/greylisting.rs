@@ -1,0 +1,53 @@
+//! Tests that the nodes share their greylist.
+
+use std::{thread, time::Duration};
+
+use anyhow::{Result, ensure};
+use posthouse_tests::{
+    cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
+    node::TestNode,
+    nxdomain_server::start_nxdomain_server,
+    wire::{LineStream, Smtp},
+};
+
+const DELAY: Duration = Duration::from_secs(1);
+const PROXY_HEADER: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c";
+
+/// Sends a message that lacks authentication and most header fields, from an external address.
+fn send(node: &TestNode, client: [u8; 4], subject: &str) -> Result<String> {
+    let mut stream = LineStream::plain(node.port("smtp"))?;
+    stream.send(&[PROXY_HEADER, &client, &[127, 0, 0, 1, 200, 0, 0, 25]].concat())?;
+    let message = format!("From: sender@remote.example\r\nSubject: {subject}\r\n\r\ntext\r\n");
+    Smtp::greet(stream)?.deliver("anna@example.test", &message)
+}
+
+#[test]
+fn retry_counts_at_another_node() -> Result<()> {
+    let extra_node_toml = format!("dns = \"{}\"\n", start_nxdomain_server()?);
+    let cluster =
+        TestCluster::with(ClusterOptions { extra_node_toml, ..ClusterOptions::nodes(3) })?;
+    for (name, value) in [
+        ("filter.greylist_score", "2"),
+        ("filter.greylist_delay_seconds", &DELAY.as_secs().to_string()),
+        ("proxy.protocol_services", "smtp"),
+        ("proxy.protocol_networks", "127.0.0.0/8"),
+    ] {
+        cluster.node(1).json(["setting", "set", name, value])?;
+    }
+    let is_greylisted = |reply: String| reply.starts_with("451 4.7.1 greylisted");
+    // Each node applies the settings in its own time.
+    for number in 1..=3 {
+        wait(TIMEOUT, || {
+            let reply = send(cluster.node(number), [198, 18, number as u8, 1], "probe")?;
+            ensure!(is_greylisted(reply));
+            Ok(())
+        })?;
+    }
+
+    assert!(is_greylisted(send(cluster.node(2), [192, 0, 2, 1], "first")?));
+    thread::sleep(DELAY);
+    let retry = send(cluster.node(3), [192, 0, 2, 1], "first")?;
+    assert!(retry.starts_with("250"), "{retry}");
+    assert!(is_greylisted(send(cluster.node(3), [198, 51, 100, 1], "stranger")?));
+    Ok(())
+}
