@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::DomainId;
+use crate::{DomainId, LinearModel};
 
 /// A message that a user has classified as spam or ham. The command carries the tokens, because
 /// nodes running different releases could tokenise the text differently.
@@ -88,11 +88,14 @@ pub struct BayesTable {
     pub messages: [u32; 2],
     /// For each bucket, the numbers of ham and spam messages in which it occurred.
     pub counts: Box<[[u16; 2]]>,
+    /// The linear model on the same tokens, while it is reliable.
+    pub linear: Option<LinearModel>,
 }
 
 impl BayesTable {
     /// Creates the table of a model that has not been trained.
     pub fn empty(model: BayesModel) -> Self {
-        Self { model, messages: [0; 2], counts: vec![[0; 2]; model.buckets()].into_boxed_slice() }
+        let counts = vec![[0; 2]; model.buckets()].into_boxed_slice();
+        Self { model, messages: [0; 2], counts, linear: None }
     }
 }

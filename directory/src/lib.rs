@@ -30,6 +30,7 @@ mod guarded_time;
 mod http_proxy;
 mod index;
 mod leaver;
+mod linear_model;
 mod machine;
 mod mail_limits;
 mod mailing_list;
@@ -90,6 +91,7 @@ pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
+pub use linear_model::{LinearModel, LinearTotals, LinearWeight};
 pub use machine::{
     BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries, proposed_at,
     read_cluster_level,

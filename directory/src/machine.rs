@@ -12,6 +12,7 @@ mod documents;
 mod domains;
 mod ephemerals;
 mod invites;
+mod linear_model;
 mod load;
 mod mailboxes;
 mod metadata;

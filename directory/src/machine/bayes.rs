@@ -8,9 +8,12 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
     context::{CommandContext, CommandResult},
-    rows,
+    linear_model::{self, LinearUpdate},
+    metadata, rows,
 };
-use crate::{BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample};
+use crate::{
+    BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, LinearTotals, TrainingSample,
+};
 
 /// The number of buckets in a row. Each takes four bytes.
 const BUCKETS_PER_ROW: u32 = 1_024;
@@ -44,6 +47,11 @@ impl CommandContext<'_> {
             let Some(first) = run.first() else { continue };
             if rows::domain(self.db, first.domain)?.is_some() {
                 let mut update = TableUpdate::begin(self.db, first.domain, first.model())?;
+                if first.model() == BayesModel::V2
+                    && metadata::level(self.db)? >= LinearTotals::LEVEL
+                {
+                    update.linear = Some(LinearUpdate::begin(self.db, first.domain)?);
+                }
                 run.iter().try_for_each(|sample| update.train(sample))?;
                 update.write()?;
             }
@@ -69,7 +77,9 @@ impl CommandContext<'_> {
     pub(super) fn delete_bayes_table(&self, domain: DomainId) -> CommandResult<()> {
         let of_model = |name| ["", "_row", "_message"].map(|suffix| format!("{name}{suffix}"));
         let tables = BayesModel::ALL.map(table_name).into_iter().flat_map(of_model);
-        for table in tables.chain([MARKINGS.to_owned()]) {
+        for table in
+            tables.chain([MARKINGS].into_iter().chain(linear_model::TABLES).map(str::to_owned))
+        {
             self.db
                 .execute(&format!("delete from {table} where domain = ?"), [domain.0.as_bytes()])?;
         }
@@ -85,12 +95,14 @@ struct TableUpdate<'a> {
     model: BayesModel,
     messages: [u32; 2],
     rows: BTreeMap<u32, Vec<u8>>,
+    /// The linear model, which learns each message that this table learns.
+    linear: Option<LinearUpdate<'a>>,
 }
 
 impl<'a> TableUpdate<'a> {
     fn begin(db: &'a Connection, domain: DomainId, model: BayesModel) -> rusqlite::Result<Self> {
         let messages = read_totals(db, table_name(model), domain)?.unwrap_or_default();
-        Ok(Self { db, domain, model, messages, rows: BTreeMap::new() })
+        Ok(Self { db, domain, model, messages, rows: BTreeMap::new(), linear: None })
     }
 
     fn train(&mut self, sample: &TrainingSample) -> rusqlite::Result<()> {
@@ -138,6 +150,9 @@ impl<'a> TableUpdate<'a> {
         tokens.sort_unstable();
         tokens.dedup();
         tokens.retain(|token| (*token as usize) < self.model.buckets());
+        if let Some(linear) = self.linear.as_mut().filter(|_| increment) {
+            linear.train(&tokens, sample.is_spam)?;
+        }
         let mut is_full = false;
         for token in &tokens {
             let counts = self.row(token / BUCKETS_PER_ROW)?;
@@ -183,6 +198,7 @@ impl<'a> TableUpdate<'a> {
         for (row, counts) in &self.rows {
             write_row(self.db, self.domain, self.model, *row, counts)?;
         }
+        self.linear.map_or(Ok(()), LinearUpdate::write)?;
         write_totals(self.db, table_name(self.model), self.domain, self.messages)
     }
 }
@@ -288,6 +304,9 @@ pub(crate) fn read_bayes_table(
                 *slot = [get_count(counts, bucket, 0), get_count(counts, bucket, 1)];
             }
         }
+    }
+    if model == BayesModel::V2 {
+        table.linear = linear_model::read_reliable_model(db, domain)?;
     }
     Ok(Some(table))
 }

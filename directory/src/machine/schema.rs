@@ -123,6 +123,12 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Compatible("
     alter table audit add column details blob;
 "),
+    Migration::Compatible("
+    create table linear_model (
+        domain blob primary key, messages integer not null, mixed_messages integer not null, spam_share integer not null
+    ) without rowid;
+    create table linear_model_row (domain blob, row integer, weights blob not null, primary key (domain, row));
+"),
 ];
 
 /// Encodes an object with its version byte.

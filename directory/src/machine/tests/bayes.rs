@@ -1,6 +1,7 @@
 use crate::{
-    BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, TrainingSample,
-    machine::{bayes::write_row, read_bayes_table, read_bayes_totals},
+    BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, LinearModel, LinearTotals,
+    TrainingSample,
+    machine::{bayes::write_row, linear_model::read_totals, read_bayes_table, read_bayes_totals},
     testing::{DOMAIN, OTHER, TestDirectory},
 };
 
@@ -76,4 +77,55 @@ fn second_model_has_its_own_counts_and_leaves_the_first_unchanged() {
     assert_eq!([table.counts[5], table.counts[1_000_000]], [[1, 1]; 2]);
     let totals = BayesTotals { v1: [0, 1], v2: [1, 1], marked: [2, 6] };
     assert_eq!(read_bayes_totals(db, DOMAIN).unwrap(), totals);
+}
+
+/// Returns a message with tokens of its class and one of its own. Every third is spam.
+fn numbered(number: u32) -> TrainingSample {
+    let is_spam = number.is_multiple_of(3);
+    let first = if is_spam { 1_000 } else { 500_000 };
+    let tokens = (first..first + 20).chain([900_000 + number]).collect();
+    let message = u128::from(number).to_be_bytes();
+    TrainingSample { domain: DOMAIN, message, is_spam, version: 2, tokens }
+}
+
+fn train(fixture: &mut TestDirectory, numbers: std::ops::Range<u32>, batch_size: usize) {
+    for batch in Vec::from_iter(numbers.map(numbered)).chunks(batch_size) {
+        fixture.ok(Change::Train(batch.to_vec()));
+    }
+}
+
+fn linear_model(fixture: &mut TestDirectory) -> Option<LinearModel> {
+    read_bayes_table(fixture.machine.db.connection(), DOMAIN, BayesModel::V2).unwrap()?.linear
+}
+
+#[test]
+fn linear_model_learns_each_message_once_from_its_level_on() {
+    let mut fixture = TestDirectory::new();
+    let messages = |fixture: &mut TestDirectory| {
+        read_totals(fixture.machine.db.connection(), DOMAIN).unwrap().messages
+    };
+    fixture.ok(Change::SetLevel(LinearTotals::LEVEL - 1));
+    train(&mut fixture, 0..5, 5);
+    assert_eq!(messages(&mut fixture), 0);
+    fixture.ok(Change::SetLevel(LinearTotals::LEVEL));
+    train(&mut fixture, 0..8, 5);
+    fixture.ok(Change::Train(vec![sample(1, true, &[5])]));
+    assert_eq!(messages(&mut fixture), 3);
+    fixture.ok(Change::Train(vec![TrainingSample { is_spam: false, ..numbered(0) }]));
+    assert_eq!(messages(&mut fixture), 4, "a reclassification is learnt");
+}
+
+#[test]
+fn linear_model_becomes_available_and_does_not_depend_on_the_batches() {
+    let [first, second] = [TrainingSample::MAX, 17].map(|batch_size| {
+        let mut fixture = TestDirectory::new();
+        fixture.ok(Change::SetLevel(LinearTotals::LEVEL));
+        train(&mut fixture, 1..LinearTotals::MIN_MESSAGES, batch_size);
+        assert!(linear_model(&mut fixture).is_none());
+        train(&mut fixture, 0..1, batch_size);
+        linear_model(&mut fixture).unwrap()
+    });
+    assert!(first == second);
+    let log_odds = |number| first.log_odds(numbered(number).tokens.into_iter());
+    assert!(log_odds(9_000) > 5.0 && log_odds(9_001) < -5.0);
 }

@@ -11,7 +11,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use posthouse_directory::{BayesModel, BayesTable};
+use posthouse_directory::{BayesModel, BayesTable, LinearModel, LinearTotals, LinearWeight};
 use posthouse_filter::{
     bayes::{MIN_HAM, MIN_SPAM, spam_probability, tokenize},
     sender_auth::{AuthResult, ConnectionInfo, SenderAuth},
@@ -68,12 +68,43 @@ fn read_corpus(folder: &Path, into: &mut BTreeMap<[u8; 32], Sample>) {
     }
 }
 
+/// Trains a table as the directory does. The linear model is included if `with_linear` is set.
+fn train(
+    training: &[&Sample],
+    model: BayesModel,
+    limits: [u32; 2],
+    with_linear: bool,
+) -> BayesTable {
+    let mut table = BayesTable::empty(model);
+    let mut totals = LinearTotals::default();
+    let mut weights = vec![LinearWeight::default(); model.buckets()];
+    for mail in training {
+        let class = usize::from(mail.is_spam);
+        if table.messages[class] >= limits[class] {
+            continue;
+        }
+        table.messages[class] += 1;
+        totals.count(mail.is_spam);
+        let tokens = &mail.tokens[model as usize - 1];
+        let mut own: Vec<_> = tokens.iter().map(|token| weights[*token as usize]).collect();
+        LinearWeight::train(&mut own, mail.is_spam);
+        for (token, weight) in tokens.iter().zip(own) {
+            table.counts[*token as usize][class] += 1;
+            weights[*token as usize] = weight;
+        }
+    }
+    let weights = weights.iter().map(|weight| weight.value).collect();
+    let linear = LinearModel { messages: totals.messages, weights };
+    BayesTable { linear: (with_linear && totals.is_reliable()).then_some(linear), ..table }
+}
+
 /// Classifies each reported message once, with a table that was trained on the other four fifths,
 /// up to `limits` messages per class.
 fn classify(
     all: &[Sample],
     model: BayesModel,
     limits: [u32; 2],
+    with_linear: bool,
     is_test: bool,
 ) -> Vec<(&Sample, Option<f64>)> {
     let mut results = Vec::new();
@@ -81,16 +112,7 @@ fn classify(
         let (held_out, mut training): (Vec<_>, Vec<_>) =
             all.iter().partition(|mail| mail.hash[1] % ROUNDS == round);
         training.sort_by_key(|mail| mail.hash[2 + 2 * usize::from(round)..].to_vec());
-        let mut table = BayesTable::empty(model);
-        for mail in training {
-            let class = usize::from(mail.is_spam);
-            if table.messages[class] < limits[class] {
-                table.messages[class] += 1;
-                for token in &mail.tokens[model as usize - 1] {
-                    table.counts[*token as usize][class] += 1;
-                }
-            }
-        }
+        let table = train(&training, model, limits, with_linear);
         let reported = held_out.into_iter().filter(|mail| mail.is_test() == is_test);
         results.extend(reported.map(|mail| (mail, spam_probability(&table, &mail.bytes, SALT))));
     }
@@ -119,15 +141,16 @@ fn main() {
     let all: Vec<_> = corpus.into_values().filter(|mail| is_test || !mail.is_test()).collect();
     println!("| model | training | decision | false positives | false negatives |");
     println!("| --- | --- | --- | ---: | ---: |");
-    for (model, size, limits) in [
-        (BayesModel::V2, "four fifths", [u32::MAX; 2]),
-        (BayesModel::V2, "2,000", [1_400, 600]),
-        (BayesModel::V2, "600", [MIN_HAM, MIN_SPAM]),
-        (BayesModel::V2, "none", [0; 2]),
-        (BayesModel::V1, "four fifths", [u32::MAX; 2]),
-        (BayesModel::V1, "600", [MIN_HAM, MIN_SPAM]),
+    for (model, size, limits, with_linear) in [
+        (BayesModel::V2, "four fifths", [u32::MAX; 2], true),
+        (BayesModel::V2, "four fifths, without the linear model", [u32::MAX; 2], false),
+        (BayesModel::V2, "2,000", [1_400, 600], true),
+        (BayesModel::V2, "600", [MIN_HAM, MIN_SPAM], true),
+        (BayesModel::V2, "none", [0; 2], true),
+        (BayesModel::V1, "four fifths", [u32::MAX; 2], false),
+        (BayesModel::V1, "600", [MIN_HAM, MIN_SPAM], false),
     ] {
-        let results = classify(&all, model, limits, is_test);
+        let results = classify(&all, model, limits, with_linear, is_test);
         for (name, spf) in [("no SPF", AuthResult::None), ("SPF pass", AuthResult::Pass)] {
             let cells = errors(&results, |mail, probability| mail.is_junk(probability, spf));
             println!("| {model:?} | {size} | spam score, {name} | {cells} |");

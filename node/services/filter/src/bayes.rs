@@ -6,12 +6,13 @@
 //!
 //! Each token's evidence is its log-odds, squared with the sign kept, so that a few characteristic
 //! tokens outweigh many weak ones. The evidence is averaged per [`Group`], and a logistic function
-//! of the weighted averages gives the probability. `examples/rating_rate.rs` measures the result.
+//! of the weighted averages gives the probability. With enough training, a linear model on the same
+//! tokens takes over (decision 58). `examples/rating_rate.rs` measures the result.
 
 pub mod features;
 mod v1;
 
-use posthouse_directory::{BayesModel, BayesTable, BayesTotals};
+use posthouse_directory::{BayesModel, BayesTable, BayesTotals, LinearModel};
 
 use features::Group;
 
@@ -30,6 +31,11 @@ const PADDING: f64 = 5.0;
 const BIAS: f64 = -1.9;
 /// The correction per unit of the logarithm of the class ratio.
 const IMBALANCE_WEIGHT: f64 = 3.9;
+
+/// These give the log-odds of the linear model the scale of the Bayes classifier, and its rate of
+/// false positives.
+const LINEAR_SCALE: f64 = 3.25;
+const LINEAR_BIAS: f64 = -6.9;
 
 /// The weights and the constants above were fitted on the tuning part of the corpus.
 const fn weight(group: Group) -> f64 {
@@ -70,11 +76,26 @@ pub fn tokenize(model: BayesModel, message: &[u8], salt: &[u8; 32]) -> Vec<u32> 
 pub fn spam_probability(table: &BayesTable, message: &[u8], salt: &[u8; 32]) -> Option<f64> {
     is_trained(table.messages).then(|| match table.model {
         BayesModel::V1 => v1::spam_probability(table, &v1::tokenize(message, salt)),
-        BayesModel::V2 => combine(table, &features::extract(message, salt)),
+        BayesModel::V2 => 1.0 / (1.0 + (-log_odds(table, &features::extract(message, salt))).exp()),
     })
 }
 
-fn combine(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
+fn log_odds(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
+    let bayes = bayes_log_odds(table, tokens);
+    let Some(model) = &table.linear else { return bayes };
+    let linear = LINEAR_SCALE * model.log_odds(tokens.iter().map(|token| token.1)) + LINEAR_BIAS;
+    let share = linear_share(table, model);
+    share * linear + (1.0 - share) * bayes
+}
+
+/// Returns the share of a domain's training that the linear model has had. Only the counts hold the
+/// training from before that model existed, so they keep the remaining share of the result.
+fn linear_share(table: &BayesTable, model: &LinearModel) -> f64 {
+    let [ham, spam] = table.messages.map(f64::from);
+    (f64::from(model.messages) / (ham + spam)).min(1.0)
+}
+
+fn bayes_log_odds(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
     let weighted_average = |group: Group| {
         let own = tokens.iter().filter(|token| token.0 == group);
         let (sum, count) = own.fold((0.0, PADDING), |(sum, count), (_, bucket)| {
@@ -82,8 +103,7 @@ fn combine(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
         });
         weight(group) * sum / count
     };
-    let log_odds = Group::ALL.map(weighted_average).iter().sum::<f64>() + bias(table.messages);
-    1.0 / (1.0 + (-log_odds).exp())
+    Group::ALL.map(weighted_average).iter().sum::<f64>() + bias(table.messages)
 }
 
 fn evidence(table: &BayesTable, token: u32) -> f64 {
@@ -153,6 +173,23 @@ mod tests {
         for messages in [[400, 200], [400, 20_000], [20_000, 200]] {
             let table = BayesTable { messages, ..BayesTable::empty(BayesModel::V2) };
             assert!(spam_probability(&table, &mail(true, 1), SALT).unwrap() < 0.9, "{messages:?}");
+        }
+    }
+
+    #[test]
+    fn earlier_counts_keep_their_share_beside_the_linear_model() {
+        let mut table =
+            BayesTable { messages: [20_000, 10_000], ..BayesTable::empty(BayesModel::V2) };
+        for token in tokenize(BayesModel::V2, &mail(true, 1), SALT) {
+            table.counts[token as usize] = [0, 5_000];
+        }
+        for (messages, is_spam) in [(3_000, true), (15_000, true), (30_000, false), (90_000, false)]
+        {
+            // This model has never seen the tokens.
+            let weights = vec![0; BayesModel::V2.buckets()].into();
+            table.linear = Some(LinearModel { messages, weights });
+            let probability = spam_probability(&table, &mail(true, 1), SALT).unwrap();
+            assert!(if is_spam { probability > 0.99 } else { probability < 0.05 }, "{messages}");
         }
     }
 

@@ -373,7 +373,7 @@ type CachedTable = Option<Arc<BayesTable>>;
 
 /// How long a cached table is used before it is reloaded.
 const CACHE_TTL: Duration = Duration::from_secs(60);
-/// Maximum number of cached tables, each of which takes up to 4 MiB.
+/// Maximum number of cached tables, each of which takes up to 8 MiB.
 const MAX_TABLES: usize = 16;
 
 impl BayesTableCache {

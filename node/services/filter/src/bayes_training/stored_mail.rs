@@ -26,6 +26,7 @@ struct StoredMessage {
     uid: Uid,
     /// The position in its folder, counted from the newest message.
     age: usize,
+    is_spam: bool,
 }
 
 /// The result of [`TrainingContext::train_from_folders`].
@@ -64,14 +65,11 @@ impl TrainingContext {
         spam.sort_by_key(|message| message.age);
         spam.truncate(MAX_SPAM);
         ham.truncate((2 * spam.len()).max(crate::bayes::MIN_HAM as usize));
-        let total = ham.len() + spam.len();
-        // Ham comes first, so that an interrupted run does not leave a bias towards spam.
-        let mut positions = 0..;
-        for class in [&mut ham, &mut spam] {
-            class.retain(|_| positions.next().is_some_and(|position| portion.contains(&position)));
-        }
-        let ham = self.train_on(domain, &ham, false).await?;
-        Ok(FolderTraining { read: [ham, self.train_on(domain, &spam, true).await?], total })
+        let mut selected = interleave(ham, spam);
+        let total = selected.len();
+        selected.truncate(portion.end);
+        let read = self.train_on(domain, selected.get(portion.start..).unwrap_or_default()).await?;
+        Ok(FolderTraining { read, total })
     }
 
     async fn list_candidates(
@@ -93,36 +91,71 @@ impl TrainingContext {
                 }
                 _ => continue,
             };
+            let is_spam = folder.purpose == FolderUse::Junk;
             let folder = folder.id;
             let Ok(found) = client.search(folder, query).await else { continue };
             let newest = found.uids.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
             let newest = newest.take(MAX_PER_FOLDER).enumerate();
-            list.extend(newest.map(|(age, uid)| StoredMessage { mailbox, folder, uid, age }));
+            list.extend(newest.map(|(age, uid)| StoredMessage {
+                mailbox,
+                folder,
+                uid,
+                age,
+                is_spam,
+            }));
         }
     }
 
+    /// Returns the numbers of ham and spam messages that were read.
     async fn train_on(
         &self,
         domain: DomainId,
         messages: &[StoredMessage],
-        is_spam: bool,
-    ) -> Result<u32, ChangeError> {
-        let mut count = 0;
+    ) -> Result<[u32; 2], ChangeError> {
+        let mut counts = [0; 2];
         for batch in messages.chunks(TrainingSample::MAX) {
             let mut samples = Vec::new();
-            for StoredMessage { mailbox, folder, uid, .. } in batch.iter().copied() {
+            for StoredMessage { mailbox, folder, uid, is_spam, .. } in batch.iter().copied() {
                 let uids = UidSet::from_uids([uid]);
                 for message in self.fetch_messages(mailbox, folder, uids).await {
                     let level = self.directory.level();
                     let tokenize = move || training_samples(level, domain, &message, is_spam);
                     samples.extend(self.env.blocking(tokenize).await.unwrap_or_default());
-                    count += 1;
+                    counts[usize::from(is_spam)] += 1;
                 }
             }
             for change in training_changes(samples) {
                 self.directory.change(Actor::System("learning".to_owned()), change).await?;
             }
         }
-        Ok(count)
+        Ok(counts)
+    }
+}
+
+/// Spreads both classes evenly over one list, because the linear model must not learn one class
+/// after the other. An interrupted run then leaves no bias either.
+fn interleave<T>(ham: Vec<T>, spam: Vec<T>) -> Vec<T> {
+    let spread = |class: Vec<T>, other_length: usize| {
+        (1..).zip(class).map(move |(number, message)| (number * other_length, message))
+    };
+    let ham_length = ham.len();
+    let spam_length = spam.len();
+    let mut all: Vec<_> = spread(ham, spam_length).chain(spread(spam, ham_length)).collect();
+    all.sort_by_key(|(position, _)| *position);
+    all.into_iter().map(|(_, message)| message).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn classes_are_spread_evenly_in_their_order() {
+        for (ham, spam, expected) in
+            [("abcd", "XY", "abXcdY"), ("a", "XYZ", "XYaZ"), ("ab", "", "ab"), ("", "XY", "XY")]
+        {
+            let all = interleave(ham.chars().collect(), spam.chars().collect());
+            assert_eq!(String::from_iter(all), expected);
+        }
     }
 }
