@@ -24,7 +24,7 @@ NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
-.PHONY: help run setup test test-core test-system lint lint-code first-build bench docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
+.PHONY: help run setup test test-core test-system lint lint-code first-build bench bench-compare docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
 .PHONY: container release release-key release-renew release-program
 
 help: ## This list
@@ -89,6 +89,11 @@ bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, SOGo
 	@tests/tools/need tests/tools/bench-packages.txt
 	@tests/tools/bench
 	@tests/tools/bench-cluster
+
+bench-compare: packages web ## CPU time of the main operations, against an earlier server (BINARY=file)
+	$(if $(BINARY),,$(error Set BINARY to the posthouse binary of an earlier release build))
+	@tests/tools/need <(echo ldap-utils)
+	@tests/tools/bench-compare "$(BINARY)"
 
 faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED, FAULTS_LAYOUT)
 	@tests/tools/faults

@@ -12,16 +12,16 @@ from pathlib import Path
 from types import ModuleType
 
 
-def load_bench() -> ModuleType:
-    loader = importlib.machinery.SourceFileLoader("bench", str(Path(__file__).resolve().with_name("bench")))
-    spec = importlib.util.spec_from_loader("bench", loader)
+def load_script(name: str) -> ModuleType:
+    loader = importlib.machinery.SourceFileLoader(name, str(Path(__file__).resolve().with_name(name)))
+    spec = importlib.util.spec_from_loader(name, loader)
     assert spec is not None
     module = importlib.util.module_from_spec(spec)
     loader.exec_module(module)
     return module
 
 
-bench = load_bench()
+bench = load_script("bench")
 
 QUIET_SECONDS = float(os.environ.get("BENCH_QUIET_SECONDS", "10"))
 # The share of one core below which a process counts as idle. It allows for the scrub of
@@ -84,16 +84,17 @@ def wait_for(what: str, holds: Callable[[], object], seconds: float = 7200, inte
         time.sleep(interval)
 
 
+def cpu_time(pid: int) -> float:
+    """Returns the seconds of CPU time that all threads of a process have used, including those that have ended."""
+    # This is the clock that clock_getcpuclockid(3) returns on Linux. /proc counts only hundredths of a second.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def cpu_share(pid: int, seconds: float) -> float:
     """Returns the share of one core that a process uses during the next seconds."""
-
-    def used() -> float:
-        fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-    before = used()
+    before = cpu_time(pid)
     time.sleep(seconds)
-    return (used() - before) / seconds
+    return (cpu_time(pid) - before) / seconds
 
 
 def settle(pid: int, load: float = 0) -> None:
