@@ -48,6 +48,6 @@ fn retry_counts_at_another_node() -> Result<()> {
     thread::sleep(DELAY);
     let retry = send(cluster.node(3), [192, 0, 2, 1], "first")?;
     assert!(retry.starts_with("250"), "{retry}");
-    assert!(is_greylisted(send(cluster.node(3), [198, 51, 100, 1], "stranger")?));
+    assert!(is_greylisted(send(cluster.node(3), [198, 51, 100, 1], "other")?));
     Ok(())
 }

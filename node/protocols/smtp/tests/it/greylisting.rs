@@ -101,7 +101,7 @@ async fn suspicious_mail_is_accepted_when_its_source_retries_after_the_delay() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_suspicious_mail_of_strangers_is_delayed() {
+async fn only_suspicious_mail_of_unknown_senders_is_delayed() {
     let site = Site::start().await;
     let server = &site.server;
     let known = ["pal@good.test", "pal@plain.test"];

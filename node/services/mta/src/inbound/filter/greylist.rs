@@ -26,7 +26,7 @@ const PASS_DURATION: Duration = Duration::from_hours(42 * 24);
 const PASS_RENEWAL: Duration = Duration::from_hours(7 * 24);
 /// How long a client waits for the directory.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Strangers cause these writes, so a flood of spam must not flood the directory's log.
+/// External senders cause these writes, so a flood of spam must not flood the directory's log.
 const MAX_WRITES_PER_MINUTE: u32 = 60;
 
 /// The server that offers a message, in a form that is the same for its retry.
