@@ -55,7 +55,7 @@ def configuration(options: argparse.Namespace) -> Object:
             "Entrypoint": ["/usr/bin/posthouse"],
             "Cmd": ["run"],
             # posthouse.service explains the threshold.
-            "Env": ["PATH=/usr/sbin:/usr/bin", "MALLOC_MMAP_THRESHOLD_=1048576"],
+            "Env": ["PATH=/usr/sbin:/usr/bin"],
             "Volumes": {"/var/lib/posthouse": {}},
             "ExposedPorts": {f"{port}/tcp": {} for port in PORTS},
             "Labels": {f"org.opencontainers.image.{name}": value for name, value in labels.items()},

@@ -1,6 +1,6 @@
 //! The `posthouse` binary: the server and its command-line interface.
-#![forbid(unsafe_code)]
 
+mod allocator;
 mod cli;
 #[cfg(test)]
 mod golden;
@@ -22,6 +22,7 @@ use anyhow::Context;
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
+    allocator::configure();
     let arguments = cli::Arguments::from_command_line()
         .unwrap_or_else(|error| cli::errors::exit_with_usage(&error));
     let json = arguments.json();
