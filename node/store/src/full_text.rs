@@ -3,6 +3,7 @@
 //! work. See `docs/decisions/0024-full-text-beside-the-store.md`.
 
 mod attachments;
+mod blob_cache;
 mod compression;
 mod database;
 mod document;

@@ -4,10 +4,13 @@
 //! both the terms and the vocabulary. Compressed blocks are smaller and faster to write, and a scan
 //! decides every substring without reading a message.
 
+use std::ops::ControlFlow;
+
 use memchr::memmem::Finder;
 use rusqlite::{Connection, OptionalExtension, Result, params};
 
 use super::{
+    blob_cache::BlobCache,
     compression::{blob_error, compress, decompress},
     database::{DocumentId, DocumentSet},
 };
@@ -59,26 +62,27 @@ pub(super) fn remove(db: &Connection, mut ids: &[DocumentId]) -> Result<()> {
 }
 
 /// Adds to each set the documents whose header contains its substring.
-pub(super) fn search(db: &Connection, searches: &mut [(Finder<'_>, DocumentSet)]) -> Result<()> {
+pub(super) fn search(
+    db: &Connection,
+    cache: &mut BlobCache,
+    searches: &mut [(Finder<'_>, DocumentSet)],
+) -> Result<()> {
     if searches.is_empty() {
         return Ok(());
     }
-    let mut statement = cached(db, "SELECT block FROM headers")?;
-    let mut rows = statement.query([])?;
-    while let Some(row) = rows.next()? {
-        let block = decompress(row.get_ref(0)?.as_blob()?)?;
+    cache.scan(db, "SELECT first, block FROM headers WHERE first > ? ORDER BY first", |block| {
         for (finder, found) in searches.iter_mut() {
-            if finder.find(&block).is_none() {
+            if finder.find(block).is_none() {
                 continue;
             }
-            for (id, header) in decode(&block)? {
+            for (id, header) in decode(block)? {
                 if finder.find(header.as_bytes()).is_some() {
                     found.insert(id);
                 }
             }
         }
-    }
-    Ok(())
+        Ok(ControlFlow::Continue(()))
+    })
 }
 
 fn save(db: &Connection, first: DocumentId, block: &[u8]) -> Result<()> {

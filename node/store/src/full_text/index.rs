@@ -6,6 +6,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
     FullTextMatches, FullTextQuery, IndexError,
+    blob_cache::BlobCache,
     database::{self, Batch, DocumentSet},
     document_map::{DocumentMap, NOT_INDEXED, PendingItem},
     substring::CachedMatches,
@@ -93,6 +94,8 @@ pub(super) struct MailboxIndex {
     pub map: DocumentMap,
     /// The result of the last IMAP search, which IMAP repeats for each UID range of a folder.
     pub last_substring_query: Option<CachedMatches>,
+    pub vocabulary: BlobCache,
+    pub headers: BlobCache,
 }
 
 impl MailboxIndex {
@@ -101,6 +104,8 @@ impl MailboxIndex {
             db: database::open(path)?,
             map: DocumentMap::default(),
             last_substring_query: None,
+            vocabulary: BlobCache::default(),
+            headers: BlobCache::default(),
         })
     }
 

@@ -9,6 +9,7 @@ use rusqlite::Connection;
 
 use super::{
     IndexError,
+    blob_cache::BlobCache,
     database::{DocumentId, DocumentSet},
     document_map::NOT_INDEXED,
     headers,
@@ -57,8 +58,17 @@ impl SubstringMatches {
 
     /// Returns whether a message matches the criterion, or `None` if it must be read to decide.
     pub(crate) fn matches(&self, criterion: &Query, uid: Uid) -> Option<bool> {
-        let result = self.0.iter().find(|result| result.criterion == *criterion)?;
+        let result = self.result(criterion)?;
         if result.no.contains(uid) { Some(false) } else { result.yes.contains(uid).then_some(true) }
+    }
+
+    /// Returns the messages that certainly do not match the criterion.
+    pub(crate) fn ruled_out(&self, criterion: &Query) -> Option<&UidSet> {
+        self.result(criterion).map(|result| &result.no)
+    }
+
+    fn result(&self, criterion: &Query) -> Option<&SubstringResult> {
+        self.0.iter().find(|result| result.criterion == *criterion)
     }
 }
 
@@ -92,7 +102,7 @@ impl MailboxIndex {
     }
 
     fn evaluate(
-        &self,
+        &mut self,
         folder: FolderId,
         criteria: &[Query],
     ) -> rusqlite::Result<Vec<SubstringResult>> {
@@ -102,7 +112,7 @@ impl MailboxIndex {
                 header_searches.push((Finder::new(substring), DocumentSet::new(&self.db, false)?));
             }
         }
-        headers::search(&self.db, &mut header_searches)?;
+        headers::search(&self.db, &mut self.headers, &mut header_searches)?;
         let (mut header_matches, mut results) = (header_searches.into_iter(), Vec::new());
         for criterion in criteria {
             let (substring, in_header) = match criterion {
@@ -110,7 +120,8 @@ impl MailboxIndex {
                 Query::Text(substring) => (substring, header_matches.next().map(|(_, set)| set)),
                 _ => continue,
             };
-            let (mut possible, is_certain) = candidate_documents(&self.db, substring)?;
+            let (mut possible, is_certain) =
+                candidate_documents(&self.db, &mut self.vocabulary, substring)?;
             let in_body = is_certain.then(|| possible.clone());
             possible.add_partial(&self.db)?;
             let (mut yes, mut no) = (UidSet::default(), UidSet::default());
@@ -128,13 +139,17 @@ impl MailboxIndex {
 }
 
 /// Returns the documents whose terms may contain a substring, and whether all of them certainly do.
-fn candidate_documents(db: &Connection, substring: &str) -> rusqlite::Result<(DocumentSet, bool)> {
+fn candidate_documents(
+    db: &Connection,
+    cache: &mut BlobCache,
+    substring: &str,
+) -> rusqlite::Result<(DocumentSet, bool)> {
     let mut runs: Vec<_> = runs(substring).take(64).collect();
     runs.sort_by_key(|run| Reverse(run.text.len()));
     let mut possible = DocumentSet::new(db, true)?;
     for run in runs.into_iter().take(MAX_RUNS) {
         let max = 1000 + LOOKUPS_PER_MESSAGE * possible.count();
-        let Some(found) = documents_with_run(db, substring, run, max)? else { continue };
+        let Some(found) = documents_with_run(db, cache, substring, run, max)? else { continue };
         if run.text == substring {
             return Ok((found, true));
         }
@@ -149,6 +164,7 @@ fn candidate_documents(db: &Connection, substring: &str) -> rusqlite::Result<(Do
 /// than `max` words.
 fn documents_with_run(
     db: &Connection,
+    cache: &mut BlobCache,
     substring: &str,
     run: TextRun<'_>,
     max: usize,
@@ -170,8 +186,8 @@ fn documents_with_run(
     // line feed denotes in the vocabulary search.
     let edge = |continues: bool| if continues { "\n" } else { "" };
     let (before, after) = (edge(run.at > 0), edge(run.at + run.text.len() < substring.len()));
-    let Some(words) = vocabulary::words_containing(db, &[before, run.text, after].concat(), max)?
-    else {
+    let pattern = [before, run.text, after].concat();
+    let Some(words) = vocabulary::words_containing(db, cache, &pattern, max)? else {
         return Ok(None);
     };
     // One read transaction covers all lookups.

@@ -4,12 +4,18 @@
 //! The vocabulary is stored as compressed lists with one word per line. New words are appended,
 //! which writes little, and a list is merged when the appended part has grown as large as the rest.
 
-use std::collections::{BTreeSet, HashSet};
+use std::{
+    collections::{BTreeSet, HashSet},
+    ops::ControlFlow,
+};
 
 use memchr::{memchr, memmem, memrchr};
 use rusqlite::{Connection, Result, params};
 
-use super::compression::{compress, decompress};
+use super::{
+    blob_cache::BlobCache,
+    compression::{compress, decompress},
+};
 use crate::rows::cached;
 
 /// The number of lists over which words are sharded, so that merging one takes little time and
@@ -75,15 +81,14 @@ pub(super) fn merge(
 /// in the substring matches the start or end of a word.
 pub(super) fn words_containing(
     db: &Connection,
+    cache: &mut BlobCache,
     substring: &str,
     max: usize,
 ) -> Result<Option<BTreeSet<String>>> {
-    let (finder, mut found) = (memmem::Finder::new(substring), BTreeSet::new());
-    let mut statement = cached(db, "SELECT words FROM vocabulary")?;
-    let mut rows = statement.query([])?;
-    while let Some(row) = rows.next()? {
-        let lines = decompress(row.get_ref(0)?.as_blob()?)?;
-        let mut rest = lines.as_slice();
+    let finder = memmem::Finder::new(substring);
+    let mut found = BTreeSet::new();
+    let sql = "SELECT rowid, words FROM vocabulary WHERE rowid > ? ORDER BY rowid";
+    cache.scan(db, sql, |mut rest| {
         while let Some(at) = finder.find(rest) {
             let (before, after) = rest.split_at(at + 1);
             let start = memrchr(b'\n', before).map_or(0, |end| end + 1);
@@ -93,10 +98,11 @@ pub(super) fn words_containing(
                 found.insert(word.to_owned());
             }
             if found.len() > max {
-                return Ok(None);
+                return Ok(ControlFlow::Break(()));
             }
             rest = rest.get(end..).unwrap_or_default();
         }
-    }
-    Ok(Some(found))
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok((found.len() <= max).then_some(found))
 }

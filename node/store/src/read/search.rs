@@ -115,13 +115,31 @@ pub(crate) fn candidates(
         ),
     )?;
     let uids = narrowed.as_ref().or(plan.uids).unwrap_or(&all);
-    for (first, last) in UidSet::from_ranges(uids.0.iter().copied()).0 {
+    let uids = UidSet::from_ranges(uids.0.iter().copied());
+    let narrowed = narrow_by_index(query, &uids, index_matches);
+    // Starting a range costs as much as reading several rows.
+    let is_cheaper = (narrowed.0.len() as u64) < uids.count().min(folder.folder.exists.into()) / 4;
+    for (first, last) in if is_cheaper { narrowed.0 } else { uids.0 } {
         let mut rows = statement.query(params![signed(folder.folder.id.0), first, last])?;
         while let Some(row) = rows.next()? {
             add(&ItemRow::read(row)?);
         }
     }
     Ok(result)
+}
+
+/// Returns the UIDs that the full-text index does not rule out for a required criterion.
+fn narrow_by_index(query: &Query, uids: &UidSet, index_matches: &SubstringMatches) -> UidSet {
+    let mut remaining = uids.clone();
+    let mut required = vec![query];
+    while let Some(query) = required.pop() {
+        if let Query::And(parts) = query {
+            required.extend(parts);
+        } else if let Some(ruled_out) = index_matches.ruled_out(query) {
+            remaining = remaining.minus(ruled_out);
+        }
+    }
+    remaining
 }
 
 /// Returns the UIDs that the header cache does not rule out, if they are few enough to be looked up

@@ -66,7 +66,10 @@ fn terms_of_removed_messages_are_purged_from_index_file() {
     // The vocabulary is compressed, so it is searched by its own means.
     let words = |piece| {
         let db = Connection::open(indexes.path(ADA)).unwrap();
-        vocabulary::words_containing(&db, piece, 1).unwrap().unwrap().len()
+        vocabulary::words_containing(&db, &mut blob_cache::BlobCache::default(), piece, 1)
+            .unwrap()
+            .unwrap()
+            .len()
     };
     assert_eq!((words("zconfidential"), words("junheard")), (0, 1));
     // When many messages are removed, their terms are purged without delay.
@@ -101,7 +104,7 @@ fn headers_of_removed_messages_are_purged_from_all_blocks() {
         let (text, is_kept) = (format!("<{number}>"), !removed.contains(&number));
         let none = database::DocumentSet::new(&db, false).unwrap();
         let mut search = [(memchr::memmem::Finder::new(&text), none)];
-        headers::search(&db, &mut search).unwrap();
+        headers::search(&db, &mut blob_cache::BlobCache::default(), &mut search).unwrap();
         assert_eq!(search[0].1.count(), usize::from(is_kept), "{number}");
         let found = decide(&mut bench, &indexes, Query::Text(text.clone()), [number]);
         assert_eq!(found, [is_kept.then_some(true)], "{number}");
