@@ -89,7 +89,7 @@ impl ApplyContext<'_> {
         flags::validate(flags)?;
         let mut conflicting = UidSet::default();
         let mut updates = Vec::new();
-        for item in self.select(&folder, uids)? {
+        for mut item in self.select(&folder, uids)? {
             if unchanged_since.is_some_and(|since| item.modseq > since) {
                 conflicting.push(item.uid);
                 continue;
@@ -97,16 +97,25 @@ impl ApplyContext<'_> {
             let before = item.flags();
             let (system, keywords) = flags::validate(&flags::change(&before, change, flags))?;
             if system != item.flags || keywords != item.keywords {
-                updates.push((item, system, keywords));
+                folder.subtract_from_counters(&item);
+                (item.modseq, item.flags, item.keywords) = (mailbox.modseq + 1, system, keywords);
+                folder.add_to_counters(&item);
+                updates.push(item);
             }
         }
         if updates.is_empty() {
             return Ok(Response::Flagged { changed: Vec::new(), conflicting });
         }
         mailbox.modseq += 1;
+        folder.folder.highest_modseq = mailbox.modseq;
+        let share_a_statement = |a: &ItemRow, b: &ItemRow| {
+            a.uid + 1 == b.uid && a.flags == b.flags && a.keywords == b.keywords
+        };
+        for run in updates.chunk_by(share_a_statement) {
+            self.save_flags(&mailbox, &folder, run)?;
+        }
         let mut changed = Vec::with_capacity(updates.len());
-        for (mut item, system, keywords) in updates {
-            self.update_flags(&mailbox, &mut folder, &mut item, (system, keywords))?;
+        for item in updates {
             let hash = body_hash(self.db, item.body)?;
             changed.push(item.into_item(hash));
         }
@@ -129,12 +138,27 @@ impl ApplyContext<'_> {
         (item.flags, item.keywords) = flags;
         folder.add_to_counters(item);
         folder.folder.highest_modseq = mailbox.modseq;
-        cached(
-            self.db,
-            "UPDATE items SET modseq = ?3, flags = ?4, keywords = ?5 WHERE folder = ?1 AND uid = ?2",
-        )?
-        .execute(params![row(folder), item.uid, signed(item.modseq), item.flags, item.keywords])?;
-        self.on_item_flags_changed(mailbox, folder, item)
+        self.save_flags(mailbox, folder, std::slice::from_ref(item))
+    }
+
+    /// Writes items that have consecutive UIDs, and the same flags and modseq.
+    fn save_flags(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &FolderRow,
+        run: &[ItemRow],
+    ) -> Result<(), OperationError> {
+        let (Some(first), Some(last)) = (run.first(), run.last()) else { return Ok(()) };
+        let sql = "UPDATE items SET modseq = ?, flags = ?, keywords = ?
+                   WHERE folder = ? AND uid BETWEEN ? AND ?";
+        let modseq = signed(first.modseq);
+        let values = params![modseq, first.flags, first.keywords, row(folder), first.uid, last.uid];
+        cached(self.db, sql)?.execute(values)?;
+        let sql = "SELECT 1 FROM emails WHERE folder = ? AND uid BETWEEN ? AND ?";
+        if cached(self.db, sql)?.exists(params![row(folder), first.uid, last.uid])? {
+            run.iter().try_for_each(|item| self.on_item_flags_changed(mailbox, folder, item))?;
+        }
+        Ok(())
     }
 
     pub(super) fn copy(
