@@ -9,9 +9,9 @@ use super::ResponseWriter;
 const MAX_DEPTH: usize = MessageStructure::MAX_DEPTH + 2;
 
 pub fn write_envelope(out: &mut ResponseWriter, envelope: &MailEnvelope) {
-    out.text("(");
+    out.bytes(b"(");
     out.nstring(envelope.date.as_deref());
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(envelope.subject.as_deref());
     for list in [
         &envelope.from,
@@ -21,33 +21,33 @@ pub fn write_envelope(out: &mut ResponseWriter, envelope: &MailEnvelope) {
         &envelope.cc,
         &envelope.bcc,
     ] {
-        out.text(" ");
+        out.bytes(b" ");
         write_addresses(out, list);
     }
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(envelope.in_reply_to.as_deref());
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(envelope.message_id.as_deref());
-    out.text(")");
+    out.bytes(b")");
 }
 
 fn write_addresses(out: &mut ResponseWriter, list: &[MailAddress]) {
     if list.is_empty() {
-        out.text("NIL");
+        out.bytes(b"NIL");
         return;
     }
-    out.text("(");
+    out.bytes(b"(");
     for address in list {
-        out.text("(");
+        out.bytes(b"(");
         out.nstring(address.name.as_deref());
         // The source route (`addr-adl`) is obsolete and always NIL.
-        out.text(" NIL ");
+        out.bytes(b" NIL ");
         out.nstring(address.mailbox.as_deref());
-        out.text(" ");
+        out.bytes(b" ");
         out.nstring(address.host.as_deref());
-        out.text(")");
+        out.bytes(b")");
     }
-    out.text(")");
+    out.bytes(b")");
 }
 
 /// Writes a body structure. BODY omits the extension data that BODYSTRUCTURE (`extended`) includes.
@@ -56,22 +56,22 @@ pub fn write_body(out: &mut ResponseWriter, part: &BodyPart, extended: bool) {
 }
 
 fn write_part(out: &mut ResponseWriter, part: &BodyPart, extended: bool, depth: usize) {
-    out.text("(");
+    out.bytes(b"(");
     if part.children.is_empty() || depth >= MAX_DEPTH {
         write_single_part(out, part, extended, depth);
     } else {
         for child in &part.children {
             write_part(out, child, extended, depth + 1);
         }
-        out.text(" ");
+        out.bytes(b" ");
         out.string(&part.subtype);
         if extended {
-            out.text(" ");
+            out.bytes(b" ");
             write_params(out, &part.params);
             write_extension_data(out, part);
         }
     }
-    out.text(")");
+    out.bytes(b")");
 }
 
 fn write_single_part(out: &mut ResponseWriter, part: &BodyPart, extended: bool, depth: usize) {
@@ -85,28 +85,28 @@ fn write_single_part(out: &mut ResponseWriter, part: &BodyPart, extended: bool, 
         (part.kind.as_str(), part.subtype.as_str())
     };
     out.string(kind);
-    out.text(" ");
+    out.bytes(b" ");
     out.string(subtype);
-    out.text(" ");
+    out.bytes(b" ");
     write_params(out, &part.params);
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(part.id.as_deref());
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(part.description.as_deref());
-    out.text(" ");
+    out.bytes(b" ");
     out.string(if part.encoding.is_empty() { "7bit" } else { &part.encoding });
-    out.text(" ").text(part.end.saturating_sub(part.body));
+    out.bytes(b" ").number(part.end.saturating_sub(part.body));
     if let Some(message) = message.filter(|_| !opaque) {
-        out.text(" ");
+        out.bytes(b" ");
         write_envelope(out, &message.envelope);
-        out.text(" ");
+        out.bytes(b" ");
         write_part(out, &message.root, extended, depth + 1);
-        out.text(" ").text(part.lines);
+        out.bytes(b" ").number(part.lines);
     } else if kind == "text" {
-        out.text(" ").text(part.lines);
+        out.bytes(b" ").number(part.lines);
     }
     if extended {
-        out.text(" ");
+        out.bytes(b" ");
         out.nstring(part.md5.as_deref());
         write_extension_data(out, part);
     }
@@ -117,47 +117,47 @@ fn is_message(part: &BodyPart) -> bool {
 }
 
 fn write_extension_data(out: &mut ResponseWriter, part: &BodyPart) {
-    out.text(" ");
+    out.bytes(b" ");
     match &part.disposition {
         Some((kind, list)) => {
-            out.text("(");
+            out.bytes(b"(");
             out.string(kind);
-            out.text(" ");
+            out.bytes(b" ");
             write_params(out, list);
-            out.text(")");
+            out.bytes(b")");
         }
         None => {
-            out.text("NIL");
+            out.bytes(b"NIL");
         }
     }
-    out.text(" ");
+    out.bytes(b" ");
     match part.language.as_slice() {
         [] => {
-            out.text("NIL");
+            out.bytes(b"NIL");
         }
         languages => {
-            out.text("(");
+            out.bytes(b"(");
             for (at, language) in languages.iter().enumerate() {
-                out.text(if at > 0 { " " } else { "" });
+                out.bytes(if at > 0 { b" " } else { b"" });
                 out.string(language);
             }
-            out.text(")");
+            out.bytes(b")");
         }
     }
-    out.text(" ");
+    out.bytes(b" ");
     out.nstring(part.location.as_deref());
 }
 
 fn write_params(out: &mut ResponseWriter, list: &[(String, String)]) {
     if list.is_empty() {
-        out.text("NIL");
+        out.bytes(b"NIL");
         return;
     }
     for (at, (name, value)) in list.iter().enumerate() {
-        out.text(if at > 0 { " " } else { "(" });
+        out.bytes(if at > 0 { b" " } else { b"(" });
         out.string(name);
-        out.text(" ");
+        out.bytes(b" ");
         out.string(value);
     }
-    out.text(")");
+    out.bytes(b")");
 }

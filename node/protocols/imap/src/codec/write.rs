@@ -168,6 +168,11 @@ impl ResponseWriter {
     /// Appends a `string`, quoted if possible and otherwise as a literal. NUL characters are
     /// dropped, because neither form allows them.
     pub fn string(&mut self, value: &str) {
+        let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
+        if value.len() <= MAX_QUOTED && value.bytes().all(is_plain) {
+            self.bytes(b"\"").bytes(value.as_bytes()).bytes(b"\"");
+            return;
+        }
         let quotable = value.len() <= MAX_QUOTED
             && value
                 .chars()
@@ -198,7 +203,7 @@ impl ResponseWriter {
         match value {
             Some(value) => self.string(value),
             None => {
-                self.text("NIL");
+                self.bytes(b"NIL");
             }
         }
     }
@@ -215,15 +220,15 @@ impl ResponseWriter {
 
     /// Appends a parenthesised list of flags.
     pub fn flags(&mut self, flags: &Flags) {
-        self.text("(");
+        self.bytes(b"(");
         let system =
             SYSTEM_FLAGS.iter().filter(|(bit, _)| flags.system & bit != 0).map(|flag| flag.1);
         let mut before = "";
         for flag in system.chain(flags.keywords.iter().map(String::as_str)) {
-            self.text(before).text(flag);
+            self.bytes(before.as_bytes()).bytes(flag.as_bytes());
             before = " ";
         }
-        self.text(")");
+        self.bytes(b")");
     }
 
     /// Returns the names of all system flags, for FLAGS and PERMANENTFLAGS.

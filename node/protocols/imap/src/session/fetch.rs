@@ -18,7 +18,7 @@ use crate::codec::{
 
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
 const BATCH_SIZE: u32 = 500;
-const BATCH_SIZE_WITH_STRUCTURE: u32 = 50;
+const BATCH_SIZE_WITH_STRUCTURE: u32 = 200;
 
 /// The value of a data item that needs the message content.
 enum BodyValue {
@@ -209,9 +209,9 @@ impl<P: SessionBackend> ImapSession<P> {
             None => Vec::new(),
         };
         let mut values = values.into_iter();
-        out.writer.text(format_args!("* {seq} FETCH ("));
+        out.writer.bytes(b"* ").number(seq).bytes(b" FETCH (");
         for (at, requested) in plan.items.iter().enumerate() {
-            out.writer.text(if at > 0 { " " } else { "" });
+            out.writer.bytes(if at > 0 { b" " } else { b"" });
             if as_section(requested).is_some() || is_binary(requested) {
                 out.writer.text(response_label(requested)).text(" ");
                 let is_literal8 = matches!(requested, FetchItem::Binary { .. });
@@ -297,7 +297,7 @@ fn write_metadata_item<W: ResponseStream>(
     let cached = cached.unwrap_or(&none);
     match requested {
         FetchItem::Uid => {
-            w.text("UID ").text(item.uid);
+            w.bytes(b"UID ").number(item.uid);
         }
         FetchItem::Flags => {
             w.text("FLAGS ");
@@ -307,7 +307,7 @@ fn write_metadata_item<W: ResponseStream>(
             w.text("INTERNALDATE \"").text(date::format_date_time(item.received)).text("\"");
         }
         FetchItem::Rfc822Size => {
-            w.text("RFC822.SIZE ").text(item.size);
+            w.bytes(b"RFC822.SIZE ").number(item.size);
         }
         FetchItem::ModSeq => {
             w.text(format_args!("MODSEQ ({})", item.modseq));

@@ -142,6 +142,7 @@ impl<P: SessionBackend> ImapSession<P> {
             let Some(next) = last.and_then(|last| last.checked_add(1)) else { break };
             from = next;
             size = match self.backend.now().0.saturating_sub(started) {
+                elapsed if elapsed < TARGET_BATCH_MILLIS / 16 => size.saturating_mul(8),
                 elapsed if elapsed < TARGET_BATCH_MILLIS / 2 => size.saturating_mul(2),
                 elapsed if elapsed > TARGET_BATCH_MILLIS * 2 => (size / 2).max(1),
                 _ => size,

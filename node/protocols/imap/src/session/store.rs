@@ -133,8 +133,14 @@ impl<P: SessionBackend> ImapSession<P> {
         let Flagged { changed, conflicting } =
             self.backend.writer(&view).change_flags(&folder, &uids, update).await?;
         self.mark_dirty();
-        let reported = changed.iter().map(|item| item.modseq);
-        self.view()?.own_modseqs.extend(reported);
+        let view = self.view()?;
+        for modseq in changed.iter().map(|item| item.modseq) {
+            view.own_modseqs.insert(modseq);
+            // No other change lies between consecutive modseqs, so this one need not be read back.
+            if modseq == view.modseq + 1 {
+                view.modseq = modseq;
+            }
+        }
         Ok((changed, conflicting.into()))
     }
 

@@ -300,6 +300,20 @@ fn silent_store_still_reports_changes_by_other_sessions() {
 }
 
 #[test]
+fn own_store_does_not_hide_an_earlier_change_of_another_message() {
+    let store = FakeStore::default();
+    (0..3).for_each(|_| store.0.lock().append());
+    let mut test = TestSession::authenticated(&store);
+    test.response("SELECT INBOX");
+    for command in ["UID STORE 1 +FLAGS (\\Seen)", "UID STORE 1 +FLAGS.SILENT (\\Draft)"] {
+        assert!(!test.response(command).contains("* 2 FETCH"));
+        store.0.lock().flag(&RangeSet::span(2, 2), Flags::FLAGGED);
+        let response = test.response(command);
+        assert_eq!(response.matches("* 2 FETCH").count(), 1, "{response}");
+    }
+}
+
+#[test]
 fn successful_command_gets_ok_even_if_sync_fails() {
     let store = FakeStore::default();
     store.0.lock().append();
