@@ -62,8 +62,11 @@ impl Progress {
     fn save(&self, folder: &Path) -> io::Result<()> {
         let path = folder.join(PROGRESS_FILE);
         let temporary = path.with_extension("new");
-        fs::write(&temporary, serde_json::to_vec(self)?)?;
-        fs::rename(temporary, path)
+        let written = fs::write(&temporary, serde_json::to_vec(self)?);
+        // If an earlier cursor stayed, every later pass would skip the bodies before it.
+        written
+            .and_then(|()| fs::rename(temporary, &path))
+            .inspect_err(|_| drop(fs::remove_file(&path)))
     }
 }
 

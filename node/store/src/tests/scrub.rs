@@ -62,3 +62,15 @@ async fn unreadable_progress_restarts_the_scrub() {
     fs::write(dir.path().join("store/scrub.json"), "{\"cursor\":{\"Inl").unwrap();
     assert_eq!(store.scrub(None).await.unwrap().intact, 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn progress_that_cannot_be_saved_does_not_shorten_later_passes() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, store, stores) = open(dir.path(), &FixedLevel::new(29)).await;
+    append(&stores, &[message(1, 50_000), message(2, 50_000)]).await;
+    assert!(Scrub::resume(&store, None).await.unwrap().verify_logged(1).await.unwrap());
+    fs::create_dir(dir.path().join("store/scrub.new")).unwrap();
+    assert_eq!(store.scrub(None).await.unwrap().intact, 2);
+    corrupt_first_body(dir.path());
+    assert_eq!(store.scrub(None).await.unwrap().damaged.len(), 1);
+}
