@@ -90,8 +90,9 @@ impl Mta {
         if !self.is_suspicious(verdict) {
             return false;
         }
-        let sender = transaction.sender();
-        let pass = source.key(&[sender.map_or("", |address| address.domain())]);
+        // Some bulk senders change the local part with each attempt, and would never be accepted.
+        let domain = transaction.sender().map_or("", |address| address.domain());
+        let pass = source.key(&[domain]);
         let pass_age = self.greylist_age(PASSED, &pass);
         if pass_age.is_some_and(|age| age < PASS_RENEWAL) {
             return false;
@@ -99,9 +100,7 @@ impl Mta {
         if pass_age.is_none() {
             // A retry may name the recipients in another order.
             let recipient = transaction.recipients.iter().map(|to| to.address.to_string()).min();
-            let sender = sender.map(ToString::to_string);
-            let attempt =
-                source.key(&[&sender.unwrap_or_default(), &recipient.unwrap_or_default()]);
+            let attempt = source.key(&[domain, &recipient.unwrap_or_default()]);
             let delay = Duration::from_secs(self.directory.integer(key::FILTER_GREYLIST_DELAY));
             match self.greylist_age(ATTEMPTS, &attempt) {
                 None => return self.record_greylist_time(ATTEMPTS, attempt, RETRY_WINDOW).await,
