@@ -104,13 +104,20 @@ fn forwarded_object(
     }
 }
 
-/// Adds METHOD to a stored event, and removes its alarms, which are the owner's own.
+/// Adds METHOD to a stored event, and removes its alarms and categories, which are the owner's own.
 fn as_request(event: &[u8]) -> Vec<u8> {
-    let (mut out, mut is_in_alarm) = (Vec::new(), false);
+    let mut out = Vec::new();
+    let mut is_in_alarm = false;
+    let mut is_in_categories = false;
     for line in event.split_inclusive(|byte| *byte == b'\n') {
         let is = |text: &str| line.trim_ascii_end().eq_ignore_ascii_case(text.as_bytes());
         is_in_alarm |= is("BEGIN:VALARM");
-        if !is_in_alarm {
+        let is_continuation = line.starts_with(b" ") || line.starts_with(b"\t");
+        if !is_continuation {
+            let name = line.split(|byte| b":;".contains(byte)).next().unwrap_or_default();
+            is_in_categories = name.eq_ignore_ascii_case(b"CATEGORIES");
+        }
+        if !is_in_alarm && !is_in_categories {
             out.extend_from_slice(line);
         }
         is_in_alarm &= !is("END:VALARM");
@@ -149,9 +156,9 @@ mod tests {
     }
 
     #[test]
-    fn a_forwarded_event_is_a_request_without_alarms() {
+    fn a_forwarded_event_is_a_request_without_alarms_and_categories() {
         let stored = "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nBEGIN:VALARM\r\nTRIGGER:-PT5M\r\n\
-                      END:VALARM\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
+                      END:VALARM\r\nCategories:Du\r\n ll\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
         assert_eq!(
             String::from_utf8(as_request(stored.as_bytes())).unwrap(),
             "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
