@@ -78,6 +78,8 @@ pub struct BayesTotals {
     pub v2: [u32; 2],
     /// The messages that users have marked.
     pub marked: [u32; 2],
+    /// Whether the linear model may classify mail at the moment.
+    pub is_linear_reliable: bool,
 }
 
 /// The Bayes statistics of one domain.

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn one_correction_reverses_a_verdict_and_a_repetition_changes_nothing() {
+    fn repetition_changes_nothing_and_one_correction_removes_most_of_the_margin() {
         let mut weights = [LinearWeight::default(); 500];
         assert!(LinearWeight::train(&mut weights, true));
         assert!(margin(&weights) > SUFFICIENT_MARGIN);

@@ -145,6 +145,14 @@ impl Smtp {
         Self::greet(LineStream::plain(address)?)
     }
 
+    /// Connects through the PROXY protocol, as if from the address `client`.
+    pub fn connect_proxied(address: SocketAddr, client: [u8; 4]) -> Result<Self> {
+        const HEADER: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c";
+        let mut stream = LineStream::plain(address)?;
+        stream.send(&[HEADER, &client, &[127, 0, 0, 1, 200, 0, 0, 25]].concat())?;
+        Self::greet(stream)
+    }
+
     /// Waits for the greeting and sends EHLO.
     pub fn greet(lines: LineStream) -> Result<Self> {
         let mut smtp = Self(lines);

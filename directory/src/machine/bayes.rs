@@ -281,6 +281,7 @@ pub(crate) fn read_bayes_totals(
         v1: read(table_name(BayesModel::V1))?,
         v2: read(table_name(BayesModel::V2))?,
         marked: read(MARKINGS)?,
+        is_linear_reliable: linear_model::read_totals(db, domain)?.is_reliable(),
     })
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod floating_lease;
 mod greylisting;
 mod internal_errors;
 mod jmap;
+mod linear_spam_model;
 mod mail_flow_rules;
 mod mail_reports;
 mod mailbox_documents;

@@ -75,7 +75,7 @@ fn second_model_has_its_own_counts_and_leaves_the_first_unchanged() {
     let db = fixture.machine.db.connection();
     let table = read_bayes_table(db, DOMAIN, BayesModel::V2).unwrap().unwrap();
     assert_eq!([table.counts[5], table.counts[1_000_000]], [[1, 1]; 2]);
-    let totals = BayesTotals { v1: [0, 1], v2: [1, 1], marked: [2, 6] };
+    let totals = BayesTotals { v1: [0, 1], v2: [1, 1], marked: [2, 6], is_linear_reliable: false };
     assert_eq!(read_bayes_totals(db, DOMAIN).unwrap(), totals);
 }
 

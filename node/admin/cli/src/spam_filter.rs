@@ -96,6 +96,7 @@ pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<(
 fn print_status(view: &SpamFilterView) {
     for state in &view.training {
         say!("{}: {}", state.name, if state.active { "active" } else { "not active yet" });
+        say!("  linear model: {}", if state.linear_model { "in use" } else { "not in use" });
         say!("  legitimate messages trained: {} ({} required)", state.ham, view.required_ham);
         say!("  spam messages trained: {} ({} required)", state.spam, view.required_spam);
         say!("  marked by users: {} as spam, {} as not spam", state.marked_spam, state.marked_ham);

@@ -71,6 +71,9 @@ pub struct SpamTrainingState {
     pub name: String,
     /// Whether the classifier has enough training to contribute to the spam score.
     pub active: bool,
+    /// Whether the linear model takes part in the classification.
+    #[serde(default)]
+    pub linear_model: bool,
     /// The number of legitimate messages trained.
     pub ham: u32,
     /// The number of spam messages trained.

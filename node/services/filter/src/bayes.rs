@@ -202,7 +202,7 @@ mod tests {
             ([9_000, 4_000], [400, 200], Some(BayesModel::V1)),
             ([9_000, 4_000], [1_400, 600], Some(BayesModel::V2)),
         ] {
-            assert_eq!(active_model(&BayesTotals { v1, v2, marked: [0; 2] }), want);
+            assert_eq!(active_model(&BayesTotals { v1, v2, ..BayesTotals::default() }), want);
         }
     }
 }

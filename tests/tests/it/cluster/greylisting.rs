@@ -7,18 +7,15 @@ use posthouse_tests::{
     cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
     node::TestNode,
     nxdomain_server::start_nxdomain_server,
-    wire::{LineStream, Smtp},
+    wire::Smtp,
 };
 
 const DELAY: Duration = Duration::from_secs(1);
-const PROXY_HEADER: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c";
 
 /// Sends a message that lacks authentication and most header fields, from an external address.
 fn send(node: &TestNode, client: [u8; 4], subject: &str) -> Result<String> {
-    let mut stream = LineStream::plain(node.port("smtp"))?;
-    stream.send(&[PROXY_HEADER, &client, &[127, 0, 0, 1, 200, 0, 0, 25]].concat())?;
     let message = format!("From: sender@remote.example\r\nSubject: {subject}\r\n\r\ntext\r\n");
-    Smtp::greet(stream)?.deliver("anna@example.test", &message)
+    Smtp::connect_proxied(node.port("smtp"), client)?.deliver("anna@example.test", &message)
 }
 
 #[test]

@@ -210,6 +210,7 @@ async fn training_states(directory: &Directory) -> Result<Vec<SpamTrainingState>
             domain: domain.id.0,
             name: domain.name.to_string(),
             active: model.is_some(),
+            linear_model: model == Some(BayesModel::V2) && totals.is_linear_reliable,
             ham,
             spam,
             marked_ham,

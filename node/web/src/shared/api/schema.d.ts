@@ -15910,6 +15910,8 @@ export interface components {
              * @description The number of legitimate messages trained.
              */
             ham: number;
+            /** @description Whether the linear model takes part in the classification. */
+            linear_model?: boolean;
             /**
              * Format: int32
              * @description The number of messages that users have marked as not spam or moved out of Junk.
