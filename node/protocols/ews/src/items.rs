@@ -1,11 +1,13 @@
 //! GetItem, CreateItem and UpdateItem, which pass each item to the module of its class.
 
 mod conflicts;
+mod groups;
 pub(crate) mod transfer;
 
 use std::panic::AssertUnwindSafe;
 
-use futures_util::{FutureExt, StreamExt, stream};
+use futures_util::{FutureExt, StreamExt};
+pub(crate) use groups::render_in_groups;
 use posthouse_calendar::{NewContent, PutRequest};
 use posthouse_directory::ShareAccess;
 use posthouse_exchange::mapi::ItemClass;
@@ -28,10 +30,6 @@ use crate::{
     xml::{Element, ElementExt, Xml, m, t},
 };
 
-/// The maximum number of items that one request renders at the same time, and their total size.
-const MAX_CONCURRENT_ITEMS: u32 = 16;
-const MAX_CONCURRENT_BYTES: u32 = 32 << 20;
-
 pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml> {
     let shape = Shape::parse(request.child_named("ItemShape"));
     let shape = shape.with_implied_body().for_version(session.version());
@@ -41,10 +39,10 @@ pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml
         responses.stop_after(&error);
         vec![None; ids.len()]
     });
-    let (count, concurrency) = (ids.len(), concurrency(found.iter().flatten()));
-    let all = ids.into_iter().zip(found).map(|(id, found)| get(session, id, found, &shape));
-    let mut results = stream::iter(all.collect::<Vec<_>>()).buffered(concurrency);
-    for _ in 0..count {
+    let items = found.iter().map(Option::as_ref);
+    let all = ids.iter().zip(items).map(|(id, item)| (item, get(session, id, item, &shape)));
+    let mut results = render_in_groups(session, &shape, all.collect());
+    for _ in 0..ids.len() {
         responses.add(async { results.next().await.unwrap_or(Err(Error::BUSY)) }).await;
     }
     Ok(responses.finish())
@@ -53,24 +51,14 @@ pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml
 async fn get(
     session: &Session,
     id: &Element,
-    found: Option<Item>,
+    found: Option<&Item>,
     shape: &Shape,
 ) -> Result<Vec<Xml>> {
     let item = match found {
         Some(item) => item,
-        None => Box::pin(lookup::item(session, id)).await?,
+        None => &Box::pin(lookup::item(session, id)).await?,
     };
-    Ok(vec![m("Items").with(Box::pin(render(session, &item, shape)).await?)])
-}
-
-/// Returns how many of these items to render at the same time, so that their reads overlap.
-pub(crate) fn concurrency<'a>(items: impl Iterator<Item = &'a Item>) -> usize {
-    let sizes = items.map(|item| match item {
-        Item::Message(one) => one.item.size,
-        Item::Object(one) => one.object.size,
-    });
-    let fitting = sizes.max().and_then(|largest| MAX_CONCURRENT_BYTES.checked_div(largest));
-    fitting.unwrap_or(1).clamp(1, MAX_CONCURRENT_ITEMS) as usize
+    Ok(vec![m("Items").with(Box::pin(render(session, item, shape)).await?)])
 }
 
 /// Returns `None` if `work` panics or fails permanently, so that the caller can use a substitute.

@@ -9,7 +9,7 @@ use posthouse_items::{ItemSession, MailFolder, ObjectFolder};
 use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
 
-use crate::{Ews, error::Result, version::Version, xml::Element};
+use crate::{Ews, error::Result, messages::ReadAhead, version::Version, xml::Element};
 
 type FolderCache<T> = Mutex<HashMap<AccountId, Arc<[T]>>>;
 
@@ -18,6 +18,7 @@ pub(crate) struct Session {
     items: ItemSession,
     /// The SOAP header of the request.
     pub(crate) header: Option<Element>,
+    pub(crate) read_ahead: ReadAhead,
     mail_folders: FolderCache<MailFolder>,
     object_folders: FolderCache<ObjectFolder>,
 }
@@ -35,7 +36,8 @@ impl Session {
         let items =
             ItemSession { service: server.items.clone(), identity, client, salt: Uuid::nil() };
         let (mail_folders, object_folders) = Default::default();
-        Self { server, items, header: None, mail_folders, object_folders }
+        let read_ahead = ReadAhead::default();
+        Self { server, items, header: None, read_ahead, mail_folders, object_folders }
     }
 
     pub(crate) fn version(&self) -> Version {

@@ -65,9 +65,7 @@ async fn render_message(session: &Session, message: &MessageItem, shape: &Shape)
             .with_all(received_by(session, message, shape).into_iter().flatten()),
     };
     // The element of a meeting message has another name, whatever the shape.
-    if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name))
-        && !has_calendar_part(session, message).await?
-    {
+    if !needs_content(shape) && !may_be_meeting(session, message).await? {
         return Ok(element);
     }
     let bytes = read(session, message).await?;
@@ -84,19 +82,31 @@ async fn render_message(session: &Session, message: &MessageItem, shape: &Shape)
     Ok(element)
 }
 
+pub(super) fn needs_content(shape: &Shape) -> bool {
+    !shape.wants_only(|name| WITHOUT_CONTENT.contains(&name))
+}
+
+pub(super) fn has_calendar_part(part: &BodyPart) -> bool {
+    matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
+        || part.children.iter().any(has_calendar_part)
+}
+
 /// Consults the stored structure, so that other messages need not be read.
-async fn has_calendar_part(session: &Session, message: &MessageItem) -> Result<bool> {
-    fn is_in(part: &BodyPart) -> bool {
-        matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
-            || part.children.iter().any(is_in)
+async fn may_be_meeting(session: &Session, message: &MessageItem) -> Result<bool> {
+    if let Some(known) = session.read_ahead.has_calendar_part(message) {
+        return Ok(known);
     }
     let found = mail::with_structure(session, &message.folder, &[message.item.uid]).await?;
-    Ok(found.iter().any(|(_, structure)| is_in(&structure.root)))
+    Ok(found.iter().any(|(_, structure)| has_calendar_part(&structure.root)))
 }
 
 /// Returns the bytes of a message, or a substitute if they are damaged.
 pub(crate) async fn read(session: &Session, message: &MessageItem) -> Result<Bytes> {
-    match mail::read(session, &message.folder, &message.item).await {
+    let result = match session.read_ahead.take_content(message) {
+        Some(bytes) => Ok(bytes),
+        None => mail::read(session, &message.folder, &message.item).await,
+    };
+    match result {
         Ok(bytes) if !bytes.is_empty() => Ok(bytes),
         Ok(_) => Ok(SUBSTITUTE.into()),
         Err(ItemError::Conversion(reason)) => {

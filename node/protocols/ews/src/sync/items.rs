@@ -4,7 +4,7 @@ mod plan;
 
 use std::{collections::HashMap, num::NonZeroUsize};
 
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
 use plan::{Change, Plan, Position};
 use posthouse_items::Class;
 use posthouse_store::ObjectKind;
@@ -95,9 +95,9 @@ async fn render_page(
     shape: &Shape,
     ignored: &Ignored,
 ) -> Result<Page> {
-    let concurrency = items::concurrency(plan.steps.iter().filter_map(|(one, _)| one.item()));
-    let renderers = plan.steps.iter().map(|(change, _)| render(session, change, shape, ignored));
-    let mut rendered = stream::iter(renderers.collect::<Vec<_>>()).buffered(concurrency);
+    let steps = plan.steps.iter();
+    let renderers = steps.map(|(one, _)| (one.item(), render(session, one, shape, ignored)));
+    let mut rendered = items::render_in_groups(session, shape, renderers.collect());
     let (mut changes, mut size) = (Vec::new(), 0);
     for (_, position) in &plan.steps {
         let Some(change) = rendered.next().await.transpose()?.flatten() else { continue };
