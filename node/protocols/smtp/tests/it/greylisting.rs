@@ -79,7 +79,13 @@ async fn suspicious_mail_is_accepted_when_its_source_retries_after_the_delay() {
     for (case, client, from, to, expected) in [
         ("another network", FAR, "a@plain.test", &[ANNA, BEN][..], true),
         ("another recipient", NEAR, "a@plain.test", &[BEN], true),
-        ("a retry with another local part", [192, 0, 2, 77], "b@Plain.test", &[BEN, ANNA], false),
+        (
+            "a retry with another local part",
+            [192, 0, 2, 77],
+            "b@Plain.test",
+            &[&BEN.to_uppercase(), ANNA],
+            false,
+        ),
         ("the domain that has passed", NEAR, "c@plain.test", &[BEN], false),
         ("another domain", NEAR, "a@second.test", &[ANNA], true),
         ("a retry from another network of the SPF record", FAR, "a@good.test", &[ANNA], false),

@@ -98,8 +98,10 @@ impl Mta {
             return false;
         }
         if pass_age.is_none() {
-            // A retry may name the recipients in another order.
-            let recipient = transaction.recipients.iter().map(|to| to.address.to_string()).min();
+            // One recipient stands for all, so that a message causes one write. A retry may name
+            // them in another order.
+            let recipients = transaction.recipients.iter();
+            let recipient = recipients.map(|to| to.address.to_string().to_lowercase()).min();
             let attempt = source.key(&[domain, &recipient.unwrap_or_default()]);
             let delay = Duration::from_secs(self.directory.integer(key::FILTER_GREYLIST_DELAY));
             match self.greylist_age(ATTEMPTS, &attempt) {
