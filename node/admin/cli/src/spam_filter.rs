@@ -96,7 +96,13 @@ pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<(
 fn print_status(view: &SpamFilterView) {
     for state in &view.training {
         say!("{}: {}", state.name, if state.active { "active" } else { "not active yet" });
-        say!("  linear model: {}", if state.linear_model { "in use" } else { "not in use" });
+        if state.linear_model {
+            say!("  linear model: in use");
+        } else {
+            say!(
+                "  linear model: not in use (it needs 3,000 messages, of which 10 to 60 % are spam)"
+            );
+        }
         say!("  legitimate messages trained: {} ({} required)", state.ham, view.required_ham);
         say!("  spam messages trained: {} ({} required)", state.spam, view.required_spam);
         say!("  marked by users: {} as spam, {} as not spam", state.marked_spam, state.marked_ham);
