@@ -219,6 +219,30 @@ async fn each_id_has_one_answer_and_a_damaged_message_a_substitute() {
 }
 
 #[tokio::test]
+async fn batch_returns_each_message_as_a_single_request_does() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let mut ids = Vec::new();
+    for number in 0..40 {
+        let lines = if number % 9 == 0 { 30_000 } else { 1 };
+        let plain = format!("Subject: {number}\r\n\r\n{}", "some text\r\n".repeat(lines));
+        let message = if number % 7 == 3 { INVITATION } else { &plain };
+        let folder = if number % 13 < 10 { "INBOX" } else { "Trash" };
+        ids.push(anna.message_id(folder, anna.append(folder, message).await).await);
+    }
+    let items =
+        |response: Element| Vec::from_iter(response.all("Items").iter().map(|it| it.to_xml()));
+    for shape in ["", "item:Subject item:MimeContent"].map(id_and) {
+        let batch = items(anna.ok(&get_request(&ids.concat(), &shape)).await);
+        assert_eq!(batch.len(), ids.len());
+        assert!(batch[3].contains("MeetingRequest"));
+        for (id, item) in ids.iter().zip(batch) {
+            assert!(items(anna.ok(&get_request(id, &shape)).await) == [item], "{id} {shape}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn calendar_part_of_another_method_stays_an_attachment() {
     let server = TestServer::new().await;
     let id = store(&server.anna, &INVITATION.replace("REQUEST", "PUBLISH")).await;
