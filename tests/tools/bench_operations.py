@@ -107,13 +107,18 @@ class Round:
                 raise SystemExit(f"A JMAP request has failed: {response[:300]!r}")
         return 100
 
+    def lacks(self, path: str) -> bool:
+        return self.post(self.connect(), path, "text/xml", "")[0] in (404, 405)
+
     def sync_by_ews(self) -> int | None:
-        if self.post(self.connect(), "/EWS/Exchange.asmx", "text/xml", "")[0] in (404, 405):
+        if self.lacks("/EWS/Exchange.asmx"):
             return None
         client = ews.Ews(self.node.ports["https"], TLS, f"{self.user}@example.test")
         return int(client.headers() + client.messages()) // 2
 
-    def sync_by_activesync(self) -> int:
+    def sync_by_activesync(self) -> int | None:
+        if self.lacks("/Microsoft-Server-ActiveSync"):
+            return None
         https = f"127.0.0.1:{self.node.ports['https']}"
         bench.client("activesync", https, f"{self.user}@example.test", bench.PASSWORD, f"Phone{self.number}")
         return MESSAGES

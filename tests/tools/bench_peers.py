@@ -2,7 +2,7 @@
 
 import os
 import statistics
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Any
 
@@ -66,10 +66,10 @@ def stalwart(folder: str) -> Peer | None:
 PEERS = [other_posthouse, dovecot_maildir, dovecot_mdbox, stalwart]
 
 
-def start_peers(folder: str, node: Any) -> list[Peer]:
+def start_peers(folder: str, node: Any, only_if_named: Collection[str] = ()) -> list[Peer]:
     """Returns the node, followed by the peers that are available and that BENCH_PEERS selects."""
     known = [start.__name__ for start in PEERS]
-    wanted = os.environ.get("BENCH_PEERS", "").split() or known
+    wanted = os.environ.get("BENCH_PEERS", "").split() or [name for name in known if name not in only_if_named]
     if set(wanted) - set(known):
         raise SystemExit(f"BENCH_PEERS can name: {' '.join(known)}")
     os.chmod(folder, 0o755)
