@@ -87,6 +87,6 @@ scenario("people are found, rehearsed, copied and switched", async () => {
   await press("Copy once");
   await row("chen", "1 message", "Copied").waitFor();
   await page.setViewportSize(PHONE);
-  await page.getByRole("table").waitFor({ state: "hidden" });
+  await page.getByRole("table").first().waitFor({ state: "hidden" });
   await assertFits(page);
 });

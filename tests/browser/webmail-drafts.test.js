@@ -217,6 +217,10 @@ scenario("a member is asked before a second reply is sent", async () => {
   ]);
   await anna.button("Send").click();
   await anna.editor.getByRole("alertdialog").getByText(SECOND_REPLY).waitFor();
+  // A button that has scrolled partly under the sticky bar would count as too small.
+  await anna.page.getByRole("group", { name: "Team inbox" }).evaluate((bar) => {
+    for (let element = bar; element; element = element.parentElement) element.scrollTop = 0;
+  });
   await assertAccessible(anna.page);
   await shot(anna.page, "drafts-second-reply");
   expect(await anna.subjectsIn("sent")).toHaveLength(1);

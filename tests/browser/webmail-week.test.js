@@ -64,13 +64,20 @@ async function checkLayout({ page }, name, subject) {
   await page.setViewportSize(DESK);
 }
 
+/** The switch changes shortly after the click, which is too late for `check`. */
+async function turnOnWorkingHours(page) {
+  const toggle = page.getByRole("switch", { name: /^Set working hours/ });
+  await toggle.click();
+  await expect(toggle).toBeChecked();
+}
+
 scenario(
   "the grid shades the time outside the working hours and opens at their start",
   async () => {
     const anna = await newPerson("anna");
     const { page } = anna;
     await page.goto(`${URL}/settings/calendar`);
-    await page.getByRole("switch", { name: /^Set working hours/ }).check();
+    await turnOnWorkingHours(page);
     const first = page.getByRole("group", { name: "Period 1" });
     await first.getByLabel("Start time").selectOption("300");
     await first.getByLabel("End time").selectOption("720");
@@ -110,7 +117,7 @@ scenario("a delegate sets and sees the hours of the owner and of a shared mailbo
   const support = `a${mailbox.id.replaceAll("-", "")}`;
   await page.goto(`${URL}/settings/calendar`);
   await page.getByLabel("Whose working hours").selectOption(support);
-  await page.getByRole("switch", { name: /^Set working hours/ }).check();
+  await turnOnWorkingHours(page);
   await expect.poll(() => storedHours(bob, support)).toEqual(hoursIn(BERLIN, 8, 18));
   assert.equal(await storedHours(bob), null);
 
