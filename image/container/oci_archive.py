@@ -54,7 +54,6 @@ def configuration(options: argparse.Namespace) -> Object:
             "User": f"{options.user}:{options.user}",
             "Entrypoint": ["/usr/bin/posthouse"],
             "Cmd": ["run"],
-            # posthouse.service explains the threshold.
             "Env": ["PATH=/usr/sbin:/usr/bin"],
             "Volumes": {"/var/lib/posthouse": {}},
             "ExposedPorts": {f"{port}/tcp": {} for port in PORTS},
