@@ -82,7 +82,8 @@
 /// 65. Web Push for other mailboxes, and their management by users with full access.
 /// 66. Greylisting.
 /// 67. Training of the linear spam model.
-pub const LEVEL: u32 = 67;
+/// 68. Sealed directory connections, the state that a directory reports, and more address book attributes.
+pub const LEVEL: u32 = 68;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
