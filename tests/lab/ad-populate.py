@@ -66,6 +66,9 @@ user("smartcard", "Sam", "Smartcard", uac=512 | 0x40000, mail=f"smartcard@{MAIL}
 user("posthouse-read", "Posthouse", "Reader", ou="OU=Services", uac=512 | 0x10000)
 service = user("posthouse-mail", "Posthouse", "Mail", ou="OU=Services", uac=512 | 0x10000)
 other = user("other-service", "Other", "Service", ou="OU=Services", uac=512 | 0x10000)
+protected_admin = user("protected-admin", "Protected", "Admin", ou="CN=Users")
+for name in ("Domain Admins", "Protected Users"):
+    modify(f"CN={name},CN=Users,{base}", flag=ldb.FLAG_MOD_ADD, member=protected_admin)
 
 add("CN=Clara Contact,OU=People", objectClass="contact", displayName="Clara Contact", givenName="Clara", sn="Contact",
     mail="clara@partner.example", telephoneNumber="+43 1 555")
@@ -80,7 +83,9 @@ modify(ring_a, flag=ldb.FLAG_MOD_ADD, member=ring_b)
 pso("two-days", "10", [oldpass], max_age=str(-2 * 86400 * 10_000_000))
 pso("three-attempts", "11", [locked], lockout="3")
 # No test password may run out while a cached controller grows old.
-modify(base, maxPwdAge="0", lockoutThreshold="0", minPwdAge="0", pwdHistoryLength="0")
+modify(base, maxPwdAge="0", lockoutThreshold="0", minPwdAge="0")
+# With a history, the controller accepts the previous password for another hour.
+modify(base, pwdHistoryLength="24")
 
 modify(mustchange, pwdLastSet="0")
 modify(oldpass, controls=[f"local_oid:{dsdb.DSDB_CONTROL_BYPASS_PASSWORD_HASH_OID}:0"], pwdLastSet=filetime(time.time() - 86400 * 300))

@@ -56,6 +56,9 @@ pub struct LabInfo {
     pub mail_ip: String,
     /// The password of `Administrator`.
     pub admin_password: String,
+    /// Whether the controller has a certificate. Without one, it accepts only Kerberos binds that
+    /// sign or seal.
+    pub has_tls: bool,
     /// The controller's CA certificate (PEM).
     pub ca: PathBuf,
     /// A CA certificate that has signed nothing in the lab.
@@ -165,11 +168,11 @@ impl AdLab {
 
     /// The blocking version of [`AdLab::start`], for use outside a runtime.
     pub fn start_blocking() -> Result<Self> {
-        Self::start_kind("clean")
+        Self::start_with(&[("LAB_KIND", "clean")])
     }
 
-    fn start_kind(kind: &str) -> Result<Self> {
-        let (process, info) = LabProcess::start("ad-up", &[("LAB_KIND", kind)])?;
+    fn start_with(environment: &[(&str, &str)]) -> Result<Self> {
+        let (process, info) = LabProcess::start("ad-up", environment)?;
         Ok(Self { info, process })
     }
 
@@ -208,12 +211,15 @@ impl AdLab {
     /// Returns the answers file section for a node that maps this directory and uses its keytab.
     pub fn answers(&self) -> String {
         let reader = self.account("posthouse-read");
+        let protection = match self.has_tls {
+            true => format!("ca_file = '{}'", self.ca.display()),
+            false => "tls = 'kerberos'".to_owned(),
+        };
         format!(
-            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
+            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\n{protection}\nbind_name = '{}'\nbind_password = '{}'\n\
          keytab_file = '{}'\n",
             self.dns_domain,
             self.dc_host,
-            self.ca.display(),
             reader.upn,
             reader.password,
             self.keytab.display()
@@ -298,5 +304,21 @@ where
     F: FnOnce(AdLab) -> Fut + Send + 'static,
     Fut: Future<Output = Result<()>>,
 {
-    lab_process::run(AdLab::start_kind("exchange"), |lab| lab.folder.clone(), test);
+    let lab = AdLab::start_with(&[("LAB_KIND", "exchange")]);
+    lab_process::run(lab, |lab| lab.folder.clone(), test);
+}
+
+/// Works like [`run`], but the controller has no certificate, as after the installation of Windows.
+/// The environment variable `LAB_TLS=off` does the same to every other lab.
+///
+/// # Panics
+///
+/// Panics if the lab does not start or the test fails.
+pub fn run_without_tls<F, Fut>(test: F)
+where
+    F: FnOnce(AdLab) -> Fut + Send + 'static,
+    Fut: Future<Output = Result<()>>,
+{
+    let lab = AdLab::start_with(&[("LAB_KIND", "clean"), ("LAB_TLS", "off")]);
+    lab_process::run(lab, |lab| lab.folder.clone(), test);
 }
