@@ -46,7 +46,7 @@ def add_user(name, ou="OU=People", cn=None, password=None, attributes=None):
         "dn": f"CN={cn or name},{ou},{base}",
         "objectClass": "user",
         "sAMAccountName": name,
-        "userPrincipalName": f"{name}@ad.example.test",
+        "userPrincipalName": f"{name}@{sam.domain_dns_name()}",
         "userAccountControl": "512" if password else "544",
     }
     if password:
@@ -92,7 +92,7 @@ def modify(name, attributes):
 def rename(name, new_name, new_cn=None):
     """A person's new name: account, UPN and common name."""
     old = ldb.Dn(sam, dn_of(name))
-    modify(str(old), {"sAMAccountName": new_name, "userPrincipalName": f"{new_name}@ad.example.test"})
+    modify(str(old), {"sAMAccountName": new_name, "userPrincipalName": f"{new_name}@{sam.domain_dns_name()}"})
     sam.rename(old, ldb.Dn(sam, f"CN={new_cn or new_name},{old.parent()}"))
 
 

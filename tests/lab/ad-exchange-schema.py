@@ -35,6 +35,9 @@ ATTRIBUTES = [
     ("Master-Account-Sid", "msExchMasterAccountSid", f"{EXCHANGE}.81", SID, False, None),
     ("Resource-Meta-Data", "msExchResourceMetaData", f"{OURS}.5", TEXT, True, None),
     ("Resource-Capacity", "msExchResourceCapacity", f"{OURS}.6", INTEGER, False, None),
+    ("Dynamic-DL-Filter", "msExchDynamicDLFilter", f"{OURS}.7", TEXT, False, None),
+    ("Dynamic-DL-BaseDN", "msExchDynamicDLBaseDN", f"{OURS}.8", DN, False, None),
+    ("Query-Filter", "msExchQueryFilter", f"{OURS}.9", TEXT, False, None),
 ]
 
 lp.set("dsdb:schema update allowed", "yes")
@@ -50,4 +53,20 @@ sam.set_schema_update_now()
 # An auxiliary class of users, groups and contacts.
 names = "".join(f"mayContain: {attribute[1]}\n" for attribute in ATTRIBUTES)
 sam.modify_ldif(f"dn: CN=Mail-Recipient,{schema}\nchangetype: modify\nadd: mayContain\n{names}")
+sam.set_schema_update_now()
+
+# common name, name in LDAP, superior classes, further lines
+CLASSES = [
+    ("Dynamic-Distribution-List", "msExchDynamicDistributionList", ["container", "organizationalUnit"],
+     "auxiliaryClass: mailRecipient\nmayContain: mail\n"),
+    ("System-Objects-Container", "msExchSystemObjectsContainer", ["domainDNS"], ""),
+]
+for number, (name, ldap_name, superiors, more) in enumerate(CLASSES, 100):
+    sam.add_ldif(
+        f"dn: CN=ms-Exch-{name},{schema}\nobjectClass: classSchema\nlDAPDisplayName: {ldap_name}\ngovernsID: {OURS}.{number}\n"
+        f"subClassOf: {'top' if more else 'container'}\nobjectClassCategory: 1\nrDNAttID: cn\n"
+        "defaultSecurityDescriptor: D:(A;;GA;;;DA)(A;;GA;;;SY)(A;;RPLCLORC;;;AU)\n"
+        + "".join(f"possSuperiors: {superior}\n" for superior in superiors)
+        + more
+    )
 sam.set_schema_update_now()

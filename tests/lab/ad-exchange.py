@@ -13,6 +13,7 @@ from ad_entries import DOMAIN, MAIL, add, base, group, modify, sam, save_account
 ORGANISATION = "/o=Example/ou=Exchange Administrative Group (FYDIBOHF23SPDLT)/cn=Recipients"
 # What kind of mailbox it is: msExchRecipientTypeDetails and msExchRecipientDisplayType.
 USER, LINKED, SHARED, ROOM, EQUIPMENT = (1, 1073741824), (2, 1073741824), (4, 0), (16, 7), (32, 8)
+MONITORING = 549755813888
 NORMAL, DISABLED = 512, 514
 # Universal, for mail only.
 DISTRIBUTION = "8"
@@ -71,6 +72,18 @@ mail_group("news", people, msExchRequireAuthToSendTo="TRUE", msExchEnableModerat
 # Who wants mail from customers switches it off.
 mail_group("orders", [hans, petra], msExchRequireAuthToSendTo="FALSE")
 mail_group("project-x", [hans], msExchHideFromAddressLists="TRUE", msExchRequireAuthToSendTo="FALSE")
+add("CN=All Staff,OU=Office", objectClass="msExchDynamicDistributionList", displayName="All Staff", mail=f"all-staff@{MAIL}",
+    mailNickname="all-staff", proxyAddresses=[f"SMTP:all-staff@{MAIL}"], msExchRecipientDisplayType="3",
+    msExchQueryFilter="RecipientType -eq 'UserMailbox'", msExchDynamicDLFilter="(&(objectClass=user)(mailNickname=*))",
+    msExchDynamicDLBaseDN=f"OU=Office,{base}")
+# Exchange's monitoring signs in with this account, so it is enabled.
+SYSTEM, HEALTH = "CN=Microsoft Exchange System Objects", "HealthMailbox3f9c2a7e5b1d4c0e8a6f7d2b9e4c1a05"
+add(SYSTEM, objectClass="msExchSystemObjectsContainer")
+add(f"CN=Monitoring Mailboxes,{SYSTEM}", objectClass="container")
+add(f"CN={HEALTH},CN=Monitoring Mailboxes,{SYSTEM}", objectClass="user", sAMAccountName=HEALTH[:20], userPrincipalName=f"{HEALTH}@{DOMAIN}",
+    userAccountControl=str(NORMAL | 0x10000), clearTextPassword="Health-Pass-2026".encode("utf-16-le"), mail=f"{HEALTH}@{MAIL}",
+    mailNickname=HEALTH, proxyAddresses=[f"SMTP:{HEALTH}@{MAIL}"], msExchMailboxGuid=uuid.uuid4().bytes_le,
+    msExchRecipientTypeDetails=str(MONITORING), msExchHideFromAddressLists="TRUE")
 group("FS-HR-dismissals-RW", [hans, karl])
 group("Mail", mailboxes)
 newcomer = user("newcomer", "Nina", "Newcomer", ou="OU=Office", mail=f"nina@{MAIL}")

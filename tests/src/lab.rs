@@ -10,11 +10,14 @@
 //! });
 //! ```
 
+mod company;
+
 use std::{collections::BTreeMap, future::Future, ops::Deref, path::PathBuf};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
+pub use self::company::{CompanyLab, Controller, PartnerForest, Site, run_company};
 use crate::lab_process::{self, LabProcess, run_with_stdin};
 
 /// An account in the lab's directory.
@@ -44,7 +47,8 @@ pub struct LabInfo {
     pub dc_host: String,
     /// The IP address of `dc_host`.
     pub dc_ip: String,
-    /// The host name of the controller's second address, which simulates a second controller.
+    /// The host name of the second controller. Except in the company lab, this is a second address
+    /// of the first one.
     pub dc2_host: String,
     /// The IP address of `dc2_host`.
     pub dc2_ip: String,
@@ -185,7 +189,7 @@ impl AdLab {
         self.accounts.get(name).unwrap_or_else(|| panic!("the lab has no account {name}"))
     }
 
-    /// Prepares a command that runs in the host `mail` or `dc1`. In `mail`, the child's process id
+    /// Prepares a command that runs in a host, such as `dc1`. In `mail`, the child's process id
     /// is that of the command itself. The process is killed when its handle is dropped.
     pub fn exec(
         &self,
@@ -237,7 +241,11 @@ impl AdLab {
 
     /// Applies operations to the directory.
     pub async fn admin(&self, operations: &[AdminOp]) -> Result<()> {
-        let command = self.exec("dc1", lab_process::scripts_dir().join("ad-admin"));
+        self.admin_on_host("dc1", operations).await
+    }
+
+    async fn admin_on_host(&self, host: &str, operations: &[AdminOp]) -> Result<()> {
+        let command = self.exec(host, lab_process::scripts_dir().join("ad-admin"));
         run_with_stdin(command, &serde_json::to_vec(operations)?).await?;
         Ok(())
     }
@@ -271,12 +279,11 @@ file.modify(change)
 
     /// Disconnects the controller from the network, so that packets are dropped, or reconnects it.
     pub async fn set_dc_disconnected(&self, disconnected: bool) -> Result<()> {
-        let state = if disconnected { "down" } else { "up" };
-        let status = self.exec("dc1", "ip").args(["link", "set", "eth0", state]).status().await?;
-        if !status.success() {
-            bail!("ip link set eth0 {state}: {status}");
-        }
-        Ok(())
+        self.set_host_disconnected("dc1", disconnected).await
+    }
+
+    async fn set_host_disconnected(&self, host: &str, disconnected: bool) -> Result<()> {
+        self.process.script("dc-link", &[host, if disconnected { "down" } else { "up" }]).await
     }
 }
 

@@ -4,6 +4,7 @@
 mod ad_join;
 mod ad_sources;
 mod ad_trust;
+mod company_harness;
 mod domain_user;
 mod exchange;
 mod exclusive;
