@@ -114,7 +114,10 @@ fn branch_has_only_a_read_only_controller() {
 
         check_only_protected_binds(&lab, &lab.host(Rodc)).await?;
         let url = format!("ldap://{}", lab.host(Rodc));
-        let change = format!("dn: {}\nchangetype: modify\nreplace: title\ntitle: x\n", lab.account("bob").dn);
+        let change = format!(
+            "dn: {}\nchangetype: modify\nreplace: title\ntitle: x\n",
+            lab.account("bob").dn
+        );
         let modify = [&["ldapmodify", "-H", &url][..], &SEALED].concat();
         let printed = client(&lab, Rodc, &modify, &change).await?;
         ensure!(printed.contains("Referral (10)"), "{printed}");
