@@ -78,6 +78,8 @@ impl AccountState {
     /// The disable reason of a mapped account that the administrator has not selected, or has
     /// deselected.
     pub const NOT_SELECTED: &str = "not chosen from the directory";
+    /// The disable reason of a mapped account whose source has been removed.
+    pub const SOURCE_REMOVED: &str = "the source was removed";
     /// The disable reason that marks a shared mailbox, such as `info@`. The account cannot log in,
     /// but it receives mail and appears in the address book. Requires level 8.
     pub const SHARED: &str = "a shared mailbox: nobody signs on as it";
@@ -307,6 +309,7 @@ pub struct Account {
     /// a full address in any local domain. The first one is the primary address.
     pub addresses: Vec<String>,
     pub origin: AccountOrigin,
+    /// For a mapped account, the result of its [`crate::AccountStates`].
     pub state: AccountState,
     /// Whether the account is listed in the address book.
     pub published: bool,
@@ -377,6 +380,7 @@ mod tests {
             (AccountState::DISABLED_IN_SOURCE, "disabled in the directory"),
             (AccountState::REMOVED_FROM_SOURCE, "no longer in the directory"),
             (AccountState::NOT_SELECTED, "not chosen from the directory"),
+            (AccountState::SOURCE_REMOVED, "the source was removed"),
         ] {
             assert_eq!(reason, stored);
         }

@@ -46,7 +46,8 @@ pub enum Change {
     RemoveAccount(AccountId),
     /// Sets a local user's password.
     SetPassword { account: AccountId, verifier: PasswordVerifier },
-    /// Enables or disables an account.
+    /// Enables or disables an account. From level 68, it cannot enable one that its source has
+    /// disabled; see [`crate::AccountStates`].
     SetState { account: AccountId, state: AccountState },
     /// Sets the rights assigned directly to an account. The last full administrator cannot be
     /// demoted.
@@ -332,7 +333,7 @@ fn level_of_contents(account: &Account) -> u32 {
 ///
 /// Data that the source does not provide is preserved: rights, quotas, the store, the description,
 /// and addresses that an administrator added. A new name or primary address is a rename, and the
-/// old address keeps working. `state` is taken from the upsert.
+/// old address keeps working. `state` is the [`crate::SourceState`], in its encoded form.
 ///
 /// **Collisions** never fail the batch. The account that already has a name or address keeps it,
 /// whether it is local or mapped. The upserted account is stored without the conflicting address,

@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod account;
+mod account_states;
 mod actor;
 mod appearance;
 mod audit;
@@ -53,6 +54,7 @@ mod sharee;
 mod shares;
 mod sid;
 mod site;
+mod source_access;
 mod source_attributes;
 mod store_site;
 mod submit;
@@ -63,6 +65,7 @@ mod update;
 mod update_config;
 
 pub use account::*;
+pub use account_states::{AccountStates, LocalState, SourceState};
 pub use actor::Actor;
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use audit::{
@@ -121,6 +124,7 @@ pub use site::{
     AccountSite, MailboxPlacer, SiteAssignment, SiteAttribute, SiteCondition, SiteReason, SiteRule,
     SiteRules, SiteSubject,
 };
+pub use source_access::{PasswordSet, SourceAccess, SourcePassword};
 pub use source_attributes::{
     Forward, ForwardTo, SenderIdentity, SenderRestrictions, SourceAttributes,
 };

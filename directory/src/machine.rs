@@ -1,6 +1,7 @@
 //! The state machine of the domain group. It applies proposals to the database and then updates the
 //! index.
 
+mod account_states;
 mod accounts;
 mod administrators;
 mod audit;

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Document, DocumentSpace, Sid, name};
+use crate::{AccountId, Change, Document, DocumentSpace, Sid, SourceAccess, name};
 
 /// The mail attributes that the source defines for a mapped account. They are stored as a separate
 /// document so that the wire format of accounts does not change.
@@ -28,6 +28,8 @@ pub struct SourceAttributes {
     /// The `objectSid` of an Active Directory user. Kerberos and NTLM logins are mapped by it.
     #[serde(skip_serializing_if = "is_default")]
     pub sid: Option<Sid>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub access: SourceAccess,
     /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
     #[serde(skip_serializing_if = "is_default")]
     pub outranked: Vec<String>,
@@ -156,6 +158,7 @@ mod tests {
             forward: Some(Forward { to: ForwardTo::Account(id), copy: true }),
             delegates: vec![id],
             sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
+            access: SourceAccess::default(),
             outranked: vec!["boss@b.test".into()],
             site_attribute: String::new(),
         };

@@ -17,6 +17,7 @@ mod connect;
 mod connection;
 pub mod dn;
 mod entries;
+mod entry_access;
 mod error;
 pub mod fuzz;
 pub mod join;

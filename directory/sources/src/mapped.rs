@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Person, ResourceInfo, Sid};
+use posthouse_directory::{PasswordSet, Person, ResourceInfo, Sid};
 use serde::{Deserialize, Serialize};
 
 pub use crate::mail_attributes::{ForwardTarget, MailAttributes, MailboxType};
@@ -110,6 +110,8 @@ pub struct MappedUser {
     /// incomplete.
     pub is_state_unreadable: bool,
     pub expires: Option<Timestamp>,
+    /// When the password was set, if the directory tells.
+    pub password_set: Option<PasswordSet>,
     /// The address book fields, without the photo.
     pub person: Person,
     /// The `objectSid`, which only Active Directory provides.

@@ -4,6 +4,7 @@
 mod entry;
 mod mail;
 mod precedence;
+mod removals;
 mod username;
 
 use std::{
@@ -14,17 +15,20 @@ use std::{
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountState,
-    AccountStateView, AccountView, DomainId, GroupInfo, ResourceInfo, SourceAttributes, SourceId,
+    AccountStateView, AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet, ResourceInfo, SourceAccess, SourceAttributes, SourceId, SourcePassword,
     StoreId, User,
 };
 
 pub use mail::MailChange;
 use precedence::AddressPrecedence;
+use removals::plan_removals;
+pub use removals::{MIN_REMOVAL_THRESHOLD, REMOVAL_WINDOW};
 
 use crate::{
     ad::UnreadableStates,
     dn,
     entries::ListedEntry,
+    entry_access::EntryAccess,
     mapped::{
         EntryHeader, EntryHeaderKind, MailboxType, MappedEntry, MappedKind, MappedUser, MemberRef,
     },
@@ -38,18 +42,10 @@ pub const DISABLED_IN_SOURCE: &str = AccountState::DISABLED_IN_SOURCE;
 pub const DELETED_IN_SOURCE: &str = AccountState::REMOVED_FROM_SOURCE;
 /// See [`AccountState::NOT_SELECTED`].
 pub const NOT_SELECTED: &str = AccountState::NOT_SELECTED;
-/// The number of removals that never needs confirmation, regardless of the percentage threshold.
-pub const MIN_REMOVAL_THRESHOLD: usize = 5;
-/// Up to a quarter of the accounts may be removed without confirmation, provided that a lookup by
-/// key has verified each deletion.
-const VERIFIED_REMOVAL_DIVISOR: usize = 4;
 /// How long one domain controller may lag behind another. Replication between sites takes three
 /// hours by default.
 pub const MAX_REPLICATION_LAG: Duration = Duration::from_hours(4);
 const CLOCK_SKEW_TOLERANCE: Duration = Duration::from_mins(5);
-/// Removals within this window count together, so that a directory that loses a few accounts every
-/// minute also reaches the threshold.
-pub const REMOVAL_WINDOW: Duration = Duration::from_hours(24);
 
 /// The per-source parameters of a plan.
 #[derive(Clone, Debug)]
@@ -79,6 +75,8 @@ pub struct PlanConfig {
     pub removal_threshold_percent: u8,
     /// Whether the administrator has confirmed any number of removals for this sync.
     pub removals_confirmed: bool,
+    /// When removals were last confirmed. Earlier removals do not count towards the threshold.
+    pub confirmed_at: Option<Timestamp>,
     /// The time since the sync switched from another server, if it is less than
     /// [`MAX_REPLICATION_LAG`]. The current server may lack changes that were read before the
     /// switch.
@@ -100,16 +98,34 @@ pub struct KnownAccounts {
     /// The sync conflicts of each account that could not be stored as its source defines it. They
     /// distinguish an account that a conflict disabled from one that an administrator disabled.
     pub collisions: HashMap<AccountId, Vec<String>>,
+    /// The stored states of the accounts, or `None` below [`AccountStates::LEVEL`].
+    pub states: Option<HashMap<AccountId, AccountStates>>,
 }
 
 impl KnownAccounts {
-    /// Returns whether the account was disabled by a local decision, which its source cannot
-    /// override.
+    /// Returns the source's state and the local state of an account whose stored state is `state`.
+    pub(crate) fn states_of(&self, id: AccountId, state: &AccountState) -> AccountStates {
+        let stored = self.states.as_ref().and_then(|states| states.get(&id));
+        let conflicts = self.collisions.get(&id).map(Vec::as_slice).unwrap_or_default();
+        stored.cloned().unwrap_or_else(|| AccountStates::decode(state, conflicts))
+    }
+
     fn is_disabled_locally(&self, id: AccountId, state: &AccountState) -> bool {
-        let problems = self.collisions.get(&id).map(Vec::as_slice);
-        state.is_disabled_locally(problems.unwrap_or_default())
+        self.states_of(id, state).local != LocalState::Enabled
+    }
+
+    /// Returns whether the source's state of the account can be stored.
+    fn follows_source(&self, id: AccountId, state: &AccountState) -> bool {
+        self.states.is_some() || !self.is_disabled_locally(id, state)
+    }
+
+    fn access(&self, id: AccountId) -> SourceAccess {
+        self.source_mail.get(&id).map(|attributes| attributes.access).unwrap_or_default()
     }
 }
+
+/// The result of a lookup by key for each missing user. It is `None` if the entry was not found.
+pub(crate) type Lookups = HashMap<Vec<u8>, Option<EntryAccess>>;
 
 /// The data that one sync has read. An interrupted response never reaches the planner.
 #[derive(Debug, Default)]
@@ -124,6 +140,8 @@ pub struct ReadResult {
     pub deleted: Vec<Vec<u8>>,
     /// The unchanged entries that were read because the key listing showed a difference.
     pub(crate) refetched: Vec<ListedEntry>,
+    /// See [`SyncPlan::keys_to_look_up`].
+    pub(crate) lookups: Lookups,
 }
 
 /// Removals that wait for the administrator's confirmation.
@@ -154,8 +172,11 @@ pub struct SyncPlan {
     /// The keys of the withheld removals, if they are few enough to be applied once a lookup by key
     /// has verified each one.
     pub keys_to_verify: Vec<Vec<u8>>,
-    /// Accounts that compete for an address with an account of this plan but were not read. The caller must read them and plan
+    /// The keys of the missing users who are not removed now. The caller must look them up and plan
     /// again.
+    pub(crate) keys_to_look_up: Vec<Vec<u8>>,
+    /// Accounts that were not read, but compete for an address with an account of this plan or have
+    /// a removed member. The caller must read them and plan again.
     pub(crate) competitors: Vec<ListedEntry>,
     pub(crate) unreadable_states: UnreadableStates,
     pub warnings: Vec<String>,
@@ -218,6 +239,10 @@ pub fn plan_sync(
         plan.competitors =
             precedence::unread_competitors(config, previous, (&read.entries, &entries), &plan);
     }
+    if !read.is_full {
+        let groups = removals::groups_with_removed_members(previous, &plan);
+        plan.competitors.extend(groups);
+    }
     plan
 }
 
@@ -227,6 +252,13 @@ impl PlanConfig {
     fn may_be_unreplicated(&self, changed: Timestamp) -> bool {
         let ago = self.now.since(changed);
         self.since_failover.is_some_and(|since| ago > since) && ago < MAX_REPLICATION_LAG
+    }
+
+    /// Returns the access of a user whose entry exists.
+    fn access_after_read(&self, known: SourceAccess, set: Option<PasswordSet>) -> SourceAccess {
+        let may_lag = self.since_failover.is_some();
+        let read = set.map(|set| SourcePassword::after_read(known.password, set, self.now, may_lag));
+        SourceAccess { password: read.or(known.password), missing_since: None }
     }
 
     /// Returns whether the server shows the account as it was before it was disabled, because the
@@ -499,142 +531,6 @@ pub(crate) fn is_removed(account: &AccountView<'_>) -> bool {
     matches!(account.state, AccountStateView::Disabled(DELETED_IN_SOURCE | NOT_SELECTED))
 }
 
-/// Determines which accounts have been removed, and whether to disable them or wait for
-/// confirmation.
-fn plan_removals(
-    config: &PlanConfig,
-    previous: &KnownAccounts,
-    read: &ReadResult,
-    (existing, rekeyed): (Option<&HashSet<&[u8]>>, &HashSet<AccountId>),
-    entries: &[EntryRef<'_>],
-    plan: &mut SyncPlan,
-) {
-    // Accounts that were disabled by a local decision do not count as removals.
-    let is_active = |entry: &&AccountEntry| {
-        let account = entry.view();
-        !is_removed(&account)
-            && !rekeyed.contains(&account.id)
-            && !previous.is_disabled_locally(account.id, &account.state.into())
-    };
-    let active = || previous.accounts.iter().filter(is_active);
-    let read_keys: HashSet<&[u8]> = entries.iter().map(|entry| entry.header.key).collect();
-    let deleted: HashSet<&[u8]> = read.deleted.iter().map(Vec::as_slice).collect();
-    let listed = |key: &[u8]| {
-        // When entries are selected individually, a full sync retains only the selected ones. Any
-        // other entry has been deselected, so it counts as missing even if it still exists.
-        (config.selected.is_none() || !read.is_full)
-            && existing.is_some_and(|keys| keys.contains(key))
-    };
-    // Recently created or changed accounts do not count as missing, because a lagging server may
-    // not have them yet.
-    let is_recent = |entry: &&AccountEntry| {
-        let account = entry.view();
-        let known_gone = source_key(&account).is_some_and(|key| deleted.contains(key));
-        !known_gone
-            && (config.may_be_unreplicated(account.changed)
-                || config.may_be_unreplicated(account.created))
-    };
-    let is_missing = |entry: &&AccountEntry| {
-        source_key(&entry.view()).is_some_and(|key| match existing {
-            Some(_) => !listed(key) && !read_keys.contains(key),
-            None => deleted.contains(key) && !read_keys.contains(key),
-        })
-    };
-    let all_missing = active().all(|entry| is_missing(&entry));
-    let missing: Vec<&AccountEntry> =
-        active().filter(is_missing).filter(|entry| !is_recent(entry)).collect();
-    if missing.is_empty() {
-        return;
-    }
-    let missing = MissingAccounts { accounts: missing, active: active().count(), all_missing };
-    let missing = apply_removal_threshold(config, previous, missing, plan);
-    let cause = |account: &AccountEntry| {
-        let existing =
-            existing.zip(source_key(&account.view())).is_some_and(|(keys, key)| keys.contains(key));
-        match existing {
-            true => NOT_SELECTED,
-            false => DELETED_IN_SOURCE,
-        }
-    };
-    plan.disables =
-        missing.iter().map(|account| (account.id(), cause(account).to_owned())).collect();
-}
-
-/// The active accounts that the source no longer has.
-struct MissingAccounts<'a> {
-    accounts: Vec<&'a AccountEntry>,
-    /// The number of active accounts, including the missing ones.
-    active: usize,
-    /// Every active account is missing, which suggests a faulty response.
-    all_missing: bool,
-}
-
-/// Returns the missing accounts that may be disabled now, and withholds the others in `plan`.
-fn apply_removal_threshold<'a>(
-    config: &PlanConfig,
-    previous: &KnownAccounts,
-    missing: MissingAccounts<'a>,
-    plan: &mut SyncPlan,
-) -> Vec<&'a AccountEntry> {
-    let MissingAccounts { accounts: missing, active, all_missing } = missing;
-    let recent_removals = previous
-        .accounts
-        .iter()
-        .map(AccountEntry::view)
-        .filter(|a| is_removed(a) && config.now.since(a.changed) < REMOVAL_WINDOW)
-        .count();
-    let total = active + recent_removals;
-    let percent = usize::from(config.removal_threshold_percent);
-    let allowed = MIN_REMOVAL_THRESHOLD.max(total.saturating_mul(percent) / 100);
-    let is_verified = |entry: &&AccountEntry| {
-        source_key(&entry.view()).is_some_and(|key| config.verified_deleted.contains(key))
-    };
-    let verifiable =
-        !all_missing && missing.len() + recent_removals <= total / VERIFIED_REMOVAL_DIVISOR;
-    let (mut missing, unverified): (Vec<_>, Vec<_>) =
-        missing.into_iter().partition(|entry| verifiable && is_verified(entry));
-    let many = all_missing || unverified.len() + recent_removals > allowed;
-    if many && !unverified.is_empty() && !config.removals_confirmed {
-        plan.withheld = Some(WithheldRemovals { missing: unverified.len(), total: active });
-        if verifiable {
-            let keys =
-                unverified.iter().filter_map(|entry| source_key(&entry.view()).map(<[u8]>::to_vec));
-            plan.keys_to_verify = keys.collect();
-        }
-        withhold_same_name_accounts(&unverified, plan);
-    } else {
-        missing.extend(unverified);
-    }
-    missing
-}
-
-/// Withholds new accounts that have the login names of missing ones. Many such pairs indicate a
-/// rebuilt directory with new keys, or a wrong key attribute, so an administrator must review them
-/// first.
-fn withhold_same_name_accounts(missing: &[&AccountEntry], plan: &mut SyncPlan) {
-    let names: HashSet<&str> =
-        missing.iter().filter_map(|account| first_login(&account.view())).collect();
-    let has_same_name = |account: &Account| {
-        let login = account.user().and_then(|user| user.login_names.first());
-        plan.new.contains(&account.id) && login.is_some_and(|login| names.contains(login.as_str()))
-    };
-    let withheld_ids: BTreeSet<AccountId> =
-        plan.changed.iter().filter(has_same_name).map(|account| account.id).collect();
-    if withheld_ids.is_empty() {
-        return;
-    }
-    plan.warnings.push(format!(
-        "{} users have the same names as missing users but different keys, and are not mapped; \
-         check whether the directory was rebuilt or the key attribute has changed",
-        withheld_ids.len()
-    ));
-    let changed = std::mem::take(&mut plan.changed).drain();
-    plan.changed = changed.filter(|account| !withheld_ids.contains(&account.id)).collect();
-    plan.mapped.retain(|id| !withheld_ids.contains(id));
-    plan.new.retain(|id| !withheld_ids.contains(id));
-    plan.mail.retain(|mail| !withheld_ids.contains(&mail.account));
-}
-
 /// The owner of each login name in the domain. It prevents users from claiming another user's name
 /// through an attribute that they can edit themselves.
 struct LoginOwners<'a>(HashMap<&'a str, &'a [u8]>);
@@ -837,7 +733,7 @@ fn source_state(entry: &MappedEntry) -> AccountState {
 }
 
 /// Returns whether an upsert would change nothing. `extra_addresses` are the account's addresses
-/// that the source does not list. Photos are compared separately.
+/// that the source does not list. Photos and states are compared separately.
 fn is_unchanged(before: &Account, desired: &Account, extra_addresses: &[String]) -> bool {
     let addresses = desired.addresses.iter().all(|a| before.addresses.contains(a))
         && before
@@ -867,7 +763,6 @@ fn is_unchanged(before: &Account, desired: &Account, extra_addresses: &[String])
         && before.name == desired.name
         && before.display_name == desired.display_name
         && before.origin == desired.origin
-        && before.state == desired.state
 }
 
 /// Returns the plural noun that messages use for this kind of account.

@@ -249,6 +249,7 @@ pub(crate) fn plan_preview(
         store: None,
         removal_threshold_percent: spec.removal_threshold_percent,
         removals_confirmed: false,
+        confirmed_at: None,
         since_failover: None,
         mail_attributes: true,
         now: Timestamp(0),

@@ -1,8 +1,6 @@
 //! A common interface for reading every kind of directory. Every method returns either a complete
 //! result or an error.
 
-use std::collections::HashSet;
-
 use posthouse_directory::{SourceKind, SourceSpec};
 
 use crate::{
@@ -11,6 +9,7 @@ use crate::{
     connect,
     connection::LdapConnection,
     entries::{KeySet, ListedEntry, MappedEntries, MemberName, PhotoCursor, Photos, SyncStart},
+    entry_access::FoundEntries,
     ldap,
     locate::{self, Controller},
     mapped::{MappedEntry, MappingError},
@@ -246,14 +245,11 @@ impl SourceReader {
         }
     }
 
-    /// Returns those of `keys` that exist in the directory, regardless of search base and filter.
-    pub(crate) async fn existing_keys(
-        &mut self,
-        keys: &[&[u8]],
-    ) -> Result<HashSet<Vec<u8>>, SourceError> {
+    /// Finds those of `keys` that exist in the directory, regardless of search base and filter.
+    pub(crate) async fn look_up(&mut self, keys: &[&[u8]]) -> Result<FoundEntries, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.existing_keys(keys).await,
-            Self::Ldap(reader) => reader.existing_keys(keys).await,
+            Self::ActiveDirectory(reader) => reader.look_up(keys).await,
+            Self::Ldap(reader) => reader.look_up(keys).await,
         }
     }
 

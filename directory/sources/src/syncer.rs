@@ -88,6 +88,10 @@ struct SyncState {
     needs_full_sync: bool,
     withheld: Option<WithheldRemovals>,
     removals_confirmed: bool,
+    /// See [`crate::plan::PlanConfig::confirmed_at`].
+    confirmed_at: Option<posthouse_cluster::Timestamp>,
+    /// Whether the accounts whose state in the source was unknown have been read.
+    has_read_states: bool,
     /// When the sync first used a different server than before.
     failover_at: Option<Instant>,
     ignored: listing::IgnoredEntries,

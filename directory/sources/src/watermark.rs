@@ -10,7 +10,7 @@ use crate::options::EffectiveOptions;
 /// The format version. An unknown version forces a full sync.
 const VERSION: u8 = 3;
 /// The revision of the mapping rules. Raise it when existing accounts must be read again, for example to store a new attribute.
-const MAPPING_REVISION: u8 = 1;
+const MAPPING_REVISION: u8 = 2;
 /// The maximum number of other servers whose positions are stored.
 const MAX_OTHER_SERVERS: usize = 8;
 

@@ -253,6 +253,8 @@ document_spaces! {
     /// The working hours of a user, a resource or a shared mailbox. Only stores hold this space.
     /// Key: account.
     WorkingHours: "working hours", "working hours setting", 63, Account;
+    /// The [`crate::AccountStates`] of a mapped account. Key: account.
+    AccountStates: "account states", "account state", 68, Account;
 }
 
 impl DocumentSpace {

@@ -37,11 +37,18 @@ impl Index {
 
     /// See [`crate::Directory::conflicts_of`].
     pub(crate) fn conflicts_of(&self, id: AccountId) -> Vec<SyncConflict> {
-        let collisions = &self.configuration.collisions;
-        let position = collisions.binary_search_by_key(&id, |collision| collision.account);
-        let collision = position.ok().and_then(|position| collisions.get(position));
-        let collided = collision.and_then(|collision| self.describe_collision(collision));
+        let collided = self.collision(id).and_then(|collision| self.describe_collision(collision));
         collided.into_iter().chain(self.describe_outranked(id)).collect()
+    }
+
+    fn collision(&self, id: AccountId) -> Option<&Collision> {
+        let collisions = &self.configuration.collisions;
+        collisions.get(collisions.binary_search_by_key(&id, |collision| collision.account).ok()?)
+    }
+
+    /// Returns [`Collision::problems`] of an account, if it has any.
+    pub(crate) fn collision_problems(&self, id: AccountId) -> &[String] {
+        self.collision(id).map_or(&[], |collision| &collision.problems)
     }
 
     /// See [`crate::Directory::login_conflict`].

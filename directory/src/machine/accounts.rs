@@ -50,6 +50,9 @@ impl CommandContext<'_> {
             self.inherit_fields(before, &mut account)?;
             if is_mapped(&account) {
                 self.record_extra_addresses(before, &account)?;
+                if account.state != before.state {
+                    account.state = self.switch_state(before, account.state)?;
+                }
             }
         } else {
             self.assign_store(&mut account, site)?;
@@ -194,7 +197,7 @@ impl CommandContext<'_> {
         self.save_account(before, account)
     }
 
-    fn save_account(
+    pub(super) fn save_account(
         &mut self,
         before: Option<&Account>,
         mut account: Account,
@@ -356,7 +359,7 @@ impl CommandContext<'_> {
         validate::validate_state(&state)?;
         let before = self.require_account(id)?;
         let mut account = before.clone();
-        account.state = state;
+        account.state = self.switch_state(&before, state)?;
         self.write_account(Some(&before), account)
     }
 

@@ -257,6 +257,9 @@ impl CommandContext<'_> {
         if agreed < AddressHistory::LEVEL && level >= AddressHistory::LEVEL {
             self.migrate_address_history()?;
         }
+        if agreed < crate::AccountStates::LEVEL && level >= crate::AccountStates::LEVEL {
+            self.migrate_scim_states()?;
+        }
         self.effect.configuration = true;
         self.audit(format!("raised the cluster's feature level to {level}"));
         Ok(())

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError, Collision,
-    DomainId, SourceId, SyncBatch,
+    DomainId, SourceId, SourceState, SyncBatch,
     claim::{
         Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, ParsedAddress, assigned_addresses, claims,
         implicit_address, is_mapped, mail_key, parse_address,
@@ -123,14 +123,15 @@ impl CommandContext<'_> {
             && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES
         {
             account.published = before.published;
-            account.state =
-                merge_state(&before.state, account.state, &self.known_problems(account.id)?);
         }
         if let Some(before) = &before
             && std::mem::discriminant(&before.kind) != std::mem::discriminant(&account.kind)
         {
             problems.push("it has become another kind of entry in the source".into());
             return self.record_problems(&incoming, problems);
+        }
+        if let Some(before) = &before {
+            account.state = self.reported_state(before, account.state)?;
         }
         self.choose_name(&mut account, &mut problems)?;
         validate::validate_fields(&mut account, self.db)?;
@@ -150,6 +151,23 @@ impl CommandContext<'_> {
             self.report_shadowed_users(&assigned, incoming.id)?;
         }
         self.record_problems(&incoming, problems)
+    }
+
+    /// Returns the state of an account after its source has reported `incoming`.
+    fn reported_state(
+        &mut self,
+        before: &Account,
+        incoming: AccountState,
+    ) -> CommandResult<AccountState> {
+        if let Some(mut states) = self.states_of(before)? {
+            // A photo update carries the stored account, whose state may be a local decision.
+            states.report(SourceState::decode(&incoming).unwrap_or(SourceState::Unknown));
+            return self.save_states(before, &states);
+        }
+        Ok(match metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES {
+            true => merge_state(&before.state, incoming, &self.known_problems(before.id)?),
+            false => incoming,
+        })
     }
 
     /// Normalises the name from the source, or substitutes a placeholder if the name is invalid or
@@ -446,7 +464,7 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    fn known_problems(&self, id: AccountId) -> CommandResult<Vec<String>> {
+    pub(super) fn known_problems(&self, id: AccountId) -> CommandResult<Vec<String>> {
         let sql = "select data from degraded where account = ?";
         let row: Option<Vec<u8>> = self
             .db
@@ -469,7 +487,9 @@ impl CommandContext<'_> {
         {
             return Ok(());
         }
-        let is_local_decision = before.state.is_disabled_locally(&self.known_problems(id)?)
+        let states = self.states_of(&before)?;
+        let is_local_decision = states.is_none()
+            && before.state.is_disabled_locally(&self.known_problems(id)?)
             && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES;
         self.db.execute("delete from degraded where account = ?", [id.0.as_bytes()])?;
         if is_local_decision {
@@ -478,6 +498,10 @@ impl CommandContext<'_> {
         let mut account = before.clone();
         validate::validate_state(&AccountState::Disabled(cause.clone()))?;
         account.state = AccountState::Disabled(cause);
+        if let Some(mut states) = states {
+            states.set(&account.state);
+            account.state = self.save_states(&before, &states)?;
+        }
         // Degraded accounts are retried, because the source may have assigned this account's
         // addresses to one of them.
         if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
@@ -518,8 +542,8 @@ pub(crate) fn load_degraded(db: &rusqlite::Connection) -> CommandResult<Vec<Degr
     Ok(all)
 }
 
-/// Returns the state of an account after a sync. The source data may predate a local decision to
-/// disable or re-enable the user, in which case the local state is kept.
+/// Returns the state of an account after a sync, below [`crate::AccountStates::LEVEL`]. The source
+/// data may predate a local decision to disable or re-enable the user, which is then kept.
 fn merge_state(before: &AccountState, incoming: AccountState, problems: &[String]) -> AccountState {
     let without_problem = |state: AccountState| match state {
         AccountState::Disabled(cause) if problems.contains(&cause) => AccountState::Enabled,

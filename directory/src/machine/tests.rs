@@ -7,6 +7,7 @@ use crate::{
     testing::{DOMAIN, OTHER, TestDirectory, admin, alias, domain, group, id, user},
 };
 
+mod account_states;
 mod audit;
 mod bayes;
 mod cluster;

@@ -68,6 +68,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::DynamicGroup => vec![json::<directory::DynamicGroup>("")],
         DocumentSpace::SendAs => vec![json::<directory::SendAs>("")],
         DocumentSpace::SourceAttributes => vec![json::<directory::SourceAttributes>("")],
+        DocumentSpace::AccountStates => vec![json::<directory::AccountStates>("")],
         DocumentSpace::SenderRestrictions => vec![json::<directory::SenderRestrictions>("")],
         DocumentSpace::Relay | DocumentSpace::SplitDomain => vec![json::<directory::Relay>("")],
         DocumentSpace::SenderList => vec![json::<rules::SenderList>("")],

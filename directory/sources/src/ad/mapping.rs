@@ -5,7 +5,7 @@ use posthouse_directory::Sid;
 
 use super::{LdapEntry, account_state, split_extended_dn};
 use crate::{
-    attributes,
+    attributes, entry_access,
     mapped::{MailAttributes, MappedEntry, MappedKind, MappedUser, MappingError, MemberRef},
     options::{EffectiveOptions, Field, expiry, parse_generalized_time},
 };
@@ -40,6 +40,7 @@ pub fn map_entry(
             disabled: attributes::matches_rule(entry, options, Field::Disabled),
             is_state_unreadable: account_state::is_unreadable(entry, options),
             expires: expiry(entry, &options.attributes(Field::Expires)),
+            password_set: entry_access::password_set(entry),
             person: attributes::person(entry, options),
             sid: entry.bytes("objectsid").and_then(Sid::from_bytes),
             ..MappedUser::default()

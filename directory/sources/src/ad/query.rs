@@ -13,6 +13,7 @@ pub(crate) const ATTRIBUTES: &[&str] = &[
     "userPrincipalName",
     "userAccountControl",
     "accountExpires",
+    "pwdLastSet",
     "whenChanged",
     "cn",
     "displayName",

@@ -1,8 +1,6 @@
 //! Reads Active Directory with paged searches, ranged retrieval of members and tombstones. Every
 //! method returns either a complete result or an error.
 
-use std::collections::HashSet;
-
 use ldap3::Scope;
 use posthouse_directory::{Person, SourceSpec};
 
@@ -16,6 +14,7 @@ use crate::{
     entries::{
         ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, PhotoCursor, Photos, SyncStart,
     },
+    entry_access::{EntryAccess, FoundEntries},
     mail_attributes::EXCHANGE_ATTRIBUTES,
     mapped::{MappedEntry, MappingError},
     options::{EffectiveOptions, Field},
@@ -418,23 +417,6 @@ impl AdReader {
         self.connection.search(search, PAGE_SIZE, visit).await
     }
 
-    async fn search_keys(
-        &mut self,
-        base: &str,
-        filter: &str,
-        visit: &mut (dyn FnMut(ListedEntry) + Send),
-    ) -> Result<(), SourceError> {
-        let attributes = &["objectGUID"];
-        let search =
-            SearchParams { base, scope: Scope::Subtree, filter, attributes, controls: &[] };
-        let mut found = |entry: LdapEntry| {
-            if let Some(guid) = entry.guid() {
-                visit(ListedEntry { key: guid.to_vec(), dn: entry.dn });
-            }
-        };
-        self.connection.search(search, KEYS_PAGE_SIZE, &mut found).await
-    }
-
     /// Reads those of the given accounts that exist and match the filter.
     pub(crate) async fn read_accounts(
         &mut self,
@@ -468,17 +450,22 @@ impl AdReader {
         Ok(photos)
     }
 
-    /// Returns those of `keys` that exist in the domain.
-    pub(crate) async fn existing_keys(
-        &mut self,
-        keys: &[&[u8]],
-    ) -> Result<HashSet<Vec<u8>>, SourceError> {
-        let base = self.server.naming_context.clone();
-        let mut existing = HashSet::new();
+    /// Finds those of `keys` that exist in the domain.
+    pub(crate) async fn look_up(&mut self, keys: &[&[u8]]) -> Result<FoundEntries, SourceError> {
+        let mut requested = self.requested_attributes();
+        requested.retain(|name| !name.starts_with("member;"));
+        let requested: Vec<&str> = requested.iter().map(String::as_str).collect();
+        let (base, attributes) = (&*self.server.naming_context, &*requested);
+        let mut existing = FoundEntries::new();
         for chunk in keys.chunks(MAX_FILTER_TERMS) {
-            let filter = dirsync::guid_filter(chunk.iter().copied());
-            let mut add = |found: ListedEntry| _ = existing.insert(found.key);
-            self.search_keys(&base, &filter, &mut add).await?;
+            let filter = &*dirsync::guid_filter(chunk.iter().copied());
+            let search =
+                SearchParams { base, scope: Scope::Subtree, filter, attributes, controls: &[] };
+            let add = |entry: LdapEntry| {
+                let access = EntryAccess::new(&entry, &self.options);
+                existing.extend(entry.guid().map(|key| (key.to_vec(), access)));
+            };
+            self.connection.search(search, PAGE_SIZE, add).await?;
         }
         Ok(existing)
     }

@@ -95,6 +95,7 @@ fn map_user(entry: &LdapEntry, options: &EffectiveOptions, name: &str) -> Mapped
         disabled: attributes::matches_rule(entry, options, Field::Disabled),
         is_state_unreadable: false,
         expires: expiry(entry, &options.attributes(Field::Expires)),
+        password_set: crate::entry_access::password_set(entry),
         person: attributes::person(entry, options),
         sid: None,
     }

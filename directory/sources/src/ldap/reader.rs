@@ -12,6 +12,7 @@ use crate::{
     connect::code,
     connection::{LdapConnection, SearchParams},
     dn,
+    entry_access::{EntryAccess, FoundEntries},
     entries::{
         KeySet, ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, MemberName, PhotoCursor,
         Photos, SyncStart,
@@ -347,10 +348,7 @@ impl LdapReader {
     }
 
     /// Returns those of `keys` that exist in the directory.
-    pub(crate) async fn existing_keys(
-        &mut self,
-        keys: &[&[u8]],
-    ) -> Result<HashSet<Vec<u8>>, SourceError> {
+    pub(crate) async fn look_up(&mut self, keys: &[&[u8]]) -> Result<FoundEntries, SourceError> {
         let options = self.options.clone();
         let attributes = options.attributes(Field::Key);
         let mut bases: Vec<String> = self.naming_context.iter().cloned().collect();
@@ -359,8 +357,10 @@ impl LdapReader {
         };
         let others: Vec<String> = self.bases.iter().filter(outside).cloned().collect();
         bases.extend(others);
-        let mut existing = HashSet::new();
-        self.known_keys = keys.iter().map(|key| key.to_vec()).collect();
+        let requested = requested_attributes(&options);
+        let requested: Vec<&str> = requested.iter().map(String::as_str).collect();
+        let mut existing = FoundEntries::new();
+        self.known_keys.extend(keys.iter().map(|key| key.to_vec()));
         for chunk in keys.chunks(MAX_FILTER_TERMS) {
             let texts = chunk.iter().flat_map(|key| key_spellings(key));
             let named = |text: String| {
@@ -369,8 +369,14 @@ impl LdapReader {
             };
             let filter = or_filter(texts.map(named));
             for base in &bases {
-                let mut add = |found: ListedEntry| _ = existing.insert(found.key);
-                self.search_keys(base, &filter, &mut add).await?;
+                let (scope, filter, attributes) = (Scope::Subtree, &*filter, &*requested);
+                let search = SearchParams { base, scope, filter, attributes, controls: &[] };
+                let add = |entry: LdapEntry| {
+                    let key = mapping::entry_key(&entry, &options, &self.known_keys);
+                    existing.extend(key.map(|key| (key, EntryAccess::new(&entry, &options))));
+                };
+                let page = if self.paged { PAGE_SIZE } else { 0 };
+                self.connection.search(search, page, add).await?;
             }
         }
         Ok(existing)
@@ -539,5 +545,6 @@ fn default_base(root: &LdapEntry) -> Option<String> {
 }
 
 fn requested_attributes(options: &EffectiveOptions) -> Vec<String> {
-    std::iter::once("modifyTimestamp".to_owned()).chain(options.requested_attributes()).collect()
+    let operational = ["modifyTimestamp", "pwdChangedTime"].map(str::to_owned);
+    operational.into_iter().chain(options.requested_attributes()).collect()
 }

@@ -1,6 +1,6 @@
 //! Plans the changes to the account of each entry that a sync has read.
 
-use posthouse_directory::{Account, AccountId, AccountState, SourceAttributes};
+use posthouse_directory::{Account, AccountId, AccountState, SourceAccess, SourceAttributes, SourceState};
 
 use super::{
     AccountBuilder, DELETED_IN_SOURCE, KnownAccounts, MailChange, NOT_SELECTED, SyncPlan,
@@ -55,8 +55,10 @@ impl<'a> EntryPlanner<'a> {
             // The mailbox may contain mail, so the account stays a user until an administrator
             // removes it.
             self.now_resources.push(header.dn);
-            self.to_disable
-                .extend((*disabled && user.state == AccountState::Enabled).then_some(id));
+            let known = previous.states_of(id, &user.state).source;
+            let is_news = matches!(known, SourceState::Enabled | SourceState::Unknown)
+                && previous.follows_source(id, &user.state);
+            self.to_disable.extend((*disabled && is_news).then_some(id));
             return;
         }
         let collided = previous.collisions.contains_key(&id);
@@ -77,24 +79,35 @@ impl<'a> EntryPlanner<'a> {
         if matches!(&entry.kind, MappedKind::User(user) if user.is_state_unreadable) {
             self.plan.unreadable_states.add(&entry.dn);
         }
-        if let Some(before) = before.filter(|before| {
-            previous.is_disabled_locally(before.id, &before.state)
-                || config.is_stale_entry(&entry, before)
-                || keeps_last_known_state(&entry, before)
-        }) {
-            account.state = before.state.clone();
-        }
+        let keeps_state = before.is_some_and(|before| self.keep_state(&entry, before, &mut account));
         if config.mail_attributes {
             self.plan_mail_attributes(id, header.key, &entry, before, outranked);
         }
         self.plan.mapped.push(id);
         let extra_addresses =
             previous.extra_addresses.get(&id).map(Vec::as_slice).unwrap_or_default();
-        if before.is_none_or(|before| collided || !is_unchanged(before, &account, extra_addresses))
+        let is_same = |before| keeps_state && is_unchanged(before, &account, extra_addresses);
+        if (collided || !before.is_some_and(is_same))
             && self.plan.changed.push(&account).is_err()
         {
             self.plan.warnings.push(format!("{} is too large and was not updated", entry.dn));
         }
+    }
+
+    /// Puts the known state into `account` if the entry must not change it. Returns whether the
+    /// source's state stays the same.
+    fn keep_state(&self, entry: &MappedEntry, before: &Account, account: &mut Account) -> bool {
+        if !self.previous.follows_source(before.id, &before.state) {
+            account.state = before.state.clone();
+            return true;
+        }
+        let known = self.previous.states_of(before.id, &before.state).source;
+        let is_stale =
+            known != SourceState::Enabled && self.builder.config.is_stale_entry(entry, before);
+        if is_stale || keeps_last_known_state(entry, before) {
+            account.state = known.encode();
+        }
+        account.state == known.encode()
     }
 
     fn plan_mail_attributes(
@@ -107,11 +120,14 @@ impl<'a> EntryPlanner<'a> {
     ) {
         let resolver = MailResolver { ids: self.builder.ids, members: self.builder.members };
         let (source_mail, complete) = resolver.resolve(&entry.mail);
-        let sid = match &entry.kind {
-            MappedKind::User(user) => user.sid.clone(),
-            _ => None,
+        let (sid, access) = match &entry.kind {
+            MappedKind::User(user) => {
+                let known = self.previous.access(id);
+                (user.sid.clone(), self.builder.config.access_after_read(known, user.password_set))
+            }
+            _ => (None, SourceAccess::default()),
         };
-        let source_mail = SourceAttributes { sid, outranked, ..source_mail };
+        let source_mail = SourceAttributes { sid, access, outranked, ..source_mail };
         if !complete {
             self.plan.unresolved.push(key.to_vec());
         }

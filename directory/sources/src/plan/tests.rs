@@ -4,6 +4,8 @@ use uuid::Uuid;
 use super::*;
 use crate::mapped::{AddressKind, MailAttributes};
 
+mod access;
+
 const DAY: u64 = 86_400_000;
 const NOW: Timestamp = Timestamp(100 * DAY);
 
@@ -21,6 +23,7 @@ fn mapping() -> PlanConfig {
         store: Some(StoreId(7)),
         removal_threshold_percent: 10,
         removals_confirmed: false,
+        confirmed_at: None,
         since_failover: None,
         mail_attributes: true,
         now: NOW,

@@ -7,13 +7,13 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, SourceSpec,
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountStates, SourceSpec, SourceState,
     new_id,
 };
 use tokio::time::Instant;
 
 use super::{
-    SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes,
+    SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes, verify_removals::look_up_users,
 };
 use crate::{
     SourceError,
@@ -66,7 +66,13 @@ impl SyncerInner {
         let caught_up =
             state.failover_at.is_some_and(|since| since.elapsed() >= MAX_REPLICATION_LAG);
         let selective = options.is_selective();
-        let mode = if caught_up { SyncMode::Full } else { state.choose_mode(start, selective) };
+        let has_states = self.directory.level() >= AccountStates::LEVEL;
+        let lacks_states = has_states && !state.has_read_states && self.has_unknown_states(spec);
+        let mode = match caught_up || lacks_states {
+            true => SyncMode::Full,
+            false => state.choose_mode(start, selective),
+        };
+        state.has_read_states = has_states && !lacks_states;
         if mode == SyncMode::Skip {
             return Ok(status);
         }
@@ -82,6 +88,11 @@ impl SyncerInner {
         status.full = mode == SyncMode::Full;
         let mut config = self.plan_config(spec, &options, &reader, state);
         let mut plan = self.plan_with_groups(&config, spec, &mut reader, &mut result, mode).await?;
+        if !plan.keys_to_look_up.is_empty() {
+            let keys = std::mem::take(&mut plan.keys_to_look_up);
+            result.lookups = look_up_users(&mut reader, keys, &spec.name).await;
+            plan = self.plan(&config, spec, &result);
+        }
         if !plan.keys_to_verify.is_empty() {
             let deleted = self
                 .verify_deleted(spec, &options, password, &mut reader, &plan.keys_to_verify)
@@ -114,8 +125,19 @@ impl SyncerInner {
         self.record_ignored(spec.id, &refetched, &mut state.ignored);
         state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
         state.always_full = status.full && (lacks_permission || reader.watermark().is_none());
+        state.has_read_states = has_states;
+        if state.removals_confirmed {
+            state.confirmed_at = Some(self.directory.environment().clock.now());
+        }
         state.record_completion(mode, started, has_pending_removals);
         Ok(status)
+    }
+
+    /// Returns whether the source's state of any account is unknown, which a full sync corrects.
+    fn has_unknown_states(&self, spec: &SourceSpec) -> bool {
+        let known = self.known_accounts(spec);
+        let mut accounts = known.accounts.iter().map(AccountEntry::view);
+        accounts.any(|one| known.states_of(one.id, &one.state.into()).source == SourceState::Unknown)
     }
 
     /// Plans the changes. An incremental sync also reads the groups of new and renamed accounts,
@@ -232,6 +254,7 @@ impl SyncerInner {
             store: None,
             removal_threshold_percent: spec.removal_threshold_percent,
             removals_confirmed: state.removals_confirmed,
+            confirmed_at: state.confirmed_at,
             since_failover: state
                 .failover_at
                 .map(|since| since.elapsed())
@@ -241,7 +264,7 @@ impl SyncerInner {
         }
     }
 
-    /// Returns the new and renamed accounts. Unchanged groups may already list them as members.
+    /// Returns the new, renamed and restored accounts. Unchanged groups may already list them as members.
     fn new_or_renamed_members(&self, config: &PlanConfig, plan: &SyncPlan) -> Vec<MemberName> {
         let renamed = |account: &Account| {
             config.netbios.is_empty()
@@ -249,9 +272,12 @@ impl SyncerInner {
                     before.origin != account.origin || before.name != account.name
                 })
         };
+        let restored = |account: &Account| {
+            self.directory.entry(account.id).is_some_and(|before| plan::is_removed(&before.view()))
+        };
         plan.changed
             .iter()
-            .filter(|account| plan.new.contains(&account.id) || renamed(account))
+            .filter(|one| plan.new.contains(&one.id) || renamed(one) || restored(one))
             .filter_map(|account| match account.origin {
                 AccountOrigin::Mapped { dn, key, .. } => Some(MemberName {
                     dn,
@@ -267,16 +293,21 @@ impl SyncerInner {
     }
 
     fn plan(&self, config: &PlanConfig, spec: &SourceSpec, result: &ReadResult) -> SyncPlan {
+        plan::plan_sync(config, &self.known_accounts(spec), result, &mut || AccountId(new_id()))
+    }
+
+    fn known_accounts(&self, spec: &SourceSpec) -> KnownAccounts {
         let collisions = self.directory.collisions().into_iter();
-        let previous = KnownAccounts {
+        let has_states = self.directory.level() >= AccountStates::LEVEL;
+        KnownAccounts {
+            states: has_states.then(|| self.directory.get_all().into_iter().collect()),
             accounts: self.directory.accounts_of(spec.id),
             source_mail: self.directory.all_source_attributes(),
             extra_addresses: self.directory.all_extra_addresses(),
             collisions: collisions
                 .map(|collision| (collision.account, collision.problems))
                 .collect(),
-        };
-        plan::plan_sync(config, &previous, result, &mut || AccountId(new_id()))
+        }
     }
 }
 
@@ -473,8 +504,9 @@ fn merge(result: &mut ReadResult, more: MappedEntries) {
 
 fn confirmation_message(withheld: WithheldRemovals) -> String {
     format!(
-        "{} of {} accounts are missing from the directory. None of them was disabled, so they \
-         can still sign in. If they were removed intentionally, confirm the removal. Otherwise \
+        "{} of {} accounts are missing from the directory. They still receive mail. Users \
+         who are disabled there or cannot be found there have lost access. If they were removed \
+         intentionally, confirm the removal. Otherwise \
          check the search base, the filter and the permissions of the bind account.",
         withheld.missing, withheld.total
     )

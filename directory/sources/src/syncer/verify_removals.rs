@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use posthouse_directory::{AccountEntry, AccountOriginView, AccountStateView, SourceSpec};
 
 use super::SyncerInner;
-use crate::{SourceError, options::EffectiveOptions, reader::SourceReader};
+use crate::{SourceError, entry_access::FoundEntries, options::EffectiveOptions, plan::Lookups, reader::SourceReader};
 
 /// The maximum number of accounts to verify. More removals need the administrator's confirmation.
 const MAX_VERIFIED: usize = 1_000;
@@ -33,10 +33,10 @@ impl SyncerInner {
         }
         let keys: Vec<&[u8]> = missing.iter().chain(&sample).map(Vec::as_slice).collect();
         let found = match SourceReader::open_another(spec, options, password, reader).await {
-            Ok(Some(mut another)) => another.existing_keys(&keys).await,
+            Ok(Some(mut another)) => another.look_up(&keys).await,
             // This is the same database as in the previous sync, so it can verify the deletions
             // itself.
-            Ok(None) | Err(_) if reader.is_same_database() => reader.existing_keys(&keys).await,
+            Ok(None) | Err(_) if reader.is_same_database() => reader.look_up(&keys).await,
             Ok(None) => return HashSet::new(),
             Err(error) => Err(error),
         };
@@ -64,15 +64,34 @@ impl SyncerInner {
     }
 }
 
+/// Looks up missing users, to learn whether the directory still admits them. After a failure they
+/// count as not found, because a state that cannot be read is not "enabled".
+pub(super) async fn look_up_users(
+    reader: &mut SourceReader,
+    missing: Vec<Vec<u8>>,
+    source: &str,
+) -> Lookups {
+    let keys: Vec<&[u8]> = missing.iter().map(Vec::as_slice).collect();
+    let mut found = reader.look_up(&keys).await.unwrap_or_else(|error| {
+        tracing::warn!(target: "warning", source, %error, "cannot look up the missing users");
+        FoundEntries::new()
+    });
+    let with_result = |key: Vec<u8>| {
+        let access = found.remove(&key);
+        (key, access)
+    };
+    missing.into_iter().map(with_result).collect()
+}
+
 fn confirmed_deletions(
-    found: Result<HashSet<Vec<u8>>, SourceError>,
+    found: Result<FoundEntries, SourceError>,
     missing: &[Vec<u8>],
     sample: &[Vec<u8>],
     source: &str,
 ) -> HashSet<Vec<u8>> {
     match found {
-        Ok(found) if sample.iter().all(|key| found.contains(key)) => {
-            missing.iter().filter(|key| !found.contains(*key)).cloned().collect()
+        Ok(found) if sample.iter().all(|key| found.contains_key(key)) => {
+            missing.iter().filter(|key| !found.contains_key(*key)).cloned().collect()
         }
         Ok(_) => {
             tracing::warn!(target: "warning", source, "domain controller lacks accounts that another one has; no accounts are disabled");

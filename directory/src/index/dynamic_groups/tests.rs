@@ -5,7 +5,7 @@ use crate::{
     SiteCondition, SiteRule, SiteRules,
     machine::DirectoryMachine,
     shared_index::SharedIndex,
-    testing::{OTHER, SOURCE, TestDirectory, group, id, mapped, source, user},
+    testing::{NOW, OTHER, SOURCE, TestDirectory, group, id, mapped, source, user},
 };
 
 const STAFF: u128 = 20;
@@ -128,4 +128,17 @@ fn members_cannot_be_edited() {
     let mut fixture = directory_with(&sales());
     let edit = Change::EditMembers { group: id(STAFF), add: vec![id(11)], remove: vec![] };
     assert!(fixture.run(edit).unwrap_err().to_string().contains("dynamic group"));
+}
+
+#[test]
+fn expired_user_gets_no_mail_of_a_dynamic_group() {
+    let mut fixture = directory_with(&DynamicGroup::default());
+    for (expires, expected) in [(NOW.0 + 1, &["anna", "bob"][..]), (NOW.0, &["anna"])] {
+        let mut bob = employee(11, "bob", "Support");
+        if let AccountKind::User(user) = &mut bob.kind {
+            user.expires = Some(posthouse_cluster::Timestamp(expires));
+        }
+        fixture.put(bob);
+        assert_eq!(fixture.targets("staff@example.test"), expected);
+    }
 }

@@ -20,7 +20,7 @@ impl<'a> Resolver<'a> {
             // The queue expands a mailing list after it has applied the posting rules.
             self.trace(address, format!("mailing list {}", account.name));
         } else {
-            let members = account.members();
+            let members = self.index.current_members(account, self.now).into_iter();
             let (count, folder) =
                 (members.len(), if spooled.is_some() { " and a public folder" } else { "" });
             self.trace(address, format!("group {} ({count} members{folder})", account.name));
