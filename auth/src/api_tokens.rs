@@ -274,6 +274,7 @@ impl Authenticator {
         token.check_usable(origin.address, now)?;
         let owner = self.inner.directory.account(token.owner).ok_or(ApiTokenError::Unknown)?;
         check_usable(&owner, now).map_err(ApiTokenError::Owner)?;
+        self.inner.check_not_missing(owner.id).map_err(ApiTokenError::Owner)?;
         self.inner.admission.check_access_rules(owner.id, origin).map_err(ApiTokenError::Owner)?;
         Ok(owner)
     }

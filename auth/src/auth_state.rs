@@ -172,7 +172,7 @@ impl AuthState {
             lockout: Lockout::new(directory.clone()),
             connections: ConnectionRegistry::default(),
             traces: Arc::new(TraceRecorder::new(ctx.clone())),
-            sessions: SessionStore::new(directory.clone()),
+            sessions: SessionStore::new(directory.clone()).with_journal(&folder, ctx.now()),
             failures: Arc::default(),
             credential_uses: HourlyThrottle::default(),
             last_logins: LastLoginRecorder::new(directory),

@@ -18,7 +18,7 @@ use std::{
 
 use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, AccountState, Actor, Change, ChangeError};
+use posthouse_directory::{AccountId, AccountState, Actor, Change, ChangeError, SourcePassword};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -37,11 +37,13 @@ const NEVER: Timestamp = Timestamp(i64::MAX as u64);
 pub enum BlockKind {
     /// An administrator has disabled the account.
     Disable { reason: String },
-    /// A server of the account's source has reported it as disabled, in the version of the entry
-    /// that was last changed at this time.
+    /// A server of the account's source has reported it as disabled, expired or deleted, in the
+    /// version of the entry that was last changed at this time.
     DisabledInSource { changed: Option<Timestamp> },
     /// The sessions from before this session epoch have been ended.
     SignOut { epoch: u64 },
+    /// A server of the account's source has reported a new password. Requires level 68.
+    NewPassword { password: SourcePassword },
 }
 
 /// A revocation that is not in the directory yet.
@@ -65,7 +67,7 @@ impl Block {
             _ if self.lifted_by.is_some() => None,
             BlockKind::Disable { reason } => Some(reason),
             BlockKind::DisabledInSource { .. } => Some(AccountState::DISABLED_IN_SOURCE),
-            BlockKind::SignOut { .. } => None,
+            BlockKind::SignOut { .. } | BlockKind::NewPassword { .. } => None,
         }
     }
 
@@ -135,14 +137,15 @@ impl Blocks {
         self.save().await
     }
 
-    /// Lifts the blocks that disable an account, and returns whether there were any.
+    /// Lifts an administrator's blocks that disable an account, and returns whether there were any.
     pub async fn lift(
         self: &Arc<Self>,
         account: AccountId,
         actor: &Actor,
     ) -> Result<bool, ChangeError> {
-        let in_force =
-            self.of(account).into_iter().filter(|block| block.disable_reason().is_some());
+        let in_force = self.of(account).into_iter().filter(|block| {
+            block.lifted_by.is_none() && matches!(block.kind, BlockKind::Disable { .. })
+        });
         let lifted: Vec<_> =
             in_force.map(|block| Block { lifted_by: Some(actor.clone()), ..block }).collect();
         if lifted.is_empty() {
@@ -175,9 +178,18 @@ impl Blocks {
     pub(crate) fn session_epoch(&self, account: AccountId) -> u64 {
         let epochs = self.of(account).into_iter().filter_map(|block| match block.kind {
             BlockKind::SignOut { epoch } => Some(epoch),
-            BlockKind::Disable { .. } | BlockKind::DisabledInSource { .. } => None,
+            _ => None,
         });
         epochs.max().unwrap_or(0)
+    }
+
+    /// Returns the latest pending password change of an account.
+    pub(crate) fn new_password(&self, account: AccountId) -> Option<SourcePassword> {
+        let passwords = self.of(account).into_iter().filter_map(|block| match block.kind {
+            BlockKind::NewPassword { password } => Some(password),
+            _ => None,
+        });
+        passwords.max_by_key(|password| password.changes)
     }
 
     fn insert(&self, blocks: Vec<Block>) {

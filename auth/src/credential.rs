@@ -34,6 +34,8 @@ pub(crate) mod fixed {
     pub(crate) const SESSIONS: CredentialId = id(5);
     /// The metadata and history of a local password.
     pub(crate) const PASSWORD: CredentialId = id(6);
+    /// The report that a mapped user's password was stolen.
+    pub(crate) const REPORTED: CredentialId = id(7);
     /// The highest fixed id. Random ids are greater.
     pub(crate) const MAX_FIXED: u128 = 255;
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use posthouse_cluster::{Environment, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec, SyncConflict, UnreadableDocument,
+    DocumentKey, DocumentSpace, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
+    UnreadableDocument,
 };
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
@@ -23,6 +24,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>>;
     /// Returns the SID of an account, if a sync has stored one.
     fn sid_of(&self, id: AccountId) -> Option<Sid>;
+    /// See [`Directory::source_access`].
+    fn source_access(&self, id: AccountId) -> SourceAccess;
     fn account(&self, id: AccountId) -> Option<Arc<Account>>;
     /// Returns the user with this name in a domain, even if the matching mail address belongs to
     /// another account.
@@ -125,6 +128,10 @@ impl DirectoryAccess for Directory {
 
     fn sid_of(&self, id: AccountId) -> Option<Sid> {
         self.source_attributes(id).sid
+    }
+
+    fn source_access(&self, id: AccountId) -> SourceAccess {
+        self.source_access(id)
     }
 
     fn account(&self, id: AccountId) -> Option<Arc<Account>> {

@@ -118,6 +118,12 @@ pub enum AuthError {
     /// An administrator has turned off the named service for this user.
     #[error("{0} is turned off for this user")]
     ProtocolDisabled(String),
+    /// The login may have used a password that an administrator has reported as stolen.
+    #[error("the password was reported as stolen")]
+    PasswordReported,
+    /// The Kerberos ticket was obtained with a password that has been replaced since.
+    #[error("the ticket was obtained before the password was changed")]
+    OutdatedTicket,
 }
 
 impl AuthError {
@@ -166,6 +172,8 @@ impl AuthError {
             Self::Disabled(_) => "disabled",
             Self::Expired => "expired",
             Self::PasswordExpired => "password_expired",
+            Self::PasswordReported => "password_reported",
+            Self::OutdatedTicket => "outdated_ticket",
             Self::LockedOut(_) => "locked_out",
             Self::NotAvailable(_) => "not_available",
             Self::Malformed(_) => "malformed",

@@ -206,6 +206,12 @@ impl DirectoryAccess for MemoryDirectory {
         self.sids.lock().get(&id).cloned()
     }
 
+    fn source_access(&self, id: AccountId) -> posthouse_directory::SourceAccess {
+        let directory: &dyn DirectoryAccess = self;
+        let attributes = directory.get::<posthouse_directory::SourceAttributes>(id);
+        attributes.unwrap().unwrap_or_default().access
+    }
+
     fn account(&self, id: AccountId) -> Option<Arc<Account>> {
         self.accounts.lock().iter().find(|account| account.id == id).cloned()
     }

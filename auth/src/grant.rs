@@ -66,6 +66,15 @@ pub(crate) struct SessionGrant {
     /// The time of a login with a passkey or through the identity provider.
     #[serde(default)]
     pub(crate) passwordless_at: Option<Timestamp>,
+    /// How often a mapped user's password had changed in the source at login.
+    #[serde(default)]
+    pub(crate) password_changes: u64,
+    /// When the user changed that password in this session, which the sync reports later.
+    #[serde(default)]
+    pub(crate) own_password_change: Option<Timestamp>,
+    /// Since when the user's entry was missing at login, if the directory admitted the user anyway.
+    #[serde(default)]
+    pub(crate) missing_since: Option<Timestamp>,
 }
 
 impl SessionGrant {
@@ -87,6 +96,9 @@ impl SessionGrant {
             is_multi_factor: false,
             passkey: None,
             passwordless_at: None,
+            password_changes: ctx.password_changes(account.id),
+            own_password_change: None,
+            missing_since: ctx.source_access(account.id).missing_since,
         }
     }
 }

@@ -117,7 +117,7 @@ pub mod stored {
     pub use crate::{
         api_tokens::StoredApiToken as ApiToken,
         grant::SessionEpoch,
-        policy::proxy_authz::StoredProxyGrant as Proxy,
+        policy::{proxy_authz::StoredProxyGrant as Proxy, source_access::ReportedPassword},
         state::password_record::PasswordRecord,
         verify::{
             app_password::StoredAppPassword as AppPassword, ntlm::local::NtHash,

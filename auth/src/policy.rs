@@ -5,6 +5,7 @@
 //! | `lockout` | Has the account or address failed too often? |
 //! | `upstream_throttle` | Could another attempt lock the account in the external directory? |
 //! | `admission` | May the account be used from this address with this mechanism? |
+//! | `source_access` | Has the external directory replaced the password, or lost the entry? |
 //! | `access` | Do the access rules allow the service? |
 //! | `two_factor` | Does the account need a second factor? |
 //! | `proxy_authz`, `delegates` | May one user act as another? |
@@ -19,5 +20,6 @@ pub(crate) mod lockout;
 pub(crate) mod proxy_authz;
 pub(crate) mod scram_availability;
 pub(crate) mod session_monitor;
+pub(crate) mod source_access;
 pub(crate) mod two_factor;
 pub(crate) mod upstream_throttle;

@@ -63,6 +63,12 @@ impl Directory {
         self.read(|index| index.is_dynamic(group))
     }
 
+    /// Returns the direct members of a group, except the expired users of a dynamic group.
+    pub fn current_members(&self, group: &AccountView<'_>) -> Vec<AccountId> {
+        let now = self.environment().clock.now();
+        self.read(|index| index.current_members(group, now))
+    }
+
     /// Returns the users who match a condition, sorted by name.
     pub fn users_matching(&self, condition: &DynamicGroup) -> Vec<AccountId> {
         self.read(|index| index.users_matching(condition))

@@ -107,8 +107,9 @@ mod tests {
             // The directory was restored from a backup.
             (&[at(10), at(20), at(10)], false, 2, false),
         ] {
-            let read =
-                |known, set: &_| Some(SourcePassword::after_read(known, *set, Timestamp(0), may_lag));
+            let read = |known, set: &_| {
+                Some(SourcePassword::after_read(known, *set, Timestamp(0), may_lag))
+            };
             let password = reads.iter().fold(None, read).unwrap();
             let outcome = (password.changes, password.has_replaced(Timestamp(10)));
             assert_eq!(outcome, (changes, is_replaced), "{reads:?} {may_lag}");

@@ -27,6 +27,7 @@ fn parse_stub_data(data: &[u8]) {
     assert_ne!(endpoint_mapper::parse_port(data), Some(0));
     let _ = messages::decode_challenge(data);
     let _ = messages::decode_authenticate(data);
+    let _ = pac::password_set_in_logon_info(data);
     for sid in [pac::sid_in_upn_dns_info(data), pac::sid_in_logon_info(data)] {
         assert!(sid.is_none_or(|sid| sid.len() <= data.len()));
     }

@@ -1,4 +1,4 @@
-//! Reads the client's security identifier (SID) from the buffers of a Privilege Attribute Certificate (MS-PAC).
+//! Reads the client's security identifier (SID) and password time from the buffers of a Privilege Attribute Certificate (MS-PAC).
 //!
 //! The caller must have verified the PAC's signature. SIDs are returned in binary format (MS-DTYP §2.4.2.2).
 
@@ -8,6 +8,8 @@ use crate::{messages::read_user_info, ndr::NdrReader};
 const HAS_SID: u32 = 2;
 /// The common header of a little-endian NDR type serialization, version 1 (MS-RPCE §2.2.6.1).
 const SERIALIZATION_HEADER: [u8; 4] = [1, 0x10, 8, 0];
+/// The Unix epoch in milliseconds since 1601, where a `FILETIME` starts.
+const UNIX_EPOCH_MILLIS: u64 = 11_644_473_600_000;
 
 /// Returns the SID in a `UPN_DNS_INFO` buffer (MS-PAC §2.10). Domain controllers without the updates of November 2021 omit it.
 pub fn sid_in_upn_dns_info(buffer: &[u8]) -> Option<Vec<u8>> {
@@ -25,13 +27,23 @@ pub fn sid_in_upn_dns_info(buffer: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns the SID in a `KERB_VALIDATION_INFO` buffer (MS-PAC §2.5).
 pub fn sid_in_logon_info(buffer: &[u8]) -> Option<Vec<u8>> {
+    // The structure ends with three fields that describe resource groups.
+    read_user_info(&mut open_logon_info(buffer)?, 12)?.sid
+}
+
+/// Returns `PasswordLastSet` of a `KERB_VALIDATION_INFO` buffer, in milliseconds since the Unix
+/// epoch, or `None` if it has no such time.
+pub fn password_set_in_logon_info(buffer: &[u8]) -> Option<u64> {
+    let mut reader = open_logon_info(buffer)?;
+    // Skips LogonTime, LogoffTime and KickOffTime.
+    reader.take(3 * 8)?;
+    (u64::from_le_bytes(reader.array()?) / 10_000).checked_sub(UNIX_EPOCH_MILLIS)
+}
+
+fn open_logon_info(buffer: &[u8]) -> Option<NdrReader<'_>> {
     let mut reader = NdrReader::new(buffer);
     let headers: [u8; 16] = reader.array()?;
-    if !headers.starts_with(&SERIALIZATION_HEADER) || !reader.pointer()? {
-        return None;
-    }
-    // The structure ends with three fields that describe resource groups.
-    read_user_info(&mut reader, 12)?.sid
+    (headers.starts_with(&SERIALIZATION_HEADER) && reader.pointer()?).then_some(reader)
 }
 
 #[cfg(test)]
@@ -71,6 +83,7 @@ mod tests {
         sid.extend(SAMBA_SUBAUTHORITIES.into_iter().flat_map(u32::to_le_bytes));
         assert_eq!(sid_in_logon_info(&decode(SAMBA_LOGON_INFO)).as_ref(), Some(&sid));
         assert_eq!(sid_in_upn_dns_info(&decode(SAMBA_UPN_DNS_INFO)), Some(sid));
+        assert_eq!(password_set_in_logon_info(&decode(SAMBA_LOGON_INFO)), Some(1_798_276_261_641));
     }
 
     fn upn_dns_info(flags: u8, sid: &[u8]) -> Vec<u8> {

@@ -54,6 +54,17 @@ async fn outdated_copy_restores_neither_a_lifted_nor_a_settled_block() {
 }
 
 #[tokio::test]
+async fn administrator_cannot_lift_the_block_of_a_source() {
+    let fake = MemoryDirectory::new();
+    let (auth, _folder) = authenticator(fake.clone()).await;
+    let anna = user("anna", None).id;
+    let reported = auth.new_block(anna, BlockKind::DisabledInSource { changed: None }, admin());
+    auth.blocks().merge(vec![disable(&auth, anna), reported]).await.unwrap();
+    assert!(auth.blocks().lift(anna, &admin()).await.unwrap());
+    assert_eq!(fake.local_blocks.lock()[&anna], AccountState::DISABLED_IN_SOURCE);
+}
+
+#[tokio::test]
 async fn block_that_cannot_be_saved_applies_and_is_saved_later() {
     let fake = MemoryDirectory::new();
     let (auth, folder) = authenticator(fake.clone()).await;

@@ -84,13 +84,14 @@ impl Authenticator {
 
     async fn change_directory_password(
         &self,
-        identity: Identity,
+        mut identity: Identity,
         old: &Password,
         new: &str,
     ) -> Result<Identity, PasswordChangeError> {
         let (inner, account) = (&self.inner, identity.account.clone());
         let new = Password::new(new)?;
         password::change::change(&inner.directories, &account, old, &new).await?;
+        identity.grant.own_password_change = Some(inner.now());
         inner.verifier_cache.invalidate(account.id).await;
         // The remembered wrong passwords are cleared, because one of them may be the new password.
         inner.upstream.reset(account.id).await;

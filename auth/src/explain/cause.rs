@@ -14,6 +14,8 @@ pub(crate) enum FailureCause {
     Disabled,
     Expired,
     PasswordExpired,
+    PasswordReported,
+    OutdatedTicket,
     LockedOut,
     NotOffered,
     NtlmOnly,
@@ -79,6 +81,8 @@ impl FailureCause {
         Self::Disabled,
         Self::Expired,
         Self::PasswordExpired,
+        Self::PasswordReported,
+        Self::OutdatedTicket,
         Self::LockedOut,
         Self::NotOffered,
         Self::NtlmOnly,
@@ -190,6 +194,15 @@ impl FailureCause {
                 "Have the user sign in with a web browser, which prompts for a new password. If \
                  the directory connection does not allow password changes, the user must change \
                  it on a domain-joined computer.",
+            ),
+            Self::PasswordReported => (
+                "The account was secured, and this sign-in may have used the stolen password.",
+                "Reset the password in the directory. For an hour after that, NTLM is refused, and \
+                 the new password works only if this node reaches a domain controller on port 88.",
+            ),
+            Self::OutdatedTicket => (
+                "The ticket was obtained before the user's password was changed.",
+                "Have the user lock the computer and unlock it with the new password, or run kinit.",
             ),
             Self::LockedOut => (
                 "There were too many failed sign-in attempts.",
@@ -475,6 +488,8 @@ impl FailureCause {
             AuthError::Disabled(_) => Self::Disabled,
             AuthError::Expired => Self::Expired,
             AuthError::PasswordExpired => Self::PasswordExpired,
+            AuthError::PasswordReported => Self::PasswordReported,
+            AuthError::OutdatedTicket => Self::OutdatedTicket,
             AuthError::LockedOut(_) => Self::LockedOut,
             AuthError::NotAvailable(what) if what == "NTLM" => Self::NtlmOnly,
             AuthError::NotAvailable(_) => Self::NotOffered,

@@ -86,6 +86,8 @@ fn every_error_has_description_and_remedy() {
         AuthError::Disabled(text()),
         AuthError::Expired,
         AuthError::PasswordExpired,
+        AuthError::PasswordReported,
+        AuthError::OutdatedTicket,
         AuthError::LockedOut(text()),
         AuthError::NotAvailable(text()),
         AuthError::Malformed(text()),

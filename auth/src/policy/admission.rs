@@ -102,6 +102,7 @@ impl Admission {
         credential: Option<CredentialId>,
     ) -> Result<Identity, AuthError> {
         check_usable(&account, self.ctx.now())?;
+        self.ctx.check_source_login(account.id, mechanism, credential)?;
         self.build_identity(account, mechanism, origin, credential)
     }
 

@@ -146,6 +146,7 @@ impl KerberosExchange {
         replay_cache::check_and_record(&self.inner.replays, authenticator.cipher).await?;
         let account = principal::account(&*self.inner.directory, &client)?;
         self.account = Some(account.clone());
+        self.inner.check_ticket_password(account.id, client.password_set)?;
         if self.mechanism != Mechanism::Gssapi {
             return Ok(Step::Done { identity: self.identity(account)?, last });
         }

@@ -305,7 +305,10 @@ async fn verify_upstream(
 ) -> Result<(), VerifyError> {
     let likely_correct =
         async { inner.verifier_cache.verify(account, password).await == Some(true) };
-    let bind = |deadline| mapped::verify(&inner.directories, account, password, deadline);
+    let bind = |deadline| async move {
+        mapped::verify(&inner.directories, account, password, deadline).await?;
+        inner.check_password_is_current(account, password).await
+    };
     inner.upstream.attempt(account, password.as_sent().as_bytes(), likely_correct, bind).await
 }
 

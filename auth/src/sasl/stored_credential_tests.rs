@@ -185,7 +185,7 @@ impl OutageFixture {
 
     /// Rewrites the verifier as if it had been stored `ago` earlier.
     fn backdate_verifier(&self, ago: Duration) {
-        let (vault, context) = (&self.auth.inner.vault, context(self.anna.id));
+        let (vault, context) = (&self.auth.inner.vault, context(self.anna.id, 0));
         for (value, _) in self.fake.ephemerals.lock().values_mut() {
             let stored =
                 String::from_utf8(vault.unseal(&context, value).unwrap().to_vec()).unwrap();
@@ -197,6 +197,32 @@ impl OutageFixture {
 
     async fn matches_cache(&self) -> Option<bool> {
         self.auth.inner.verifier_cache.verify(&self.anna, &self.password).await
+    }
+}
+
+#[tokio::test]
+async fn cached_verifier_ends_with_a_new_password_or_a_missing_entry() {
+    use posthouse_directory::{PasswordSet, SourceAccess, SourceAttributes, SourcePassword};
+    let password = |changes| SourceAccess {
+        password: Some(SourcePassword {
+            set: PasswordSet::MustChange,
+            changes,
+            noticed: None,
+            replaced: None,
+        }),
+        missing_since: None,
+    };
+    let outage = OutageFixture::new(SourceKind::ActiveDirectory, "").await;
+    let missing = SourceAccess { missing_since: Some(outage.auth.inner.now()), password: None };
+    for (access, expected) in [
+        (password(0), Ok(())),
+        (password(1), Err("directory_down")),
+        (missing, Err("directory_down")),
+    ] {
+        let change = SourceAttributes { access, ..Default::default() }.set(outage.anna.id);
+        let actor = posthouse_directory::Actor::System("test".to_owned());
+        outage.auth.inner.directory.change(actor, change).await.unwrap();
+        assert_eq!(outage.login().await, expected, "{access:?}");
     }
 }
 

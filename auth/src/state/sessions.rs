@@ -6,11 +6,12 @@
 //! that node restarts. The same applies while the disk is full, so that an administrator can sign
 //! in and see the problem.
 
+mod journal;
 mod listing;
 mod local;
 mod policy;
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
@@ -21,6 +22,7 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use crate::{directory_access::DirectoryAccess, grant::SessionGrant};
+use journal::{SignOut, SignOutJournal};
 pub use listing::{WebSessionId, WebSessionInfo};
 use local::{ExpiringMap, TokenHash};
 pub use policy::{DeviceKind, SessionClient, SessionTimeouts};
@@ -60,6 +62,8 @@ pub(crate) struct SessionStore {
     own: Mutex<ExpiringMap<Arc<Vec<u8>>>>,
     /// Sessions that were ended on this node but are still in the directory.
     pending_revocations: Mutex<ExpiringMap<AccountId>>,
+    /// The copy of `pending_revocations` that survives a restart.
+    journal: Option<Arc<SignOutJournal>>,
     /// The last uses recorded on this node, whether or not they were replicated.
     used: Mutex<ExpiringMap<Timestamp>>,
 }
@@ -70,8 +74,25 @@ impl SessionStore {
             directory,
             own: Mutex::default(),
             pending_revocations: Mutex::default(),
+            journal: None,
             used: Mutex::default(),
         }
+    }
+
+    /// Keeps pending revocations in `folder`, and loads those from before the last restart.
+    pub(crate) fn with_journal(mut self, folder: &Path, now: Timestamp) -> Self {
+        match SignOutJournal::open(folder) {
+            Ok((journal, records)) => {
+                let is_pending = |one: &SignOut| one.expires > now;
+                for SignOut { key, account, expires } in records.into_iter().filter(is_pending) {
+                    self.pending_revocations.get_mut().put(key, account, expires, now);
+                }
+                self.journal = Some(Arc::new(journal));
+            }
+            Err(error) => tracing::warn!(target: "warning", %error,
+                "cannot open the file of pending sign-outs; a restart may undo one"),
+        }
+        self
     }
 
     /// Creates a session. The token is returned once its hash is replicated, or stored on this node
@@ -241,14 +262,22 @@ impl SessionStore {
         let result = self.put((SPACE, &key), None, now, account).await;
         match &result {
             Ok(()) => self.flush_revocations(now).await,
-            Err(_) => self.pending_revocations.lock().put(
-                key,
-                account,
-                now.after(self.max_lifetime(&session)),
-                now,
-            ),
+            Err(_) => {
+                let expires = now.after(self.max_lifetime(&session));
+                self.revoke_locally(SignOut { key, account, expires }, now).await;
+            }
         }
         result
+    }
+
+    async fn revoke_locally(&self, sign_out: SignOut, now: Timestamp) {
+        self.pending_revocations.lock().put(sign_out.key, sign_out.account, sign_out.expires, now);
+        let Some(journal) = self.journal.clone() else { return };
+        let written = tokio::task::spawn_blocking(move || journal.add(&sign_out)).await;
+        if let Err(error) = written.unwrap_or_else(|error| Err(error.into())) {
+            tracing::warn!(target: "warning", %error,
+                "cannot save a pending sign-out; a restart may undo it");
+        }
     }
 
     /// Replicates pending revocations once the directory is writable again.
@@ -342,6 +371,9 @@ mod tests {
             is_multi_factor: false,
             passkey: None,
             passwordless_at: None,
+            password_changes: 0,
+            own_password_change: None,
+            missing_since: None,
         }
     }
 
@@ -386,6 +418,22 @@ mod tests {
             let _ = node.end(&token, now).await;
             assert!(node.valid_grant(&token, CLIENT.address, now).is_none());
         }
+    }
+
+    #[tokio::test]
+    async fn sign_outs_on_a_full_disk_survive_a_restart() {
+        let (fake, [node, _], stays, now) = begun(CLIENT).await;
+        let folder = tempfile::tempdir().unwrap();
+        let start = || SessionStore::new(fake.clone()).with_journal(folder.path(), now);
+        let session = node.find(&stays, now).unwrap().grant;
+        let first = node.create(&session, CLIENT, now).await.unwrap();
+        let second = node.create(&session, CLIENT, now).await.unwrap();
+        fake.disk_full.store(true, std::sync::atomic::Ordering::SeqCst);
+        for token in [&first, &second] {
+            assert!(start().end(token, now).await.is_err());
+        }
+        let is_valid = |token: String| start().valid_grant(&token, CLIENT.address, now).is_some();
+        assert_eq!([first, second, stays].map(is_valid), [false, false, true]);
     }
 
     #[tokio::test(start_paused = true)]

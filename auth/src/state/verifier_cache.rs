@@ -71,7 +71,10 @@ impl VerifierCache {
             return;
         }
         let now = self.ctx.now();
-        let tag = hmac::sign(&self.key, password.as_sent().as_bytes());
+        let context = context(account.id, self.ctx.password_changes(account.id));
+        let mut tag = hmac::Context::with_key(&self.key);
+        [&context, "\n", password.as_sent()].iter().for_each(|part| tag.update(part.as_bytes()));
+        let tag = tag.sign();
         let mut short = [0; 16];
         short.copy_from_slice(tag.as_ref().get(..16).unwrap_or(&[0; 16]));
         {
@@ -89,7 +92,7 @@ impl VerifierCache {
         tokio::spawn(async move {
             let verifier = cached.hasher.hash(password.as_sent()).await;
             let plaintext = format!("{} {}", now.0, verifier.0);
-            let sealed = cached.ctx.vault.seal(&context(id), plaintext.as_bytes());
+            let sealed = cached.ctx.vault.seal(&context, plaintext.as_bytes());
             let change = Change::PutEphemeral {
                 space: SPACE.to_owned(),
                 key: id.0.as_bytes().to_vec(),
@@ -109,14 +112,15 @@ impl VerifierCache {
     /// verifier.
     pub(crate) async fn verify(&self, account: &Account, password: &Password) -> Option<bool> {
         let ttl = self.ttl(account);
-        if ttl.is_zero() {
+        if ttl.is_zero() || self.ctx.check_not_missing(account.id).is_err() {
             return None;
         }
         let sealed = self.ctx.directory.ephemeral(SPACE, account.id.0.as_bytes())?;
         if self.invalidated.lock().get(&account.id) == Some(&hash(&sealed)) {
             return None;
         }
-        let plaintext = self.ctx.vault.unseal(&context(account.id), &sealed)?;
+        let context = context(account.id, self.ctx.password_changes(account.id));
+        let plaintext = self.ctx.vault.unseal(&context, &sealed)?;
         let (created, verifier) = std::str::from_utf8(&plaintext).ok()?.split_once(' ')?;
         // The configured lifetime may have been reduced since the verifier was stored.
         if Timestamp(created.parse().ok()?).after(ttl) <= self.ctx.now() {
@@ -167,6 +171,11 @@ fn hash(sealed: &[u8]) -> Vec<u8> {
     digest(&SHA256, sealed).as_ref().to_vec()
 }
 
-pub(crate) fn context(account: AccountId) -> String {
-    format!("cached password {}", account.0)
+/// Returns the encryption context. It names the number of password changes in the source, so that
+/// no node can use a verifier after the next change.
+pub(crate) fn context(account: AccountId, changes: u64) -> String {
+    match changes {
+        0 => format!("cached password {}", account.0),
+        _ => format!("cached password {} after {changes} changes", account.0),
+    }
 }

@@ -11,7 +11,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use account_state::UnreadableStates;
+pub(crate) use account_state::{UnreadableStates, is_unreadable};
 pub use entry::{AttributeValues, LdapEntry, format_guid, split_extended_dn};
 pub use mapping::map_entry;
 pub(crate) use notify::ChangeListener;

@@ -15,8 +15,8 @@ use std::{
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountState,
-    AccountStateView, AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet, ResourceInfo, SourceAccess, SourceAttributes, SourceId, SourcePassword,
-    StoreId, User,
+    AccountStateView, AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet,
+    ResourceInfo, SourceAccess, SourceAttributes, SourceId, SourcePassword, StoreId, User,
 };
 
 pub use mail::MailChange;
@@ -28,7 +28,7 @@ use crate::{
     ad::UnreadableStates,
     dn,
     entries::ListedEntry,
-    entry_access::EntryAccess,
+    entry_access::Lookups,
     mapped::{
         EntryHeader, EntryHeaderKind, MailboxType, MappedEntry, MappedKind, MappedUser, MemberRef,
     },
@@ -123,9 +123,6 @@ impl KnownAccounts {
         self.source_mail.get(&id).map(|attributes| attributes.access).unwrap_or_default()
     }
 }
-
-/// The result of a lookup by key for each missing user. It is `None` if the entry was not found.
-pub(crate) type Lookups = HashMap<Vec<u8>, Option<EntryAccess>>;
 
 /// The data that one sync has read. An interrupted response never reaches the planner.
 #[derive(Debug, Default)]
@@ -257,7 +254,8 @@ impl PlanConfig {
     /// Returns the access of a user whose entry exists.
     fn access_after_read(&self, known: SourceAccess, set: Option<PasswordSet>) -> SourceAccess {
         let may_lag = self.since_failover.is_some();
-        let read = set.map(|set| SourcePassword::after_read(known.password, set, self.now, may_lag));
+        let read =
+            set.map(|set| SourcePassword::after_read(known.password, set, self.now, may_lag));
         SourceAccess { password: read.or(known.password), missing_since: None }
     }
 

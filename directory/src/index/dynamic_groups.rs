@@ -9,7 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use posthouse_cluster::Timestamp;
 
 use super::{Index, names::ByName, sites::SiteLookup};
-use crate::{AccountEntry, AccountId, AccountKindView, AccountView, DocumentKey, DocumentSpace, DynamicGroup};
+use crate::{
+    AccountEntry, AccountId, AccountKindView, AccountView, DocumentKey, DocumentSpace, DynamicGroup,
+};
 
 impl Index {
     pub(crate) fn is_dynamic(&self, group: AccountId) -> bool {
@@ -18,7 +20,11 @@ impl Index {
 
     /// Returns the members of a group who receive its mail. A user who has expired counts as
     /// disabled in a dynamic group, but is still listed, because no change marks an expiry.
-    pub(crate) fn current_members(&self, group: &AccountView<'_>, now: Timestamp) -> Vec<AccountId> {
+    pub(crate) fn current_members(
+        &self,
+        group: &AccountView<'_>,
+        now: Timestamp,
+    ) -> Vec<AccountId> {
         let mut members: Vec<AccountId> = group.members().collect();
         if self.is_dynamic(group.id) {
             members.retain(|id| self.view(*id).is_some_and(|user| !user.has_left(now)));

@@ -7,7 +7,8 @@ use super::{
     rows,
 };
 use crate::{
-    AccountId, AccountState, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name, settings,
+    AccountId, AccountState, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name,
+    settings,
 };
 
 /// The maximum size of a secret, in bytes.

@@ -46,6 +46,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<auth::RegisteredCertificate>("/certificate"),
             json::<auth::stored::NtHash>("/nt hash"),
             json::<auth::stored::PasswordRecord>("/password"),
+            json::<auth::stored::ReportedPassword>("/reported password"),
             json::<auth::stored::ScramKeys>("/scram"),
             json::<auth::stored::SessionEpoch>("/sessions"),
             json::<auth::stored::Totp>("/totp"),

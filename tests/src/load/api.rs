@@ -34,10 +34,16 @@ impl ApiClient {
         let credentials = json!({"name": name, "password": password});
         let (status, head, text) = web.request("POST", "/api/v1/session", Some(&credentials))?;
         ensure!(status == 200 || status == 204, "{status} {text}");
+        web.keep_cookie(&head)?;
+        Ok(web)
+    }
+
+    /// Continues with the session that the headers of a response have set.
+    pub fn keep_cookie(&mut self, head: &str) -> Result<()> {
         let line = head.lines().find(|line| line.to_lowercase().starts_with("set-cookie:"));
         let value = line.and_then(|line| line.split_once(':')).context("no cookie")?.1;
-        value.trim().split(';').next().unwrap_or("").clone_into(&mut web.cookie);
-        Ok(web)
+        value.trim().split(';').next().unwrap_or("").clone_into(&mut self.cookie);
+        Ok(())
     }
 
     /// Sends a request and returns the status, headers and body of the response.

@@ -134,6 +134,7 @@ impl AuthContext {
         if grant.password != verifier_hash(&account) {
             return Err(SessionEndReason::PasswordChanged);
         }
+        self.check_source_grant(grant)?;
         // An unreadable session epoch ends the session, because the epoch may have been incremented
         // to revoke it.
         if self.session_epoch(grant.account) != Ok(SessionEpoch { epoch: grant.epoch }) {

@@ -203,7 +203,8 @@ fn update_scope(update: Result<DirectoryUpdate, RecvError>) -> Option<UpdateScop
             DocumentSpace::Credential
             | DocumentSpace::AccessRule
             | DocumentSpace::DisabledServices
-            | DocumentSpace::Proxy,
+            | DocumentSpace::Proxy
+            | DocumentSpace::SourceAttributes,
         ))
         | Err(RecvError::Lagged(_)) => UpdateScope::All,
         Ok(_) => UpdateScope::Unaffected,

@@ -3,6 +3,7 @@
 
 use std::{ffi::CString, path::Path, sync::Arc};
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::Sid;
 use posthouse_netlogon::pac;
 
@@ -82,7 +83,8 @@ impl AcceptorContext {
             text: "the principal is not UTF-8".to_owned(),
         })?;
         let last = Some(reply).filter(|reply| !reply.is_empty());
-        let client = KerberosClient { principal, sid: sid_of(&name) };
+        let client =
+            KerberosClient { principal, sid: sid_of(&name), password_set: password_set(&name) };
         Ok(AcceptStep::Complete { last, client, is_channel_bound })
     }
 
@@ -103,4 +105,10 @@ fn sid_of(name: &sys::Name) -> Option<Sid> {
     };
     read(c"urn:mspac:logon-info", pac::sid_in_logon_info)
         .or_else(|| read(c"urn:mspac:upn-dns-info", pac::sid_in_upn_dns_info))
+}
+
+/// Returns when the client's password was set, from the verified PAC of its ticket.
+fn password_set(name: &sys::Name) -> Option<Timestamp> {
+    let buffer = name.authenticated_attribute(c"urn:mspac:logon-info")?;
+    pac::password_set_in_logon_info(&buffer).map(Timestamp)
 }

@@ -19,6 +19,8 @@ pub(crate) struct KerberosClient {
     pub(crate) principal: String,
     /// The SID in the ticket's verified PAC.
     pub(crate) sid: Option<Sid>,
+    /// When the password with which the user signed in was set, according to that PAC.
+    pub(crate) password_set: Option<posthouse_cluster::Timestamp>,
 }
 
 /// Returns whether a ticket is for the requested service on this host, under its full or short name
@@ -219,7 +221,8 @@ mod tests {
             ("heidi\\", false),
             ("", false),
         ] {
-            let client = KerberosClient { principal: principal.to_owned(), sid: None };
+            let client =
+                KerberosClient { principal: principal.to_owned(), sid: None, password_set: None };
             assert_eq!(account(&*fake, &client).is_ok(), found, "{principal}");
         }
     }
@@ -276,7 +279,11 @@ mod tests {
             ("mit@MIT.TEST", None, Ok("mit")),
             ("assigned@AD.TEST", Some(1), Ok("local")),
         ] {
-            let client = KerberosClient { principal: principal.to_owned(), sid: rid.map(sid) };
+            let client = KerberosClient {
+                principal: principal.to_owned(),
+                sid: rid.map(sid),
+                password_set: None,
+            };
             let found = account(&*fake, &client);
             let found = found.as_ref().map(|account| account.name.as_str());
             assert_eq!(found.map_err(AuthError::label), expected, "{principal} {rid:?}");

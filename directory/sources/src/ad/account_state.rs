@@ -7,7 +7,7 @@ use crate::options::{EffectiveOptions, EntryRule, Field};
 const ATTRIBUTE: &str = "useraccountcontrol";
 
 /// Returns whether the mapping needs `userAccountControl` and the user's entry lacks it.
-pub(super) fn is_unreadable(entry: &LdapEntry, options: &EffectiveOptions) -> bool {
+pub(crate) fn is_unreadable(entry: &LdapEntry, options: &EffectiveOptions) -> bool {
     let needs_attribute = |rule: &&str| {
         EntryRule::parse(rule).is_some_and(|rule| rule.attribute().eq_ignore_ascii_case(ATTRIBUTE))
     };

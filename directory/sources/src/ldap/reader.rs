@@ -12,11 +12,11 @@ use crate::{
     connect::code,
     connection::{LdapConnection, SearchParams},
     dn,
-    entry_access::{EntryAccess, FoundEntries},
     entries::{
         KeySet, ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, MemberName, PhotoCursor,
         Photos, SyncStart,
     },
+    entry_access::{EntryAccess, FoundEntries},
     mapped::MappedEntry,
     options::{
         CLASSES, EffectiveOptions, EntryClass, Field, format_generalized_time, format_key,

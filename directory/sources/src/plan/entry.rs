@@ -1,6 +1,8 @@
 //! Plans the changes to the account of each entry that a sync has read.
 
-use posthouse_directory::{Account, AccountId, AccountState, SourceAccess, SourceAttributes, SourceState};
+use posthouse_directory::{
+    Account, AccountId, AccountState, SourceAccess, SourceAttributes, SourceState,
+};
 
 use super::{
     AccountBuilder, DELETED_IN_SOURCE, KnownAccounts, MailChange, NOT_SELECTED, SyncPlan,
@@ -79,7 +81,8 @@ impl<'a> EntryPlanner<'a> {
         if matches!(&entry.kind, MappedKind::User(user) if user.is_state_unreadable) {
             self.plan.unreadable_states.add(&entry.dn);
         }
-        let keeps_state = before.is_some_and(|before| self.keep_state(&entry, before, &mut account));
+        let keeps_state =
+            before.is_some_and(|before| self.keep_state(&entry, before, &mut account));
         if config.mail_attributes {
             self.plan_mail_attributes(id, header.key, &entry, before, outranked);
         }
@@ -87,9 +90,7 @@ impl<'a> EntryPlanner<'a> {
         let extra_addresses =
             previous.extra_addresses.get(&id).map(Vec::as_slice).unwrap_or_default();
         let is_same = |before| keeps_state && is_unchanged(before, &account, extra_addresses);
-        if (collided || !before.is_some_and(is_same))
-            && self.plan.changed.push(&account).is_err()
-        {
+        if (collided || !before.is_some_and(is_same)) && self.plan.changed.push(&account).is_err() {
             self.plan.warnings.push(format!("{} is too large and was not updated", entry.dn));
         }
     }

@@ -163,7 +163,8 @@ impl<'a> RemovalPlanner<'a> {
             return ([verified, unverified, out_anyway].concat(), recent);
         }
         let shut_out = out_anyway.iter().filter(|entry| self.counts(&entry.view())).count();
-        plan.withheld = Some(WithheldRemovals { missing: unverified.len() + shut_out, total: active });
+        plan.withheld =
+            Some(WithheldRemovals { missing: unverified.len() + shut_out, total: active });
         if verifiable {
             plan.keys_to_verify = unverified.iter().filter_map(key).collect();
         }
@@ -196,7 +197,12 @@ impl<'a> RemovalPlanner<'a> {
         if self.config.mail_attributes && access != self.previous.access(account) {
             let known = self.previous.source_mail.get(&account).cloned().unwrap_or_default();
             let source_mail = SourceAttributes { access, ..known };
-            plan.mail.push(MailChange { account, source_mail, published: None, max_send_size: None });
+            plan.mail.push(MailChange {
+                account,
+                source_mail,
+                published: None,
+                max_send_size: None,
+            });
         }
     }
 }

@@ -7,17 +7,18 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountStates, SourceSpec, SourceState,
-    new_id,
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountStates,
+    SourceSpec, SourceState, new_id,
 };
 use tokio::time::Instant;
 
 use super::{
-    SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes, verify_removals::look_up_users,
+    SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes,
 };
 use crate::{
     SourceError,
     entries::{ListedEntry, MappedEntries, MemberName, SyncStart},
+    entry_access::look_up_users,
     options::EffectiveOptions,
     plan::{
         self, KnownAccounts, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
@@ -137,7 +138,8 @@ impl SyncerInner {
     fn has_unknown_states(&self, spec: &SourceSpec) -> bool {
         let known = self.known_accounts(spec);
         let mut accounts = known.accounts.iter().map(AccountEntry::view);
-        accounts.any(|one| known.states_of(one.id, &one.state.into()).source == SourceState::Unknown)
+        accounts
+            .any(|one| known.states_of(one.id, &one.state.into()).source == SourceState::Unknown)
     }
 
     /// Plans the changes. An incremental sync also reads the groups of new and renamed accounts,

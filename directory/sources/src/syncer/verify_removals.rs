@@ -6,7 +6,9 @@ use std::collections::HashSet;
 use posthouse_directory::{AccountEntry, AccountOriginView, AccountStateView, SourceSpec};
 
 use super::SyncerInner;
-use crate::{SourceError, entry_access::FoundEntries, options::EffectiveOptions, plan::Lookups, reader::SourceReader};
+use crate::{
+    SourceError, entry_access::FoundEntries, options::EffectiveOptions, reader::SourceReader,
+};
 
 /// The maximum number of accounts to verify. More removals need the administrator's confirmation.
 const MAX_VERIFIED: usize = 1_000;
@@ -62,25 +64,6 @@ impl SyncerInner {
         let step = keys.len().div_ceil(CONTROL_SAMPLE_SIZE).max(1);
         keys.into_iter().step_by(step).collect()
     }
-}
-
-/// Looks up missing users, to learn whether the directory still admits them. After a failure they
-/// count as not found, because a state that cannot be read is not "enabled".
-pub(super) async fn look_up_users(
-    reader: &mut SourceReader,
-    missing: Vec<Vec<u8>>,
-    source: &str,
-) -> Lookups {
-    let keys: Vec<&[u8]> = missing.iter().map(Vec::as_slice).collect();
-    let mut found = reader.look_up(&keys).await.unwrap_or_else(|error| {
-        tracing::warn!(target: "warning", source, %error, "cannot look up the missing users");
-        FoundEntries::new()
-    });
-    let with_result = |key: Vec<u8>| {
-        let access = found.remove(&key);
-        (key, access)
-    };
-    missing.into_iter().map(with_result).collect()
 }
 
 fn confirmed_deletions(

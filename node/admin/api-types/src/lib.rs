@@ -231,8 +231,8 @@ pub use updates::{
     UpdateCheck, UpdateRound, UpdateSettings, UpdateStatus,
 };
 pub use users::{
-    MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, PendingAccessChange,
-    RemovalView, UserInput, UserPage, UserView,
+    DirectoryState, MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState,
+    PendingAccessChange, RemovalView, UserInput, UserPage, UserView,
 };
 pub use validate::InvalidField;
 

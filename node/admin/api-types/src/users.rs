@@ -37,6 +37,16 @@ pub struct UserView {
     /// none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<crate::SyncConflictView>,
+    /// What the external directory says about the user; null for a local user.
+    #[serde(default)]
+    pub directory_state: Option<DirectoryState>,
+    /// Whether the account is enabled in Posthouse, regardless of the directory.
+    #[serde(default)]
+    pub enabled_locally: bool,
+    /// Whether the password was reported as stolen, and is refused until it is reset in the
+    /// directory.
+    #[serde(default)]
+    pub password_reported: bool,
     /// Whether the user has a locally stored password.
     pub has_password: bool,
     /// Whether the user must change the password at the next sign-in.
@@ -242,4 +252,26 @@ pub struct MailboxTransferView {
     pub messages: u64,
     /// The reason why the transfer is stalled; empty if it is progressing.
     pub problem: String,
+}
+
+/// What its external directory says about a user. No administrator can override it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DirectoryState {
+    Enabled,
+    Disabled,
+    Expired,
+    /// The entry was deleted, or has left the search base or the filter.
+    Removed,
+    /// The entry cannot be found, and its removal is not confirmed.
+    Missing,
+    NotSelected,
+    /// The entry is a shared mailbox.
+    Shared,
+    /// The entry is a linked mailbox.
+    Linked,
+    /// The state has not been read yet.
+    Unknown,
+    /// The directory connection was removed.
+    Disconnected,
 }

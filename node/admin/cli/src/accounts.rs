@@ -213,7 +213,7 @@ fn is_equivalent((a, b): (&Value, &Value)) -> bool {
 /// Explains how to change a field that `set` cannot change.
 fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
     match (kind, field) {
-        ("users", "enabled" | "disabled_because") => {
+        ("users", "enabled" | "enabled_locally" | "disabled_because") => {
             format!("Use `posthouse user disable {name}` or `posthouse user enable {name}`.")
         }
         ("users", "must_change_password") => format!("Use `posthouse user must-change {name}`."),

@@ -8,6 +8,7 @@
 pub mod account;
 pub mod aliases;
 mod context;
+pub mod directory_state;
 pub mod dynamic_groups;
 mod error;
 mod escalation;

@@ -128,7 +128,7 @@ impl<'a> Case<'a> {
 
     async fn disable(&self, because: &str) -> Result<(), AccountError> {
         // A user who is disabled only in the external directory could be enabled there again.
-        let is_synchronised = removal::exists_in_source(&self.admin.directory, &self.user);
+        let is_synchronised = self.user.origin != AccountOrigin::Local;
         if self.user.state == AccountState::Enabled || is_synchronised {
             let state = NewState { enabled: false, because: because.to_owned() };
             user_state::set_state(self.admin, self.user.id.0, &state).await?;
@@ -244,8 +244,8 @@ pub async fn review(
     Ok((entries, review.unchecked.into_iter().collect()))
 }
 
-/// Resets a local user's password, ends all sessions, and deals with the entries of a review. If
-/// that is complete, the account is unlocked.
+/// Resets a local user's password or reports a mapped user's as stolen, ends all sessions, and deals
+/// with the entries of a review. If that is complete, the account is unlocked.
 pub async fn secure(
     context: &ProcedureContext<'_>,
     id: Uuid,
@@ -256,6 +256,9 @@ pub async fn secure(
     case.begin("securing the account").await?;
     let is_local = case.user.origin == AccountOrigin::Local;
     let password = reset_password(case.admin, &case.user).await?;
+    if !is_local {
+        case.admin.auth.report_password(case.actor(), case.user.id).await?;
+    }
     if input.disable.unwrap_or(!is_local) {
         case.disable("possibly compromised").await?;
     }

@@ -12,7 +12,8 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use crate::{
-    AccountError, AdminContext, account, groups, removal, restrictions, sites, user_state, users,
+    AccountError, AdminContext, account, directory_state, groups, removal, restrictions, sites,
+    user_state, users,
 };
 
 /// The number of attempts when an update conflicts with a concurrent one.
@@ -102,6 +103,7 @@ impl UserChange {
     ) -> Result<Vec<Change>, AccountError> {
         if self.enabled == Some(true) {
             removal::check_not_being_removed(context, before.id)?;
+            directory_state::check_can_enable(context, before)?;
         }
         let mut changes = account::guarded_changes(context, before, self.apply(context, before)?);
         changes.extend(sites::changes(context, before, self.site.as_deref())?);

@@ -4,12 +4,12 @@ use posthouse_api_types::{InvalidField, MustChange, NewPassword, NewState, valid
 use posthouse_auth::{BlockKind, Blocks};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
-    Rights,
+    Rights, SourceState,
 };
 use posthouse_filter::rules::sending_lock;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Conflict, account, removal};
+use crate::{AccountError, AdminContext, Conflict, account, directory_state, removal};
 
 /// Where a change has taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,10 +49,15 @@ pub(crate) fn state(
         .into());
     }
     let because = validate::line("because", because)?;
-    Ok(match (enabled, because.is_empty()) {
+    let is_empty = because.is_empty();
+    let disabled = AccountState::Disabled(because);
+    // These reasons stand for a report of the directory, which the next sync would replace.
+    let is_reserved =
+        account.origin != AccountOrigin::Local && SourceState::decode(&disabled).is_some();
+    Ok(match (enabled, is_empty || is_reserved) {
         (true, _) => AccountState::Enabled,
         (false, true) => AccountState::Disabled("disabled by an administrator".to_owned()),
-        (false, false) => AccountState::Disabled(because),
+        (false, false) => disabled,
     })
 }
 
@@ -102,6 +107,7 @@ pub async fn set_state(
     let account = account::find_modifiable(context, "user", id)?;
     if input.enabled {
         removal::check_not_being_removed(context, account.id)?;
+        directory_state::check_can_enable(context, &account)?;
     }
     match state(&account, input.enabled, &input.because)? {
         AccountState::Enabled => enable(context, account.id).await,

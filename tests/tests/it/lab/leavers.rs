@@ -7,6 +7,7 @@
 mod credentials;
 mod cut_off;
 mod departures;
+mod shut_out;
 mod signers;
 
 use std::{

@@ -3,6 +3,7 @@
 use posthouse_directory::SourceState;
 
 use super::*;
+use crate::entry_access::EntryAccess;
 
 fn plan(config: &PlanConfig, previous: &KnownAccounts, read: &ReadResult) -> SyncPlan {
     plan_sync(config, previous, read, &mut || panic!("nobody is new"))
@@ -101,7 +102,8 @@ fn source_state_of_a_locally_disabled_user_is_followed() {
         plan(&mapping(), previous, &read).changed.get(0).map(|account| account.state)
     };
     assert_eq!(upserted(&previous, false), Some(AccountState::Enabled), "it was unknown");
-    let states = AccountStates { source: SourceState::Enabled, ..AccountStates::decode(&left, &[]) };
+    let states =
+        AccountStates { source: SourceState::Enabled, ..AccountStates::decode(&left, &[]) };
     previous.states = Some([(id, states)].into());
     assert_eq!(upserted(&previous, false), None);
     assert_eq!(upserted(&previous, true), Some(SourceState::Disabled.encode()));

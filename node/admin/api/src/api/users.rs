@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_accounts::{
+    directory_state::UserStates,
     memberships,
     removal::{self, RemovalParams},
     restrictions, sites,
@@ -45,6 +46,8 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         context.directory.own_mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
     let effective =
         context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+    let states =
+        UserStates::of(&context.directory, &context.auth, account, context.env.clock.now());
     UserView {
         account: accounts::account_view(context, account),
         purpose: match account {
@@ -56,6 +59,9 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         principals: user.principals.clone(),
         login_names: user.login_names.clone(),
         conflicts: context.directory.conflicts_of(account.id).into_iter().map(Into::into).collect(),
+        directory_state: states.directory,
+        enabled_locally: states.is_enabled_locally,
+        password_reported: context.auth.is_password_reported(account.id),
         has_password: user.password.is_some(),
         must_change_password: password.must_change,
         password_changed: password.set_at.map(|at| at.0),

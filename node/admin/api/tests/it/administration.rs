@@ -701,6 +701,16 @@ async fn removing_a_mapped_user_only_disables_the_account() {
 
     let state = AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.into());
     node.change(Change::SetState { account: id, state }).await;
+    let enable = |more: Value| Some(json!({"enabled": true, "description": more}));
+    for (method, path, body) in [
+        ("PUT", format!("{path}/state"), Some(json!({"enabled": true}))),
+        ("PATCH", path.clone(), enable(Value::Null)),
+        ("PATCH", path.clone(), enable(json!("back"))),
+    ] {
+        let refusal = expect(admin.send(method, &path, body).await, 409).to_string();
+        assert!(refusal.contains("no longer in the directory"), "{refusal}");
+    }
+    assert_eq!(expect(admin.get(&path).await, 200)["directory_state"], "removed");
     expect(admin.send("DELETE", &path, None).await, 204);
     expect(admin.get(&path).await, 404);
 }

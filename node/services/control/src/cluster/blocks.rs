@@ -23,9 +23,12 @@ use super::{
     Cluster,
     message_tracking::encode_response,
     requests::{NodeRequest, REQUEST_TIMEOUT},
+    source_blocks::is_admitted,
 };
 
 const INTERVAL: Duration = Duration::from_secs(2);
+/// How long a new password that the sync does not confirm stays in force.
+const MAX_REPORT_AGE: Duration = Duration::from_hours(30 * 24);
 
 /// Shares and settles the pending blocks until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
@@ -120,8 +123,14 @@ fn effect(parts: &NodeState, block: &Block) -> Option<Vec<Change>> {
         BlockKind::SignOut { epoch } => Some(vec![parts.auth.sign_out_change(account.id, *epoch)?]),
         // Only the sync writes the state that a source reports. It reads only changed entries, so
         // it would not correct an outdated report.
-        BlockKind::DisabledInSource { .. } => {
-            (account.state != AccountState::Enabled).then(Vec::new)
+        BlockKind::DisabledInSource { .. } => (!is_admitted(parts, account.id)).then(Vec::new),
+        BlockKind::NewPassword { password } => {
+            let stored = parts.directory.source_access(account.id).password;
+            let is_synchronised =
+                stored.is_none_or(|one| one.changes >= password.changes || one.set == password.set);
+            // The report of a lagging server is never confirmed.
+            let is_outdated = parts.env.clock.now().since(block.at) > MAX_REPORT_AGE;
+            (is_synchronised || is_outdated).then(Vec::new)
         }
     }
 }
@@ -140,6 +149,9 @@ pub fn describe_block(directory: &Directory, block: &Block) -> String {
             format!("blocked {name} ({})", AccountState::DISABLED_IN_SOURCE)
         }
         BlockKind::SignOut { .. } => format!("signed out {name}"),
+        BlockKind::NewPassword { .. } => {
+            format!("signed out {name} (new password in the directory)")
+        }
     };
     let text = format!("{} {action} at {} without a quorum", block.host, format_utc(block.at.0));
     match &block.lifted_by {

@@ -1,12 +1,15 @@
-//! Blocks the users that an external directory disables while this node has no quorum, and so does
+//! Blocks the users that an external directory shuts out while this node has no quorum, and so does
 //! not receive the results of the leader's sync. It lifts such a block if the user is enabled again.
+//! New passwords are applied in the same way.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
 use posthouse_auth::{Block, BlockKind, Blocks};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountState, Actor, SourceId, SourceSpec, key};
+use posthouse_directory::{
+    AccountId, AccountState, AccountStates, Actor, SourceId, SourcePassword, SourceSpec, key,
+};
 use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_sources::{ReportedState, StateQuery, StateReader};
 
@@ -68,9 +71,11 @@ async fn check_source(
     let mut updates = Vec::new();
     for state in states {
         let known = blocks.of(state.account);
-        let account = parts.directory.replicated_account(state.account);
-        let is_enabled = account.is_some_and(|account| account.state == AccountState::Enabled);
-        if is_enabled && needs_block(&state, &known) {
+        if let Some(password) = new_password(parts, &state).filter(|_| query.changed) {
+            let kind = BlockKind::NewPassword { password };
+            updates.push(parts.auth.new_block(state.account, kind, actor.clone()));
+        }
+        if needs_block(&state, &known) && is_admitted(parts, state.account) {
             let kind = BlockKind::DisabledInSource { changed: state.changed };
             updates.push(parts.auth.new_block(state.account, kind, actor.clone()));
         }
@@ -80,12 +85,31 @@ async fn check_source(
     Ok(blocks.merge(updates).await?)
 }
 
+/// Returns whether the replicated directory still admits a user with every credential.
+pub(super) fn is_admitted(parts: &NodeState, id: AccountId) -> bool {
+    parts.directory.replicated_account(id).is_some_and(|account| {
+        account.state == AccountState::Enabled
+            && !account.has_left(parts.env.clock.now())
+            && parts.directory.source_access(id).missing_since.is_none()
+    })
+}
+
+/// Returns the record of a user's password if the report changes it.
+fn new_password(parts: &NodeState, state: &ReportedState) -> Option<SourcePassword> {
+    let known = parts.auth.source_access(state.account).password?;
+    let read =
+        SourcePassword::after_read(Some(known), state.password_set?, parts.env.clock.now(), true);
+    (read != known && parts.directory.level() >= AccountStates::LEVEL).then_some(read)
+}
+
 /// Returns the change time of the entry that caused a block, if a source caused it. An entry
 /// without that time counts as the oldest possible.
 fn report_time(block: &Block) -> Option<Timestamp> {
     match block.kind {
         BlockKind::DisabledInSource { changed } => Some(changed.unwrap_or(Timestamp(0))),
-        BlockKind::Disable { .. } | BlockKind::SignOut { .. } => None,
+        BlockKind::Disable { .. } | BlockKind::SignOut { .. } | BlockKind::NewPassword { .. } => {
+            None
+        }
     }
 }
 
@@ -140,7 +164,12 @@ mod tests {
             (&manual, true, Some(20), true, false),
             (&manual, false, Some(20), false, false),
         ] {
-            let state = ReportedState { account, is_disabled, changed: changed.map(Timestamp) };
+            let state = ReportedState {
+                account,
+                is_disabled,
+                password_set: None,
+                changed: changed.map(Timestamp),
+            };
             let outcome =
                 (needs_block(&state, std::slice::from_ref(block)), supersedes(&state, block));
             assert_eq!(outcome, (imposes, lifts), "{state:?} {block:?}");

@@ -10518,6 +10518,11 @@ export interface components {
             /** @description The TLS mode. */
             tls?: components["schemas"]["TlsName"];
         };
+        /**
+         * @description What its external directory says about a user. No administrator can override it.
+         * @enum {string}
+         */
+        DirectoryState: "enabled" | "disabled" | "expired" | "removed" | "missing" | "not_selected" | "shared" | "linked" | "unknown" | "disconnected";
         /** @description The users of a directory. */
         DirectoryTable: {
             /** @description The number of users who are disabled in the directory and were omitted. */
@@ -16778,6 +16783,7 @@ export interface components {
              *     none.
              */
             conflicts?: components["schemas"]["SyncConflictView"][];
+            directory_state?: components["schemas"]["DirectoryState"] | null;
             /**
              * @description Whether the user is restricted to mail within the user's own domain, either directly or
              *     through a group.
@@ -16791,6 +16797,8 @@ export interface components {
             effective_quota_bytes?: number | null;
             /** @description The rights including those from groups. */
             effective_rights: components["schemas"]["RightsName"];
+            /** @description Whether the account is enabled in Posthouse, regardless of the directory. */
+            enabled_locally?: boolean;
             /**
              * Format: int64
              * @description When the account expires, in milliseconds since the Unix epoch.
@@ -16841,6 +16849,11 @@ export interface components {
              * @description When the password was set, in milliseconds since the Unix epoch, if that is known.
              */
             password_changed?: number | null;
+            /**
+             * @description Whether the password was reported as stolen, and is refused until it is reset in the
+             *     directory.
+             */
+            password_reported?: boolean;
             /** @description Personal details. */
             person: components["schemas"]["PersonView"];
             /** @description Kerberos principals. */

@@ -1,5 +1,7 @@
 //! Tests that a node without a quorum follows a domain controller that it can reach.
 
+use std::time::UNIX_EPOCH;
+
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     cluster::{TestCluster, wait},
@@ -8,7 +10,10 @@ use posthouse_tests::{
 };
 use serde_json::json;
 
-use super::{Credentials, LEAVER_PASSWORD, TIMEOUT, start, try_all_mechanisms};
+use super::{
+    Credentials, LEAVER_PASSWORD, TIMEOUT, file_time, idle, read_until_closed, start,
+    try_all_mechanisms,
+};
 use crate::cluster::blocks::{cut_off, problems, wait_until_settled};
 
 const BRANCH: usize = 3;
@@ -34,6 +39,7 @@ fn check_blocks(lab: &AdLab, cluster: &TestCluster, dora: &Credentials) -> Resul
         Ok(())
     })?;
     wait_for_state(cluster, BRANCH, "emil", true)?;
+    let mut connection = idle(branch, "rita", LEAVER_PASSWORD)?;
     cut_off(cluster, &[BRANCH])?;
     let [worked, _] = try_all_mechanisms(branch, lab, dora)?;
     ensure!(worked.iter().any(|login| login.starts_with("Negotiate")), "{worked:?}");
@@ -45,6 +51,20 @@ fn check_blocks(lab: &AdLab, cluster: &TestCluster, dora: &Credentials) -> Resul
     let [worked, _] = try_all_mechanisms(branch, lab, dora)?;
     ensure!(worked.is_empty(), "{worked:?}");
     ensure!(problems(branch)?.contains("blocked dora@example.test (disabled in the directory)"));
+
+    let attributes = json!({ "accountExpires": file_time(UNIX_EPOCH)? });
+    let operations = [
+        AdminOp::Modify { name: "expiring".into(), attributes },
+        AdminOp::Delete { name: "deleted".into() },
+        AdminOp::SetPassword { name: "rita".into(), password: "Brand-New-2027-x".into() },
+    ];
+    change_directory(lab, &operations)?;
+    let farewell = read_until_closed(&mut connection)?;
+    ensure!(farewell.contains("the password was changed"), "{farewell}");
+    for name in ["expiring", "deleted"] {
+        wait_for_state(cluster, BRANCH, name, false)?;
+        ensure!(!branch.command(["user", "enable", name])?.status.success(), "{name}");
+    }
 
     change_directory(lab, &[AdminOp::Enable { name: "emil".into() }])?;
     wait_for_state(cluster, BRANCH, "emil", true)?;
@@ -68,7 +88,7 @@ fn node_without_quorum_blocks_users_while_they_are_disabled_in_the_directory() {
             password: Some(LEAVER_PASSWORD.into()),
             attributes: json!({}),
         };
-        lab.admin(&["dora", "emil"].map(add)).await?;
+        lab.admin(&["dora", "emil", "expiring", "deleted", "rita"].map(add)).await?;
         let ccache = lab.kinit_with(&format!("dora@{}", lab.dns_domain), LEAVER_PASSWORD).await?;
         // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {

@@ -216,7 +216,7 @@ impl List {
             let account = entry.view();
             let is_other_list = || id != self.id && self.directory.contains::<MailingList>(id);
             if matches!(account.kind, AccountKindView::Group(_)) && !is_other_list() {
-                pending.extend(account.members());
+                pending.extend(self.directory.current_members(&account));
             } else if account.state.is_in_use() && !account.primary_address().is_empty() {
                 let address = account.primary_address().to_lowercase();
                 let (name, status) = (account.display_name.to_owned(), MemberStatus::Subscribed);

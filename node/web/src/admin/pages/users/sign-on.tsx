@@ -11,6 +11,7 @@ import { useChange } from "../../../shared/parts/sharing/home";
 import { LeaverMail } from "../../parts/leaver";
 import { PasswordStrength } from "../../../shared/parts/password";
 import { Credentials } from "./credentials";
+import { DirectoryState } from "./directory-state";
 import { generatePassword } from "./generate-password";
 import { NoQuorumNotice } from "./no-quorum-notice";
 
@@ -58,7 +59,7 @@ interface SignOnForm {
 function useSignOnSection(user: User): { form: SignOnForm; set: (form: SignOnForm) => void; error: unknown } {
   const at = { id: user.id };
   const [form, set] = useState<SignOnForm>({ password: "" });
-  const { password, enabled = user.enabled, mustChange = user.must_change_password } = form;
+  const { password, enabled = user.enabled_locally, mustChange = user.must_change_password } = form;
   const mustChangeEdited = user.has_password && mustChange !== user.must_change_password;
   const save = useMutation({
     // The password comes first, so that an account is not enabled with its old password if the new one is rejected.
@@ -70,10 +71,10 @@ function useSignOnSection(user: User): { form: SignOnForm; set: (form: SignOnFor
       } else if (mustChangeEdited) {
         await api("put", "/users/{id}/must-change-password", { at, body: { must_change: mustChange } });
       }
-      if (enabled !== user.enabled) await api("put", "/users/{id}/state", { at, body: { enabled } });
+      if (enabled !== user.enabled_locally) await api("put", "/users/{id}/state", { at, body: { enabled } });
     },
   });
-  useSection(password !== "" || mustChangeEdited || enabled !== user.enabled, save.mutateAsync);
+  useSection(password !== "" || mustChangeEdited || enabled !== user.enabled_locally, save.mutateAsync);
   return { form, set, error: save.error };
 }
 
@@ -86,8 +87,9 @@ export function SignOn({ user }: { user: User }) {
   return (
     <Stack>
       <NoQuorumNotice />
-      <Switch label={t("Account enabled")} checked={form.enabled ?? user.enabled} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
+      <Switch label={user.mapped ? t("Account enabled in Posthouse") : t("Account enabled")} checked={form.enabled ?? user.enabled_locally} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
       {!user.enabled && <Text size="sm" c="dimmed">{t("Reason for disabling: {reason}", { reason: said(user.disabled_because) })}</Text>}
+      <DirectoryState user={user} />
       <LeaverMail of={{ user: user.id }} />
       {user.mapped ? (
         <Text size="sm">{t("The password is managed in the external directory. Sign-in names: {names}", { names: [...user.login_names, ...user.principals].join(", ") || "—" })}</Text>

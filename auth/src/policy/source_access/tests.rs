@@ -1,0 +1,157 @@
+use std::sync::Arc;
+
+use posthouse_directory::{SourceAttributes, SourceId, SourcePassword, new_id};
+use tempfile::TempDir;
+
+use super::*;
+use crate::{
+    BlockKind, Identity, Service,
+    directory_access::DirectoryAccess,
+    fake::{MemoryDirectory, authenticator, mapped, origin},
+};
+
+const HOUR: u64 = 3_600_000;
+
+struct Fixture {
+    fake: Arc<MemoryDirectory>,
+    auth: Authenticator,
+    anna: Arc<Account>,
+    _folder: TempDir,
+}
+
+fn actor() -> Actor {
+    Actor::System("test".to_owned())
+}
+
+impl Fixture {
+    async fn new() -> Self {
+        let fake = MemoryDirectory::new();
+        let (auth, folder) = authenticator(fake.clone()).await;
+        let anna = mapped("anna", SourceId(new_id()), "anna@AD.EXAMPLE.TEST");
+        fake.put(anna.clone());
+        Self { fake, auth, anna: Arc::new(anna), _folder: folder }
+    }
+
+    async fn store(&self, access: SourceAccess) {
+        let attributes = SourceAttributes { access, ..SourceAttributes::default() };
+        self.fake.change(actor(), attributes.set(self.anna.id)).await.unwrap();
+    }
+
+    /// Returns the record of a sync that read `set` this many milliseconds ago.
+    fn after_read(&self, set: PasswordSet, ago: u64) -> SourcePassword {
+        let known = self.auth.source_access(self.anna.id).password;
+        SourcePassword::after_read(known, set, Timestamp(self.auth.inner.now().0 - ago), false)
+    }
+
+    async fn sync(&self, set: PasswordSet, ago: u64) {
+        let password = Some(self.after_read(set, ago));
+        self.store(SourceAccess { password, missing_since: None }).await;
+    }
+
+    fn login(&self, mechanism: Mechanism, app_password: bool) -> Result<Identity, AuthError> {
+        let credential = app_password.then(|| CredentialId(new_id()));
+        let from = origin(Service::Imap, true);
+        self.auth.inner.admission.admit_account(self.anna.clone(), mechanism, &from, credential)
+    }
+
+    /// Returns whether a password, NTLM, a ticket, an app password and a passkey are admitted.
+    fn admitted(&self) -> [bool; 5] {
+        use Mechanism::{Gssapi, Ntlm, Passkey, Plain};
+        [(Plain, false), (Ntlm, false), (Gssapi, false), (Plain, true), (Passkey, false)]
+            .map(|(mechanism, app_password)| self.login(mechanism, app_password).is_ok())
+    }
+
+    fn continues(&self, identity: &Identity) -> bool {
+        self.auth.inner.validate_grant(&identity.grant).is_ok()
+    }
+}
+
+fn at(time: u64) -> PasswordSet {
+    PasswordSet::At(Timestamp(time))
+}
+
+#[tokio::test]
+async fn new_password_ends_sessions_and_tickets_but_the_first_read_does_not() {
+    let fixture = Fixture::new().await;
+    let ticket = |set_at| fixture.auth.inner.check_ticket_password(fixture.anna.id, set_at);
+    let session = fixture.login(Mechanism::Plain, false).unwrap();
+    fixture.sync(at(10), 0).await;
+    assert!(fixture.continues(&session) && ticket(Some(Timestamp(5))).is_ok());
+    fixture.sync(at(20), 0).await;
+    assert!(!fixture.continues(&session));
+    assert!(fixture.continues(&fixture.login(Mechanism::Plain, false).unwrap()));
+    assert_eq!(ticket(Some(Timestamp(10))), Err(AuthError::OutdatedTicket));
+    assert_eq!(
+        [None, Some(Timestamp(20)), Some(Timestamp(30))].map(ticket),
+        [Ok(()), Ok(()), Ok(())]
+    );
+}
+
+#[tokio::test]
+async fn session_survives_only_its_own_password_change() {
+    for (changes, survives) in [
+        (&[at(HOUR)][..], true),
+        (&[at(HOUR), at(HOUR + 1)], false),
+        (&[at(2 * HOUR)], false),
+        (&[PasswordSet::MustChange], false),
+    ] {
+        let fixture = Fixture::new().await;
+        fixture.sync(at(10), 0).await;
+        let mut session = fixture.login(Mechanism::Password, false).unwrap();
+        session.grant.own_password_change = Some(Timestamp(HOUR));
+        for set in changes {
+            fixture.sync(*set, 0).await;
+        }
+        assert_eq!(fixture.continues(&session), survives, "{changes:?}");
+    }
+}
+
+#[tokio::test]
+async fn pending_password_change_applies_before_the_sync_has_stored_it() {
+    let fixture = Fixture::new().await;
+    fixture.sync(at(10), 0).await;
+    let earlier = fixture.login(Mechanism::Plain, false).unwrap();
+    let password = fixture.after_read(at(20), 0);
+    let block =
+        fixture.auth.new_block(fixture.anna.id, BlockKind::NewPassword { password }, actor());
+    fixture.auth.blocks().merge(vec![block.clone()]).await.unwrap();
+    let later = fixture.login(Mechanism::Plain, false).unwrap();
+    assert!(!fixture.continues(&earlier) && fixture.continues(&later));
+    fixture.store(SourceAccess { password: Some(password), missing_since: None }).await;
+    fixture.fake.change(actor(), block.settle()).await.unwrap();
+    fixture.auth.blocks().remove_settled().await.unwrap();
+    assert!(!fixture.continues(&earlier) && fixture.continues(&later));
+}
+
+#[tokio::test]
+async fn missing_user_is_admitted_only_by_the_directory() {
+    let fixture = Fixture::new().await;
+    let earlier = fixture.login(Mechanism::Plain, false).unwrap();
+    let missing = |since| SourceAccess { password: None, missing_since: Some(Timestamp(since)) };
+    fixture.store(missing(1)).await;
+    assert_eq!(fixture.admitted(), [true, true, false, false, false]);
+    let later = fixture.login(Mechanism::Plain, false).unwrap();
+    assert!(!fixture.continues(&earlier) && fixture.continues(&later));
+    fixture.store(SourceAccess::default()).await;
+    assert!(fixture.continues(&earlier) && fixture.admitted() == [true; 5]);
+    fixture.store(missing(2)).await;
+    assert!(!fixture.continues(&later));
+}
+
+#[tokio::test]
+async fn reported_password_is_refused_until_no_controller_accepts_it() {
+    for (changed_ago, expected) in [
+        (None, [false, false, false, true, true]),
+        (Some(0), [true, false, true, true, true]),
+        (Some(HOUR), [true; 5]),
+    ] {
+        let fixture = Fixture::new().await;
+        fixture.sync(at(10), 0).await;
+        fixture.auth.report_password(actor(), fixture.anna.id).await.unwrap();
+        if let Some(ago) = changed_ago {
+            fixture.sync(at(20), ago).await;
+        }
+        assert_eq!(fixture.admitted(), expected, "{changed_ago:?}");
+        assert_eq!(fixture.auth.is_password_reported(fixture.anna.id), changed_ago.is_none());
+    }
+}
