@@ -401,11 +401,11 @@ impl Index {
             let [old, new] = [before.as_ref(), self.source_attributes.get(&id)]
                 .map(|attributes| attributes.map_or(&[][..], |attributes| &attributes.delegates));
             self.sharing.set_source_delegates(id, old, new);
-            let nickname = |attributes: Option<&SourceAttributes>| {
-                attributes.map(|attributes| attributes.nickname.clone())
+            let indexed = |attributes: Option<&SourceAttributes>| {
+                attributes.map(|one| (one.nickname.clone(), one.without_mailbox))
             };
-            if nickname(before.as_ref()).unwrap_or_default()
-                != nickname(self.source_attributes.get(&id)).unwrap_or_default()
+            if indexed(before.as_ref()).unwrap_or_default()
+                != indexed(self.source_attributes.get(&id)).unwrap_or_default()
                 && let Some(account) = self.entries.get(&id).and_then(AccountEntry::account)
             {
                 self.unlink(id);

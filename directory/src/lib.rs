@@ -58,6 +58,7 @@ mod source_access;
 mod source_attributes;
 mod store_site;
 mod submit;
+mod sync_omissions;
 #[cfg(test)]
 mod testing;
 mod time_range;
@@ -96,8 +97,8 @@ pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use linear_model::{LinearModel, LinearTotals, LinearWeight};
 pub use machine::{
-    BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries, proposed_at,
-    read_cluster_level,
+    BACKUP_FILE, PredictedSync, RestoredCluster, SyncDryRun, init_cluster_from_backup,
+    lost_audit_entries, proposed_at, read_cluster_level,
 };
 pub use mail_limits::{MailLimitViolations, MailLimits};
 pub use mailing_list::{
@@ -129,6 +130,10 @@ pub use source_attributes::{
     Forward, ForwardTo, SenderIdentity, SenderRestrictions, SourceAttributes,
 };
 pub use store_site::{Branch, StoreSite};
+pub use sync_omissions::{
+    ExchangeDynamicGroup, GroupProblem, SkipReason, SkippedAccount, SyncOmissions,
+    UnresolvedMembers, UnresolvedReason,
+};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};
 pub use update::DirectoryUpdate;
 pub use update_config::UpdateConfig;

@@ -11,6 +11,7 @@ mod config;
 mod context;
 mod documents;
 mod domains;
+mod dry_run;
 mod ephemerals;
 mod invites;
 mod linear_model;
@@ -45,6 +46,7 @@ pub(crate) use backup::RESTORE_ACTOR;
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries};
 pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
+pub use dry_run::{PredictedSync, SyncDryRun};
 pub(crate) use references::updated_document;
 
 pub(crate) use validate::validate_account as check_account;

@@ -32,6 +32,18 @@ impl Sid {
         parts.extend(subauthorities.iter().map(|bytes| u32::from_le_bytes(*bytes).to_string()));
         Some(Self(parts.join("-").into()))
     }
+
+    /// Returns the SID of the domain and the relative identifier (RID) within it, or `None` for a
+    /// well-known SID that belongs to no domain.
+    pub fn split_rid(&self) -> Option<(Self, u32)> {
+        let (domain, rid) = self.0.rsplit_once('-').filter(|_| self.0.starts_with("S-1-5-21-"))?;
+        Some((Self(domain.into()), rid.parse().ok()?))
+    }
+
+    /// Returns the SID of the account with this RID in the domain that `self` identifies.
+    pub fn with_rid(&self, rid: u32) -> Self {
+        Self(format!("{self}-{rid}").into())
+    }
 }
 
 impl fmt::Display for Sid {

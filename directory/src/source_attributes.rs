@@ -25,7 +25,13 @@ pub struct SourceAttributes {
     /// The users and groups that can open the account as a shared mailbox.
     #[serde(skip_serializing_if = "is_default")]
     pub delegates: Vec<AccountId>,
-    /// The `objectSid` of an Active Directory user. Kerberos and NTLM logins are mapped by it.
+    /// Whether the user exists only to administer, and has neither an address nor access to mail.
+    /// It has no effect once the account is given an address. Requires
+    /// [`Self::WITHOUT_MAILBOX_LEVEL`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub without_mailbox: bool,
+    /// The `objectSid` of an Active Directory user or group. Kerberos and NTLM logins are mapped by
+    /// it, and so are the members of groups in other forests.
     #[serde(skip_serializing_if = "is_default")]
     pub sid: Option<Sid>,
     #[serde(skip_serializing_if = "is_default")]
@@ -107,6 +113,9 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl SourceAttributes {
+    /// The cluster level from which a user can be without a mailbox.
+    pub const WITHOUT_MAILBOX_LEVEL: u32 = 68;
+
     /// Returns the change that stores these attributes. Requires level 8.
     pub fn set(&self, account: AccountId) -> Change {
         Change::put_unless_default(account, self)
@@ -157,6 +166,7 @@ mod tests {
             },
             forward: Some(Forward { to: ForwardTo::Account(id), copy: true }),
             delegates: vec![id],
+            without_mailbox: false,
             sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
             access: SourceAccess::default(),
             outranked: vec!["boss@b.test".into()],

@@ -280,7 +280,7 @@ async fn test_directory(
     let options = posthouse_sources::SourceOptions::default();
     let password = answers.bind_password.expose();
     match posthouse_sources::preview(&spec, &options, &mail_domain, password).await {
-        Ok(preview) => Ok(Json(types::PreviewResponse::from(preview)).into_response()),
+        Ok(preview) => Ok(Json(posthouse_api_types::SourcePreview::from(preview)).into_response()),
         Err(error) => {
             let (message, remedy) = (error.to_string(), error.remedy());
             let status = StatusCode::UNPROCESSABLE_ENTITY;

@@ -10,6 +10,7 @@ use posthouse_directory::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::disabled_services::check_mailbox;
 use crate::{AuthError, DisabledServices, Service, directory_access::DirectoryAccess};
 
 /// A rule that restricts services to certain networks, for one group or for all users.
@@ -148,6 +149,7 @@ impl AccessRules {
         address: IpAddr,
     ) -> Result<(), AuthError> {
         DisabledServices::of(directory, account).check(service)?;
+        check_mailbox(directory, account, service)?;
         let by = |service| self.check_service(directory, account, service, address);
         if !matches!(service, Service::Jmap | Service::ActiveSync | Service::Ews) {
             return by(service);

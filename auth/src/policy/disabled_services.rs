@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::{AccountId, Change, Document, DocumentSpace};
+use posthouse_directory::{AccountId, Change, Document, DocumentSpace, SourceAttributes};
 use serde::{Deserialize, Serialize};
 
 use crate::{AuthError, Service, directory_access::DirectoryAccess};
@@ -59,4 +59,20 @@ impl DisabledServices {
         }
         Ok(())
     }
+}
+
+/// Refuses the services that need a mailbox to an administrator who has none.
+pub(super) fn check_mailbox(
+    directory: &dyn DirectoryAccess,
+    user: AccountId,
+    service: Service,
+) -> Result<(), AuthError> {
+    let attributes = || directory.get::<SourceAttributes>(user).ok().flatten();
+    let is_refused = !matches!(service, Service::Http | Service::Ldap)
+        && attributes().is_some_and(|attributes| attributes.without_mailbox)
+        && directory.account(user).is_some_and(|account| account.addresses.is_empty());
+    if is_refused {
+        return Err(AuthError::ProtocolDisabled(service.title().to_owned()));
+    }
+    Ok(())
 }

@@ -4,9 +4,12 @@ mod account_state;
 mod dirsync;
 mod entry;
 mod mapping;
+mod members;
 mod notify;
+mod purpose;
 mod query;
 mod reader;
+mod unmapped;
 
 #[cfg(test)]
 mod tests;
@@ -14,6 +17,7 @@ mod tests;
 pub(crate) use account_state::{UnreadableStates, is_unreadable};
 pub use entry::{AttributeValues, LdapEntry, format_guid, split_extended_dn};
 pub use mapping::map_entry;
+pub(crate) use members::{OtherEntry, OtherGroup, OtherMember};
 pub(crate) use notify::ChangeListener;
 use query::{
     ATTRIBUTES, MEMBER_RANGE_SIZE, PHOTO_ATTRIBUTES, accounts_filter, changed_since,

@@ -13,6 +13,7 @@
 pub mod ad;
 mod attributes;
 mod cert_error;
+mod completion;
 mod connect;
 mod connection;
 pub mod dn;
@@ -50,7 +51,7 @@ pub use kerberos_bind::{BindMethod, KerberosBindError, try_kerberos_bind};
 pub use locate::locate_controllers;
 pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
 pub use preview::{
-    EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry,
+    EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry, preview_in,
 };
 pub use state_reader::{ReportedState, StateQuery, StateReader};
 pub use statistics::PreviewStatistic;

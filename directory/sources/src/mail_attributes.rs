@@ -1,7 +1,7 @@
 //! The mail attributes of an entry other than its addresses. Most of them come from the Exchange
 //! schema.
 
-use posthouse_directory::name::smtp_address;
+use posthouse_directory::{Sid, SkipReason, name::smtp_address};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -39,6 +39,24 @@ pub struct MailAttributes {
     pub max_send_size: Option<u64>,
     /// The value of [`Field::SiteAttribute`].
     pub site_attribute: String,
+    pub purpose: Purpose,
+    /// The SID by which the groups of other forests list this group.
+    pub group_sid: Option<Sid>,
+    /// The `targetAddress` of a contact, in lower case.
+    pub target_address: Option<String>,
+}
+
+/// What the account of a user is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    #[default]
+    Mail,
+    /// The account gets no mailbox. Only that of an administrator is synchronised at all.
+    Other(SkipReason),
+}
+
+impl Purpose {
+    pub(crate) const ADMINISTRATION: Self = Self::Other(SkipReason::Administrator);
 }
 
 /// The Exchange mailbox type.
@@ -111,6 +129,10 @@ impl MailAttributes {
             mailbox: if shared { MailboxType::Shared } else { MailboxType::User },
             delegates: delegates.into_iter().filter_map(member).take(MAX_LIST_ENTRIES).collect(),
             site_attribute: attributes::field_text(entry, options, Field::SiteAttribute).to_owned(),
+            purpose: match attributes::matches_rule(entry, options, Field::NoMailbox) {
+                true => Purpose::ADMINISTRATION,
+                false => Purpose::Mail,
+            },
             ..Self::default()
         }
     }
@@ -177,6 +199,8 @@ impl MailAttributes {
             mailbox: if linked { MailboxType::Linked } else { facts.mailbox },
             quota: size_limit(entry, "mdboverhardquotalimit").filter(|_| own_limits),
             max_send_size: size_limit(entry, "submissioncontlength"),
+            group_sid: entry.bytes("objectsid").filter(|_| is_group).and_then(Sid::from_bytes),
+            target_address: contact_target(entry),
             ..facts
         }
     }
@@ -227,6 +251,11 @@ fn forward_target(entry: &LdapEntry) -> Option<ForwardTarget> {
     };
     let address = smtp_address(address)?;
     address.contains('@').then(|| ForwardTarget::Address(address.trim().to_owned()))
+}
+
+fn contact_target(entry: &LdapEntry) -> Option<String> {
+    let address = smtp_address(entry.text("targetaddress"))?;
+    (entry.has_class("contact") && address.contains('@')).then(|| address.trim().to_lowercase())
 }
 
 /// Converts a limit in kilobytes to bytes. Exchange uses -1 or the maximum integer for unlimited.

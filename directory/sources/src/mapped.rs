@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{PasswordSet, Person, ResourceInfo, Sid};
+use posthouse_directory::{AccountId, PasswordSet, Person, ResourceInfo, Sid};
 use serde::{Deserialize, Serialize};
 
-pub use crate::mail_attributes::{ForwardTarget, MailAttributes, MailboxType};
+pub use crate::mail_attributes::{ForwardTarget, MailAttributes, MailboxType, Purpose};
 
 /// A mapped directory entry. [`EntryHeader`] decodes its leading fields, so their order matters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +91,14 @@ pub enum MemberRef {
     Dn(String),
     /// A user's login name, in lower case.
     Login(String),
+    /// An account that this source does not provide, such as a user of another forest.
+    Account(AccountId),
+}
+
+impl MemberRef {
+    pub(crate) fn account(&self) -> Option<AccountId> {
+        if let Self::Account(id) = self { Some(*id) } else { None }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ mod removals;
 mod username;
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     time::Duration,
 };
 
@@ -176,6 +176,8 @@ pub struct SyncPlan {
     /// a removed member. The caller must read them and plan again.
     pub(crate) competitors: Vec<ListedEntry>,
     pub(crate) unreadable_states: UnreadableStates,
+    /// The number of addresses that were omitted, for each domain that is not hosted.
+    pub skipped_domains: BTreeMap<String, usize>,
     pub warnings: Vec<String>,
 }
 
@@ -437,7 +439,9 @@ impl<'a> MemberResolver<'a> {
                 (is_group || config.mail_attributes).then(|| list.get(found.index)).flatten();
             entry.is_some_and(|entry| match &entry.kind {
                 MappedKind::Group { members, .. }
-                    if members.iter().any(|member| !matches!(member, MemberRef::Key(_))) =>
+                    if members
+                        .iter()
+                        .any(|member| matches!(member, MemberRef::Dn(_) | MemberRef::Login(_))) =>
                 {
                     true
                 }
@@ -478,6 +482,7 @@ impl<'a> MemberResolver<'a> {
             MemberRef::Key(key) => Some(key.as_slice()),
             MemberRef::Dn(dn) => self.by_dn.get(dn).copied(),
             MemberRef::Login(name) => self.by_login.get(name.as_str()).copied(),
+            MemberRef::Account(_) => None,
         }
     }
 
@@ -601,12 +606,13 @@ impl AccountBuilder<'_> {
                 },
                 ..info.clone()
             }),
-            MappedKind::Group { .. } => AccountKind::Group(GroupInfo {
+            MappedKind::Group { members, .. } => AccountKind::Group(GroupInfo {
                 members: self
                     .members
                     .member_keys(entry)
                     .into_iter()
                     .filter_map(|key| self.ids.get(key).copied())
+                    .chain(members.iter().filter_map(MemberRef::account))
                     .collect(),
                 rights: match before.map(|b| &b.kind) {
                     Some(AccountKind::Group(group)) => group.rights,

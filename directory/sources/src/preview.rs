@@ -1,17 +1,21 @@
 //! Previews the mapping of a source without writing anything.
 
+mod outcome;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, SourceSpec, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Directory, Domain, SourceSpec,
+    SyncConflict, SyncDryRun, SyncOmissions, new_id,
 };
 
 use crate::{
     SourceError,
     ad::LdapEntry,
+    completion::{self, ClusterAccounts, Completion},
     error::catch_panic,
-    mapped::MappedEntry,
+    mapped::{MappedEntry, Purpose},
     options::{
         EffectiveOptions, EntryRule, FIELDS, Field, SourceOptions, format_key, split_time_format,
     },
@@ -34,6 +38,8 @@ const PREVIEW_TIMEOUT: Duration = Duration::from_secs(300);
 pub struct SyncPreview {
     /// The server that responded, as `host:port`.
     pub controller: String,
+    /// The domain into which the accounts would be mapped.
+    pub mail_domain: String,
     /// The NetBIOS name of the domain.
     pub netbios: String,
     /// The search base.
@@ -44,8 +50,11 @@ pub struct SyncPreview {
     pub disabled: usize,
     /// Further counts, mostly by mail attribute.
     pub statistics: Vec<PreviewStatistic>,
-    /// The first entries, sorted by kind (users first) and name.
+    /// The first entries: those with a conflict, then the others by kind (users first) and name.
     pub entries: Vec<PreviewRow>,
+    /// The first name and address conflicts that a sync would cause.
+    pub conflicts: Vec<SyncConflict>,
+    pub omissions: SyncOmissions,
     pub warnings: Vec<String>,
 }
 
@@ -62,8 +71,10 @@ pub struct PreviewRow {
     pub dn: String,
     /// The entry's key, formatted as the directory's tools display it.
     pub key: String,
-    /// Whether the account is disabled in the directory.
+    /// Whether the account would be disabled.
     pub disabled: bool,
+    /// Whether the account would lack a name or address that the directory gives it.
+    pub has_conflict: bool,
 }
 
 /// The attribute values of one entry and the result of mapping them.
@@ -94,14 +105,45 @@ pub struct FieldPreview {
     pub values: Vec<String>,
 }
 
-/// Reads a source and shows what would be mapped into `mail_domain`. It writes nothing.
+/// Reads a source and shows what would be mapped into `mail_domain` of a cluster that has not been
+/// set up yet. It writes nothing.
 pub async fn preview(
     spec: &SourceSpec,
     options: &SourceOptions,
     mail_domain: &str,
     password: &str,
 ) -> Result<SyncPreview, SourceError> {
-    with_timeout(spec, read_preview(spec, options, mail_domain, password)).await
+    let options = validated(spec, options)?;
+    let dry_run = SyncDryRun::in_new_domain(Domain {
+        id: spec.domain,
+        name: mail_domain.to_owned(),
+        aliases: Vec::new(),
+        primary: true,
+        description: String::new(),
+    });
+    let accounts = ClusterAccounts::none(spec, &options, mail_domain);
+    with_timeout(spec, read_preview(spec, &options, (accounts, dry_run), password)).await
+}
+
+/// Reads a source and shows what a sync would make of it, given the accounts and domains that
+/// `directory` has. It writes nothing.
+pub async fn preview_in(
+    directory: &Directory,
+    spec: &SourceSpec,
+    options: &SourceOptions,
+    password: &str,
+) -> Result<SyncPreview, SourceError> {
+    let options = validated(spec, options)?;
+    let cluster =
+        (ClusterAccounts::of(directory, spec, &options), SyncDryRun::in_directory(directory));
+    let mut preview = with_timeout(spec, read_preview(spec, &options, cluster, password)).await?;
+    preview.omissions.remove_remedied(directory);
+    Ok(preview)
+}
+
+fn validated(spec: &SourceSpec, options: &SourceOptions) -> Result<EffectiveOptions, SourceError> {
+    options.validate(spec.kind)?;
+    Ok(EffectiveOptions::new(spec.kind, options.clone()))
 }
 
 /// Reads one entry by login name, address, name or DN, and shows how it would be mapped. Returns
@@ -151,8 +193,7 @@ async fn read_entry(
     password: &str,
     name: &str,
 ) -> Result<Option<EntryPreview>, SourceError> {
-    options.validate(spec.kind)?;
-    let options = EffectiveOptions::new(spec.kind, options.clone());
+    let options = validated(spec, options)?;
     let mut reader = SourceReader::open(spec, &options, password, None).await?;
     let Some((entry, mapped)) = reader.find(name).await? else { return Ok(None) };
     let mut preview = EntryPreview {
@@ -166,17 +207,25 @@ async fn read_entry(
             if let crate::mapped::MappedKind::Group { members, .. } = &mapped.kind {
                 preview.members = members.len();
             }
+            if let Purpose::Other(reason) = mapped.mail.purpose {
+                let reason = reason.label();
+                preview.warnings.push(format!("the entry gets no new mailbox ({reason})"));
+            }
             let selected =
                 options.selected_keys().is_none_or(|selected| selected.contains(&mapped.key));
             let plan = plan_preview(
                 spec,
                 &options,
                 &reader,
-                mail_domain,
+                &ClusterAccounts::none(spec, &options, mail_domain),
                 [mapped].into_iter().collect(),
                 true,
             );
             preview.warnings.extend(plan.warnings.iter().cloned());
+            let skipped = plan.skipped_domains.keys();
+            preview.warnings.extend(skipped.map(|domain| {
+                format!("addresses in {domain} are skipped unless that domain is hosted here")
+            }));
             if !selected {
                 let text = "the entry is not selected; it is mapped only if it is a member of a \
                             selected group";
@@ -232,7 +281,7 @@ pub(crate) fn plan_preview(
     spec: &SourceSpec,
     options: &EffectiveOptions,
     reader: &SourceReader,
-    mail_domain: &str,
+    accounts: &ClusterAccounts<'_>,
     entries: PackedList<MappedEntry>,
     ignore_selection: bool,
 ) -> SyncPlan {
@@ -244,8 +293,8 @@ pub(crate) fn plan_preview(
         netbios: reader.netbios().to_owned(),
         selected: if ignore_selection { None } else { options.selected_keys() },
         verified_deleted: Default::default(),
-        mail_domains: [mail_domain.to_lowercase()].into(),
-        domain_aliases: Default::default(),
+        mail_domains: accounts.hosted_domains.clone(),
+        domain_aliases: accounts.domain_aliases.clone(),
         store: None,
         removal_threshold_percent: spec.removal_threshold_percent,
         removals_confirmed: false,
@@ -260,60 +309,35 @@ pub(crate) fn plan_preview(
 
 async fn read_preview(
     spec: &SourceSpec,
-    options: &SourceOptions,
-    mail_domain: &str,
+    options: &EffectiveOptions,
+    (accounts, dry_run): (ClusterAccounts<'_>, SyncDryRun),
     password: &str,
 ) -> Result<SyncPreview, SourceError> {
-    options.validate(spec.kind)?;
-    let options = EffectiveOptions::new(spec.kind, options.clone());
-    let mut reader = SourceReader::open(spec, &options, password, None).await?;
-    let entries = reader.read_all().await?;
-    let mail_domain = mail_domain.to_lowercase();
-    let (statistics, conflicts) = collect_statistics(&entries.mapped, &mail_domain);
-    let plan = plan_preview(spec, &options, &reader, &mail_domain, entries.mapped, false);
-    let mut warnings = entries.warnings;
-    warnings.truncate(MAX_LISTED);
-    warnings.extend(conflicts);
-    warnings.extend(plan.warnings);
-    let (mut counts, mut disabled, mut entries) = (BTreeMap::new(), 0, Vec::new());
-    for account in plan.changed.drain() {
-        if let Some(kind) = plan::plural_label(&account.kind) {
-            *counts.entry(kind).or_default() += 1;
-        }
-        disabled += usize::from(account.state != AccountState::Enabled);
-        entries.push(preview_row(&account, &mail_domain, spec));
-        if entries.len() >= 10 * MAX_LISTED {
-            sort_and_truncate(&mut entries);
-        }
-    }
-    sort_and_truncate(&mut entries);
-    if !counts.contains_key("users") {
-        warnings.push(
-            "no users were found: check the search base, the filter, and that the bind account \
-             may read the users"
-                .into(),
-        );
-    }
-    Ok(SyncPreview {
+    let mut reader = SourceReader::open(spec, options, password, None).await?;
+    let mut read = reader.read_all().await?;
+    let mut completion = Completion::new(accounts);
+    let entries = completion.complete(&mut reader, read.mapped).await?;
+    let mail_domain = completion.accounts.mail_domain.clone();
+    let (statistics, duplicates) = collect_statistics(&entries, &mail_domain);
+    let mut plan = plan_preview(spec, options, &reader, &completion.accounts, entries, false);
+    read.warnings.truncate(MAX_LISTED);
+    let mut preview = SyncPreview {
         controller: reader.controller().to_string(),
+        mail_domain,
         netbios: reader.netbios().to_owned(),
         base: reader.base(),
-        counts,
-        disabled,
         statistics,
-        entries,
-        warnings,
-    })
-}
-
-/// Keeps only the rows that the preview lists.
-fn sort_and_truncate(entries: &mut Vec<PreviewRow>) {
-    entries.sort_by(|a, b| (kind_order(a.kind), &a.name).cmp(&(kind_order(b.kind), &b.name)));
-    entries.truncate(MAX_LISTED);
-}
-
-fn kind_order(kind: &str) -> usize {
-    ["user", "group", "resource", "contact"].iter().position(|k| *k == kind).unwrap_or(4)
+        warnings: [read.warnings, duplicates, std::mem::take(&mut plan.warnings)].concat(),
+        ..SyncPreview::default()
+    };
+    let mut omissions = outcome::omissions(&plan, &completion.notes);
+    omissions.dynamic_groups = completion::read_dynamic_groups(&mut reader).await?;
+    if let SourceReader::ActiveDirectory(reader) = &mut reader {
+        omissions.skipped_accounts.extend(reader.read_system_accounts().await?);
+    }
+    preview.omissions = omissions.into_bounded();
+    preview.add_accounts(spec, plan, &dry_run);
+    Ok(preview)
 }
 
 fn preview_row(account: &Account, mail_domain: &str, spec: &SourceSpec) -> PreviewRow {
@@ -335,5 +359,6 @@ fn preview_row(account: &Account, mail_domain: &str, spec: &SourceSpec) -> Previ
         dn,
         key,
         disabled: account.state != AccountState::Enabled,
+        has_conflict: false,
     }
 }

@@ -3,6 +3,7 @@
 
 mod apply;
 mod cycle;
+mod indirect;
 mod listing;
 mod notify;
 mod placement;
@@ -95,6 +96,7 @@ struct SyncState {
     /// When the sync first used a different server than before.
     failover_at: Option<Instant>,
     ignored: listing::IgnoredEntries,
+    indirect: indirect::IndirectState,
     /// The keys of the accounts whose mail attributes refer to unknown accounts.
     unresolved: HashSet<Vec<u8>>,
     /// The unresolved accounts that must be read again because new accounts have appeared since.
@@ -199,6 +201,7 @@ impl Syncer {
         let mut state = slot.state.lock().await;
         // A manual sync must detect every difference, so it forces a key listing.
         (state.last_listing, state.needs_listing) = (None, true);
+        state.indirect.hurry();
         self.inner.run_sync(&spec, &slot, &mut state).await.map_err(|e| e.explain())?;
         Ok(slot.status.lock().clone())
     }
@@ -285,6 +288,8 @@ impl SyncerInner {
         for slot in self.slots.lock().values() {
             if let Ok(mut state) = slot.state.try_lock() {
                 state.last_listing = None;
+                state.ignored.clear();
+                state.indirect = indirect::IndirectState::default();
             }
         }
     }

@@ -5,6 +5,8 @@ use posthouse_directory::{Account, AccountKind, AccountState, Person, SourceSpec
 
 use crate::{
     SourceError,
+    completion::{ClusterAccounts, Completion},
+    mapped::Purpose,
     options::{EffectiveOptions, SourceOptions},
     preview::{plan_preview, with_timeout},
     reader::SourceReader,
@@ -55,9 +57,22 @@ async fn read(
     let options = EffectiveOptions::new(spec.kind, options.clone());
     let mut reader = SourceReader::open(spec, &options, password, None).await?;
     let entries = reader.read_all().await?;
-    let plan = plan_preview(spec, &options, &reader, mail_domain, entries.mapped, false);
+    let mut completion = Completion::new(ClusterAccounts::none(spec, &options, mail_domain));
+    let mapped = completion.complete(&mut reader, entries.mapped).await?;
+    let users = mapped.drain().filter(|entry| entry.mail.purpose == Purpose::Mail).collect();
+    let plan = plan_preview(spec, &options, &reader, &completion.accounts, users, false);
     let mut result = ImportableUsers { warnings: entries.warnings, ..ImportableUsers::default() };
     result.warnings.extend(plan.warnings);
+    let skipped = completion.notes.into_values().filter_map(|note| note.skipped);
+    let mut skipped: Vec<_> =
+        skipped.map(|one| format!("{} is skipped ({})", one.name, one.reason.label())).collect();
+    skipped.sort_unstable();
+    result.warnings.append(&mut skipped);
+    result.warnings.extend(
+        plan.skipped_domains
+            .iter()
+            .map(|(domain, count)| format!("{count} addresses in {domain} are skipped")),
+    );
     for account in plan.changed.drain() {
         let enabled = account.state == AccountState::Enabled;
         let Some(candidate) = to_candidate(account) else { continue };

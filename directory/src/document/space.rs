@@ -255,6 +255,8 @@ document_spaces! {
     WorkingHours: "working hours", "working hours setting", 63, Account;
     /// The [`crate::AccountStates`] of a mapped account. Key: account.
     AccountStates: "account states", "account state", 68, Account;
+    /// The [`crate::SyncOmissions`] of a source. Key: source.
+    SyncOmissions: "sync omissions", "list of skipped directory entries", 68, Source;
 }
 
 impl DocumentSpace {
@@ -275,7 +277,7 @@ impl DocumentSpace {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress)
-            || matches!(self, Self::QuarantineSummaryMark)
+            || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own

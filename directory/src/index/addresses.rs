@@ -28,7 +28,9 @@ pub(super) fn qualified_addresses(account: &Account, index: &Index) -> Vec<Strin
     let has_name_address = match account.kind {
         AccountKind::User(_) if is_mapped(account) => {
             let is_valid = name::local(&account.name).is_some();
-            is_valid && !index.is_assigned(account.domain, &account.name)
+            let is_without_mailbox = account.addresses.is_empty()
+                && index.source_attributes(account.id).is_some_and(|one| one.without_mailbox);
+            is_valid && !is_without_mailbox && !index.is_assigned(account.domain, &account.name)
         }
         AccountKind::User(_) => name::local(&account.name).is_some(),
         AccountKind::Alias(_) => !name::is_wildcard(&account.name),

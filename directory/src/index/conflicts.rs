@@ -77,7 +77,10 @@ impl Index {
             true => format!("{name} is disabled as {} because of a conflict", account.name),
             false => format!("{name} has a conflict"),
         };
-        message += &format!(": {}", collision.problems.join("; "));
+        // A name that is also listed as an address conflicts twice.
+        let mut problems = collision.problems.clone();
+        problems.dedup();
+        message += &format!(": {}", problems.join("; "));
         let is_user = matches!(account.kind, AccountKindView::User(_));
         let remedy = match self.former_user_named(account.domain, name).filter(|_| is_user) {
             Some(former) => former_user_remedy(&former),

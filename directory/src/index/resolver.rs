@@ -6,8 +6,10 @@
 //! has a mailbox. An alias `anna` that expands to `anna` and `bob` therefore delivers a copy to
 //! each, and no loop loses mail.
 //!
-//! Groups are expanded in `distribution_list`, and mail for leavers is routed in `leaver`.
+//! Groups are expanded in `distribution_list`, mail for contacts is routed in `contact`, and mail
+//! for leavers in `leaver`.
 
+mod contact;
 mod distribution_list;
 mod leaver;
 #[cfg(test)]
@@ -344,24 +346,6 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    fn deliver_to_contact(&mut self, address: &str, account: &AccountView<'_>) {
-        let external = account.raw_addresses.iter().find_map(|a| {
-            match parse_address(a, account.domain, self.index) {
-                Some(ParsedAddress::External(address)) => Some(address),
-                _ => None,
-            }
-        });
-        match external {
-            Some(to) => {
-                self.trace(address, format!("contact {} → {to}", account.name));
-                if !self.flags.local_only {
-                    self.add(DeliveryTarget::Remote(to));
-                }
-            }
-            None => self.trace(address, format!("contact {} has no address", account.name)),
-        }
-    }
-
     /// Delivers to the administrators, so that mail for a role address ([`name::is_role`]) is read
     /// even if no recipient is configured.
     fn deliver_to_administrators(&mut self, domain: DomainId, local: &str) {
@@ -370,7 +354,8 @@ impl<'a> Resolver<'a> {
             &address,
             "no alias or user has this address; mail goes to the administrators".into(),
         );
-        for id in self.index.administrators() {
+        let index = self.index;
+        for id in index.administrators().into_iter().filter(|id| !index.is_without_mailbox(*id)) {
             self.add(DeliveryTarget::Mailbox(id));
         }
     }

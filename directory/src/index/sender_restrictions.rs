@@ -13,6 +13,12 @@ impl Index {
         self.source_attributes.get(&account)
     }
 
+    /// See [`SourceAttributes::without_mailbox`].
+    pub(crate) fn is_without_mailbox(&self, account: AccountId) -> bool {
+        self.source_attributes(account).is_some_and(|attributes| attributes.without_mailbox)
+            && self.view(account).is_some_and(|account| account.raw_addresses.is_empty())
+    }
+
     pub(crate) fn all_source_attributes(&self) -> &HashMap<AccountId, SourceAttributes> {
         &self.source_attributes
     }

@@ -2,6 +2,8 @@
 //! that account, instead of failing the batch. Such an account is called degraded, and is retried
 //! when a name or address becomes free.
 
+mod addresses;
+
 use std::collections::BTreeMap;
 
 use rusqlite::{OptionalExtension, params};
@@ -146,6 +148,7 @@ impl CommandContext<'_> {
             self.assign_store(&mut account, None)?;
         }
         self.drop_conflicts(&mut account, &assigned, &mut problems)?;
+        self.reclaim_from_groups(before.as_ref(), &account, &assigned)?;
         self.write_account(before.as_ref(), account)?;
         if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
             self.report_shadowed_users(&assigned, incoming.id)?;
@@ -204,7 +207,7 @@ impl CommandContext<'_> {
         let claim = Claim { space, key: mail_key(account.domain, &account.name) };
         match rows::claimant(self.db, &claim)? {
             Some(owner) if owner != account.id => {
-                Ok(Some(self.conflict_error(account, &claim, owner)?.to_string()))
+                Ok(Some(self.conflict_text(account, &claim, owner)?))
             }
             _ => Ok(None),
         }
@@ -216,17 +219,19 @@ impl CommandContext<'_> {
         let known = rows::extra_addresses(self.db, account.id)?;
         let mut extra = known.clone();
         let has_name_claims = metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS;
-        if let Some(old) = renamed_from(before, account) {
+        if let Some(old) = renamed_from(before, account)
+            && self.had_name_address(before)?
+        {
             let address = (old.domain, old.name.clone());
             if !has_name_claims || self.assigned_owner(&address, account.id)?.is_none() {
                 extra.push(qualified_name(self.db, &old)?);
             }
         }
         let first = before.addresses.first();
-        if matches!(account.kind, AccountKind::User(_))
-            && first != account.addresses.first()
+        if first != account.addresses.first()
             && let Some(old) = first
             && !account.addresses.contains(old)
+            && self.keeps_former_address(account, old)?
         {
             extra.push(old.clone());
         }
@@ -299,7 +304,7 @@ impl CommandContext<'_> {
             {
                 continue;
             }
-            problems.push(self.conflict_error(account, &claim, owner)?.to_string());
+            problems.push(self.conflict_text(account, &claim, owner)?);
             let domain = account.domain;
             match (&claim.space, &mut account.kind) {
                 (ClaimSpace::Login, AccountKind::User(user)) => {
@@ -329,7 +334,7 @@ impl CommandContext<'_> {
                 && !self.require_account(owner)?.state.is_in_use();
             if !has_priority || !self.reclaim_address(owner, &mail, account)? {
                 let claim = Claim { space: ClaimSpace::UserName, key };
-                problems.push(self.conflict_error(account, &claim, owner)?.to_string());
+                problems.push(self.conflict_text(account, &claim, owner)?);
             }
         }
         Ok(())
@@ -372,7 +377,7 @@ impl CommandContext<'_> {
                 continue;
             }
             if let Some(owner) = self.assigned_owner(address, id)? {
-                let problem = self.conflict_error(&shadowed, &claim, owner)?.to_string();
+                let problem = self.conflict_text(&shadowed, &claim, owner)?;
                 self.record_problems(&shadowed, vec![problem])?;
             }
         }
@@ -414,7 +419,8 @@ impl CommandContext<'_> {
             && !before.state.is_in_use()
             && !before.state.is_disabled_locally(&self.known_problems(owner)?)
             && claimant.state.is_in_use();
-        if extra.len() == known && !(has_left && before.addresses.iter().any(is_claimed)) {
+        let yields = has_left || self.contact_yields(&before, claimant)?;
+        if extra.len() == known && !(yields && before.addresses.iter().any(is_claimed)) {
             return Ok(false);
         }
         let mut account = before.clone();

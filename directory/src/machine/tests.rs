@@ -12,6 +12,7 @@ mod audit;
 mod bayes;
 mod cluster;
 mod conflicts;
+mod groups;
 mod moves;
 mod names;
 mod references;

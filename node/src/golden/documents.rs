@@ -88,6 +88,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::MessageRemoval => vec![json::<directory::MessageRemoval>("")],
         DocumentSpace::RemovalProgress => vec![json::<directory::RemovalProgress>("")],
         DocumentSpace::QuarantineSummaryMark => vec![json::<directory::QuarantineSummaryMark>("")],
+        DocumentSpace::SyncOmissions => vec![json::<directory::SyncOmissions>("")],
         DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],
         DocumentSpace::FloatingAddress => vec![json::<directory::FloatingAddresses>("")],
         DocumentSpace::ServiceOverride => vec![json::<directory::ServiceOverride>("")],

@@ -27,3 +27,4 @@ mod remote_storage;
 mod renamed_branch;
 mod resolver;
 mod tickets;
+mod whole_groups;

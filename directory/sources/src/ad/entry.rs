@@ -61,6 +61,10 @@ impl LdapEntry {
         self.attributes.get(name)?.first().map(Vec::as_slice)
     }
 
+    pub(crate) fn has_class(&self, class: &str) -> bool {
+        self.texts("objectclass").any(|text| text.eq_ignore_ascii_case(class))
+    }
+
     /// Returns the objectGUID in its stored byte order.
     pub fn guid(&self) -> Option<[u8; 16]> {
         self.bytes("objectguid")?.try_into().ok()

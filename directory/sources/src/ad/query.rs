@@ -12,6 +12,9 @@ pub(crate) const ATTRIBUTES: &[&str] = &[
     "sAMAccountName",
     "userPrincipalName",
     "userAccountControl",
+    "primaryGroupID",
+    "servicePrincipalName",
+    "adminCount",
     "accountExpires",
     "pwdLastSet",
     "whenChanged",
@@ -43,9 +46,12 @@ pub(crate) const MEMBER_RANGE_SIZE: u32 = 1_500;
 
 /// Matches the sAMAccountType of ordinary users (SAM_NORMAL_USER_ACCOUNT, MS-SAMR §2.2.1.9), which
 /// excludes computers and trusts.
-const NORMAL_USER: &str = "(sAMAccountType=805306368)";
+pub(super) const NORMAL_USER: &str = "(sAMAccountType=805306368)";
 /// Excludes system accounts such as krbtgt and the built-in groups.
 const NOT_CRITICAL: &str = "(!(isCriticalSystemObject=TRUE))";
+/// Matches the groups that are mapped. A built-in group is mapped only if it has an address.
+pub(super) const GROUPS: &str =
+    "(&(objectCategory=group)(|(!(isCriticalSystemObject=TRUE))(mail=*)))";
 
 /// Returns the filter for groups, contacts and the users that match `user_filter`.
 ///
@@ -62,7 +68,7 @@ pub(crate) fn accounts_filter(user_filter: &str) -> Result<String, SourceError> 
         ldap3::parse_filter(user_filter).map_err(|_| bad())?;
     }
     Ok(format!(
-        "(|(&{NORMAL_USER}{NOT_CRITICAL}{user_filter})(&(objectCategory=group){NOT_CRITICAL})\
+        "(|(&{NORMAL_USER}{NOT_CRITICAL}{user_filter}){GROUPS}\
          (&(objectCategory=person)(objectClass=contact)))"
     ))
 }
@@ -81,7 +87,7 @@ pub(crate) fn photos_filter(filter: &str) -> String {
 pub(crate) fn groups_of_filter<'a>(members: impl IntoIterator<Item = &'a str>) -> String {
     let any: String =
         members.into_iter().map(|dn| format!("(member={})", ldap3::ldap_escape(dn))).collect();
-    format!("(&(objectCategory=group){NOT_CRITICAL}(|{any}))")
+    format!("(&{GROUPS}(|{any}))")
 }
 
 /// Returns a filter for the entries deleted after `usn`.

@@ -7,6 +7,9 @@ use posthouse_directory::{Person, SourceSpec};
 use super::{
     self as ad, LdapEntry, UnreadableStates, account_state,
     dirsync::{self, DirSyncDelta},
+    members::Memberships,
+    purpose,
+    query::GROUPS,
 };
 use crate::{
     SourceError, Watermark,
@@ -22,20 +25,22 @@ use crate::{
     x500,
 };
 
-const PAGE_SIZE: i32 = 500;
+pub(super) const PAGE_SIZE: i32 = 500;
 /// The page size when only keys are requested, which is the server's limit (MaxPageSize).
 const KEYS_PAGE_SIZE: i32 = 1_000;
 const PHOTO_PAGE_SIZE: i32 = 50;
 /// The maximum number of accounts named in one filter. If more accounts are new, all groups are
 /// read again instead of searching by member.
-const MAX_FILTER_TERMS: usize = 50;
+pub(super) const MAX_FILTER_TERMS: usize = 50;
 
 /// A bound connection to a domain controller, with the state of the current sync.
 pub(crate) struct AdReader {
     pub(crate) connection: LdapConnection,
     server: ServerInfo,
-    options: EffectiveOptions,
+    pub(super) options: EffectiveOptions,
     filter: String,
+    pub(super) bind_name: String,
+    pub(super) memberships: Memberships,
     config_hash: u64,
     /// The changes that DirSync reported for this sync, or `None` if update sequence numbers are
     /// used.
@@ -79,6 +84,8 @@ impl AdReader {
             server: ServerInfo::default(),
             options,
             filter,
+            bind_name: spec.bind_name.clone(),
+            memberships: Memberships::default(),
             config_hash,
             delta: None,
             same_database: false,
@@ -256,7 +263,9 @@ impl AdReader {
 
     pub(crate) async fn read_all(&mut self) -> Result<MappedEntries, SourceError> {
         let filter = self.filter.clone();
-        self.search_accounts(&filter).await
+        let entries = self.search_accounts(&filter).await?;
+        self.memberships.has_all_users = true;
+        Ok(entries)
     }
 
     /// Reads the accounts that changed after `usn`.
@@ -276,10 +285,12 @@ impl AdReader {
         &mut self,
         members: &[&str],
     ) -> Result<MappedEntries, SourceError> {
-        let filter = if members.len() > MAX_FILTER_TERMS {
-            "(&(objectCategory=group)(!(isCriticalSystemObject=TRUE)))".to_owned()
+        let primary_groups = self.memberships.primary_group_terms();
+        let filter = if members.len().max(primary_groups.len()) > MAX_FILTER_TERMS {
+            GROUPS.to_owned()
         } else {
-            ad::groups_of_filter(members.iter().copied())
+            let listing = ad::groups_of_filter(members.iter().copied());
+            format!("(&{GROUPS}(|{listing}{}))", primary_groups.concat())
         };
         self.search_accounts(&filter).await
     }
@@ -299,7 +310,6 @@ impl AdReader {
         // Groups whose members do not fit in one response are completed after the search.
         let mut unfinished = Vec::new();
         let mut too_many = false;
-        let options = self.options.clone();
         let (controls, attributes) = ([ad::extended_dn_control()], self.requested_attributes());
         let attributes: Vec<_> = attributes.iter().map(String::as_str).collect();
         let search = SearchParams {
@@ -315,7 +325,14 @@ impl AdReader {
                 match entry.next_member_range {
                     _ if too_many => {}
                     Some(_) => unfinished.push(entry),
-                    None => entries.push(ad::map_entry(&entry, &options)),
+                    None => {
+                        self.memberships.record(&entry, &self.server.naming_context);
+                        entries.push(purpose::map_with_purpose(
+                            &entry,
+                            &self.options,
+                            &self.bind_name,
+                        ));
+                    }
                 }
             })
             .await?;
@@ -324,13 +341,17 @@ impl AdReader {
         }
         for mut entry in unfinished {
             self.read_remaining_members(&mut entry).await?;
+            self.memberships.record(&entry, &self.server.naming_context);
             entries.push(ad::map_entry(&entry, &self.options));
         }
         Ok(())
     }
 
     /// Reads the remaining members of a large group by ranged retrieval.
-    async fn read_remaining_members(&mut self, entry: &mut LdapEntry) -> Result<(), SourceError> {
+    pub(super) async fn read_remaining_members(
+        &mut self,
+        entry: &mut LdapEntry,
+    ) -> Result<(), SourceError> {
         while let Some(start) = entry.next_member_range.take() {
             let have = entry.attributes.get("member").map_or(0, Vec::len);
             if have > MAX_MEMBERS {
@@ -523,7 +544,7 @@ impl AdReader {
         self.connection.search(search, PAGE_SIZE, |entry| _ = found.get_or_insert(entry)).await?;
         let Some(mut entry) = found else { return Ok(None) };
         self.read_remaining_members(&mut entry).await?;
-        let mapped = ad::map_entry(&entry, &self.options);
+        let mapped = purpose::map_with_purpose(&entry, &self.options, &self.bind_name);
         Ok(Some((entry, mapped)))
     }
 

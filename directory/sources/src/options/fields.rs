@@ -41,12 +41,16 @@ pub enum Field {
     Shared,
     Delegates,
     SiteAttribute,
+    NoMailbox,
 }
 
 impl Field {
     /// Returns whether the field lists rules such as `attribute=value` rather than attributes.
     pub(crate) const fn is_rule(self) -> bool {
-        matches!(self, Self::Disabled | Self::Resource | Self::Hidden | Self::Shared)
+        matches!(
+            self,
+            Self::Disabled | Self::Resource | Self::Hidden | Self::Shared | Self::NoMailbox
+        )
     }
 
     /// Returns the cluster level from which the field can be stored.
@@ -100,7 +104,8 @@ impl FieldRow {
     pub const fn is_editable(&self, kind: SourceKind) -> bool {
         match kind {
             SourceKind::ActiveDirectory => {
-                !self.active_directory.is_empty() || matches!(self.field, Field::SiteAttribute)
+                !self.active_directory.is_empty()
+                    || matches!(self.field, Field::SiteAttribute | Field::NoMailbox)
             }
             SourceKind::OpenDirectory | SourceKind::Ldap => true,
             SourceKind::Scim => false,
@@ -230,6 +235,9 @@ fields! {
     Delegates "delegates" "users and groups with access to a shared mailbox, as distinguished names"
         ad ["msExchDelegateListLink"] od [] ldap []
     SiteAttribute "site_attribute" "custom attribute for site rules, such as `l` or `extensionAttribute1`"
+        ad [] od [] ldap []
+    NoMailbox "no_mailbox" "rules that identify administrator accounts, which get no mailbox; same \
+        syntax as `disabled`"
         ad [] od [] ldap []
 }
 

@@ -16,8 +16,6 @@ pub(super) struct EntryPlanner<'a> {
     precedence: AddressPrecedence<'a>,
     previous: &'a KnownAccounts,
     plan: &'a mut SyncPlan,
-    /// The number of addresses that were omitted because their domains are not hosted.
-    external_addresses: usize,
     /// The DNs of the users whose entries have become resources.
     now_resources: Vec<&'a str>,
     /// The users in `now_resources` whose entries are disabled.
@@ -36,7 +34,6 @@ impl<'a> EntryPlanner<'a> {
             precedence,
             previous,
             plan,
-            external_addresses: 0,
             now_resources: Vec::new(),
             to_disable: Vec::new(),
         }
@@ -69,7 +66,10 @@ impl<'a> EntryPlanner<'a> {
         // name may be derived from an address and should not use one of those.
         entry.addresses.sort_by_key(|address| outranked.contains(address));
         let mut account = self.builder.build_account(id, &entry, before);
-        self.external_addresses += entry.addresses.len().saturating_sub(account.addresses.len());
+        let skipped = entry.addresses.iter().filter(|address| !account.addresses.contains(address));
+        for (_, domain) in skipped.filter_map(|address| address.rsplit_once('@')) {
+            *self.plan.skipped_domains.entry(domain.to_owned()).or_default() += 1;
+        }
         account.addresses.retain(|address| !outranked.contains(address));
         if !outranked.is_empty() {
             self.plan.warnings.push(format!(
@@ -126,7 +126,7 @@ impl<'a> EntryPlanner<'a> {
                 let known = self.previous.access(id);
                 (user.sid.clone(), self.builder.config.access_after_read(known, user.password_set))
             }
-            _ => (None, SourceAccess::default()),
+            _ => (entry.mail.group_sid.clone(), SourceAccess::default()),
         };
         let source_mail = SourceAttributes { sid, access, outranked, ..source_mail };
         if !complete {
@@ -148,13 +148,8 @@ impl<'a> EntryPlanner<'a> {
     /// Adds the warnings that concern several entries. Returns the users who must be disabled
     /// because their entries have become disabled resources.
     pub(super) fn finish(self) -> Vec<AccountId> {
-        let Self { plan, external_addresses, now_resources, to_disable, .. } = self;
+        let Self { plan, now_resources, to_disable, .. } = self;
         plan.warnings.extend(plan.unreadable_states.problem());
-        if external_addresses > 0 {
-            plan.warnings.push(format!(
-                "{external_addresses} addresses are in external domains and are skipped"
-            ));
-        }
         warn_of_users_now_resources(&now_resources, plan);
         to_disable
     }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use posthouse_directory::{AccountId, Forward, ForwardTo, SenderRestrictions, SourceAttributes};
 
 use super::MemberResolver;
-use crate::mapped::{ForwardTarget, MailAttributes, MailboxType, MemberRef};
+use crate::mapped::{ForwardTarget, MailAttributes, MailboxType, MemberRef, Purpose};
 
 /// The changes to an account's mail settings, which are stored separately from the account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +64,7 @@ impl MailResolver<'_> {
             sender_restrictions,
             forward,
             delegates,
+            without_mailbox: attrs.purpose == Purpose::ADMINISTRATION,
             site_attribute: attrs.site_attribute.clone(),
             ..SourceAttributes::default()
         };

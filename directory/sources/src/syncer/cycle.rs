@@ -17,7 +17,8 @@ use super::{
 };
 use crate::{
     SourceError,
-    entries::{ListedEntry, MappedEntries, MemberName, SyncStart},
+    completion::{ClusterAccounts, Completion},
+    entries::{ListedEntry, MemberName, SyncStart},
     entry_access::look_up_users,
     options::EffectiveOptions,
     plan::{
@@ -62,7 +63,12 @@ impl SyncerInner {
             warnings: state.warnings.clone(),
             ..SourceStatus::default()
         };
-        let start = reader.sync_start(spec.watermark.as_deref()).await?;
+        let mut start = reader.sync_start(spec.watermark.as_deref()).await?;
+        if state.indirect.has_gained_domain(&self.directory, spec) {
+            start = SyncStart::Full;
+        }
+        let accounts = ClusterAccounts::of(&self.directory, spec, &options);
+        state.needs_listing |= state.indirect.is_stale(&accounts);
         // Once a lagging server has caught up, a full sync picks up the changes that it lacked.
         let caught_up =
             state.failover_at.is_some_and(|since| since.elapsed() >= MAX_REPLICATION_LAG);
@@ -85,10 +91,17 @@ impl SyncerInner {
         let (mut result, mut warnings) =
             read_entries(&mut reader, mode, state, (&known, selective)).await?;
         drop(known);
+        // The state is replaced only once the changes have been written.
+        let (mut indirect, mut completion) = (state.indirect.clone(), Completion::new(accounts));
+        indirect
+            .complete((&self.directory, spec), &mut reader, &mut completion, &mut result)
+            .await?;
         let mode = if result.is_full { SyncMode::Full } else { mode };
         status.full = mode == SyncMode::Full;
         let mut config = self.plan_config(spec, &options, &reader, state);
-        let mut plan = self.plan_with_groups(&config, spec, &mut reader, &mut result, mode).await?;
+        let mut plan = self
+            .plan_with_groups(&config, spec, (&mut reader, &mut completion), &mut result, mode)
+            .await?;
         if !plan.keys_to_look_up.is_empty() {
             let keys = std::mem::take(&mut plan.keys_to_look_up);
             result.lookups = look_up_users(&mut reader, keys, &spec.name).await;
@@ -103,7 +116,15 @@ impl SyncerInner {
                 plan = self.plan(&config, spec, &result);
             }
         }
-        self.read_competitors(&config, spec, &mut reader, &mut result, &mut plan).await?;
+        self.read_competitors(
+            &config,
+            spec,
+            (&mut reader, &mut completion),
+            &mut result,
+            &mut plan,
+        )
+        .await?;
+        indirect.record(&self.directory, completion, &result, &plan);
         warnings.extend(reader.referral_warnings());
         warnings.append(&mut plan.warnings);
         warnings.truncate(MAX_WARNINGS);
@@ -123,6 +144,8 @@ impl SyncerInner {
         let fetched_individually = if status.full { &[][..] } else { &refetched[..] };
         self.propose(spec, &mut reader, (mode, fetched_individually), plan, &status.problem)
             .await?;
+        indirect.publish(&self.directory, spec).await;
+        state.indirect = indirect;
         self.record_ignored(spec.id, &refetched, &mut state.ignored);
         state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
         state.always_full = status.full && (lacks_permission || reader.watermark().is_none());
@@ -148,7 +171,7 @@ impl SyncerInner {
         &self,
         config: &PlanConfig,
         spec: &SourceSpec,
-        reader: &mut SourceReader,
+        (reader, completion): (&mut SourceReader, &mut Completion<'_>),
         result: &mut ReadResult,
         mode: SyncMode,
     ) -> Result<SyncPlan, SourceError> {
@@ -159,7 +182,8 @@ impl SyncerInner {
             self.new_or_renamed_members(config, &plan)
         };
         if !names.is_empty() {
-            merge(result, reader.read_groups_of(&names).await?);
+            let groups = reader.read_groups_of(&names).await?;
+            completion.merge(reader, groups, result).await?;
             plan = self.plan(config, spec, result);
         }
         Ok(plan)
@@ -170,7 +194,7 @@ impl SyncerInner {
         &self,
         config: &PlanConfig,
         spec: &SourceSpec,
-        reader: &mut SourceReader,
+        (reader, completion): (&mut SourceReader, &mut Completion<'_>),
         result: &mut ReadResult,
         plan: &mut SyncPlan,
     ) -> Result<(), SourceError> {
@@ -183,7 +207,8 @@ impl SyncerInner {
             if competitors.is_empty() {
                 return Ok(());
             }
-            merge(result, reader.read_accounts(&competitors).await?);
+            let entries = reader.read_accounts(&competitors).await?;
+            completion.merge(reader, entries, result).await?;
             result.refetched.append(&mut competitors);
             *plan = self.plan(config, spec, result);
         }
@@ -494,14 +519,6 @@ fn known_restricted_users(reader: &mut SourceReader, known: &[AccountEntry]) -> 
         users.retain(|user| keys.contains(&user.key));
     }
     users
-}
-
-fn merge(result: &mut ReadResult, more: MappedEntries) {
-    let have: HashSet<Vec<u8>> = result.entries.iter().map(|entry| entry.key).collect();
-    for entry in more.mapped.drain().filter(|entry| !have.contains(&entry.key)) {
-        // This cannot fail, because the entry has already been packed once.
-        let _ = result.entries.push(&entry);
-    }
 }
 
 fn confirmation_message(withheld: WithheldRemovals) -> String {

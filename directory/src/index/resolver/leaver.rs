@@ -81,6 +81,10 @@ impl Resolver<'_> {
     /// Routes mail for a user. Returns false once the target limit is exceeded.
     pub(super) fn deliver_to_user(&mut self, account: &AccountView<'_>) -> bool {
         let index = self.index;
+        if index.is_without_mailbox(account.id) {
+            self.trace(account.name, "administrator account without a mailbox".into());
+            return true;
+        }
         let source_forward =
             index.source_attributes(account.id).and_then(|attributes| attributes.forward.as_ref());
         if !account.has_left(self.now) {

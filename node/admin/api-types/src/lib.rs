@@ -65,6 +65,7 @@ mod settings;
 mod sharing;
 mod sign_in;
 mod sites;
+mod source_preview;
 mod sources;
 mod status;
 mod templates;
@@ -208,10 +209,12 @@ pub use sites::{
     MailboxSites, SiteMovesInput, SiteMovesView, SiteReasonName, SiteRuleKind, SiteRuleView,
     SiteRulesView,
 };
+pub use source_preview::{
+    SkippedAccountView, SkippedDomainView, SourceEntryPreview, SourceFieldPreview, SourceFinding,
+    SourceOmissions, SourcePreview, SourcePreviewEntry, SourceProblem,
+};
 pub use sources::{
-    KindName, ScimCredentials, ScimSourceInput, SourceEntryPreview, SourceFieldPreview,
-    SourceFinding, SourcePreview, SourcePreviewEntry, SourceReport, SourceView, SyncConflictView,
-    TlsName,
+    KindName, ScimCredentials, ScimSourceInput, SourceReport, SourceView, SyncConflictView, TlsName,
 };
 pub use status::{
     AlertView, ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem,

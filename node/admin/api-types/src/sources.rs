@@ -1,97 +1,14 @@
-//! The API types for external directories, their previews and their synchronisation.
+//! The API types for external directories and their synchronisation.
 
 use posthouse_directory::{SourceKind, SyncConflict};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The accounts that a source would provide.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct SourcePreview {
-    /// The domain controller that responded.
-    pub controller: String,
-    /// The number of users that would be mapped.
-    pub users: usize,
-    /// The number of groups that would be mapped.
-    pub groups: usize,
-    /// The number of contacts that would be mapped.
-    pub contacts: usize,
-    /// The number of rooms and pieces of equipment that would be mapped.
-    pub resources: usize,
-    /// Other features that were recognised: shared mailboxes, hidden users and lists with sender
-    /// restrictions.
-    pub understood: Vec<SourceFinding>,
-    /// A sample of at most 50 accounts.
-    pub sample: Vec<SourcePreviewEntry>,
-    /// Warnings, one sentence each.
-    pub warnings: Vec<String>,
-}
-
-/// A feature that was recognised in a directory.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct SourceFinding {
-    /// A short description.
-    pub what: String,
-    /// The number of entries with this feature.
-    pub count: usize,
-}
-
-impl SourcePreview {
-    /// The maximum number of entries in the sample.
-    pub const SAMPLE: usize = 50;
-}
-
-/// A field of an entry.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct SourceFieldPreview {
-    /// Name of the field.
-    pub field: String,
-    /// The attributes or rules that are consulted.
-    pub attributes: Vec<String>,
-    /// The first few values in the entry.
-    pub values: Vec<String>,
-}
-
-/// A directory entry and how it would be mapped.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct SourceEntryPreview {
-    /// Distinguished name.
-    pub dn: String,
-    /// The key that identifies the entry; empty if it is not mapped.
-    pub key: String,
-    /// The resulting account; null if the entry is not mapped.
-    pub account: Option<SourcePreviewEntry>,
-    /// The fields with the entry's values.
-    pub fields: Vec<SourceFieldPreview>,
-    /// The login names.
-    pub login_names: Vec<String>,
-    /// Kerberos principals.
-    pub principals: Vec<String>,
-    /// The account's addresses in addition to `name@domain`.
-    pub addresses: Vec<String>,
-    /// The number of direct members that a group lists.
-    pub members: usize,
-    /// Warnings, one sentence each.
-    pub warnings: Vec<String>,
-}
-
-/// An account that a source would provide.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct SourcePreviewEntry {
-    /// `user`, `group`, `resource` or `contact`.
-    pub kind: String,
-    /// Login name or group name.
-    pub name: String,
-    /// The display name.
-    pub display_name: String,
-    /// The primary address.
-    pub mail: String,
-    /// The reason why the account would be disabled; empty if it would be enabled.
-    pub state: String,
-}
+use crate::SourceOmissions;
 
 /// The result of synchronising a source.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct SourceReport {
     /// The number of accounts created or updated.
     pub changed: usize,
@@ -102,6 +19,9 @@ pub struct SourceReport {
     pub withheld: usize,
     /// Notes for the administrator, one sentence each.
     pub notes: Vec<String>,
+    /// What is left out.
+    #[serde(default)]
+    pub omissions: SourceOmissions,
 }
 
 /// The TLS mode of the connection to a source.
@@ -197,6 +117,9 @@ pub struct SourceView {
     /// The current name and address conflicts of the source's accounts.
     #[serde(default)]
     pub conflicts: Vec<SyncConflictView>,
+    /// What the synchronisation currently leaves out.
+    #[serde(default)]
+    pub omissions: SourceOmissions,
     /// The URL to enter in the SCIM client. Only a SCIM source has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant_url: Option<String>,

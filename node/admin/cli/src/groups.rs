@@ -181,7 +181,7 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
         GroupCommand::Add { name, address, domain, members } => {
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
-            let members = session.member_ids(&members).await?;
+            let members = session.group_member_ids(&members).await?;
             let account = AccountInput { domain, addresses, ..AccountInput::named(&name) };
             let body = GroupInput { account, members, ..GroupInput::default() };
             let created = session.post("groups", &body).await?;
@@ -191,14 +191,14 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             if !add.is_empty() || !remove.is_empty() =>
         {
             let id = session.id("groups", &name).await?;
-            let add = session.member_ids(&add).await?;
-            let body = MemberChange { add, remove: session.member_ids(&remove).await? };
+            let add = session.group_member_ids(&add).await?;
+            let body = MemberChange { add, remove: session.group_member_ids(&remove).await? };
             let group =
                 session.post_as::<GroupView>(&format!("groups/{id}/members"), &body).await?;
             session.print_success(&member_summary(&name, group.member_count), &Value::Null)
         }
         GroupCommand::Members { name, members, .. } => {
-            let members = session.member_ids(&members).await?;
+            let members = session.group_member_ids(&members).await?;
             let group = edit(session, &name, |group| group.members = members).await?;
             if group.condition.is_some() {
                 bail!(

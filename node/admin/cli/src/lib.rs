@@ -97,6 +97,7 @@ mod setup_notice;
 mod sharing;
 mod sign_in;
 mod sites;
+mod source_preview;
 mod sources;
 mod spam_filter;
 mod status;
@@ -121,6 +122,7 @@ pub use self::{
     backup_target::TARGET_HELP,
     command::{ApiCommand, dispatch},
     output::sanitize_char,
+    source_preview::source_preview_lines,
     target::Target,
     time::format_utc,
     updates::{ClusterUpdateCommand, updates},

@@ -61,6 +61,11 @@ impl CliSession {
     /// Looks up the id of an object by its name in the primary domain or by its address. `kind` is
     /// the API path of the domains or of one kind of account.
     pub(super) async fn uuid(&self, kind: &str, name: &str) -> Result<Uuid> {
+        let found = self.find_uuid(kind, name).await?;
+        found.with_context(|| format!("{name} was not found among the {kind}"))
+    }
+
+    async fn find_uuid(&self, kind: &str, name: &str) -> Result<Option<Uuid>> {
         let local = name.split_once('@').map_or(name, |(local, _)| local);
         let path = format!("{kind}?search={}&limit=1000", percent::encode(local));
         let candidates: Vec<_> = if kind == "domains" {
@@ -69,8 +74,8 @@ impl CliSession {
             self.get_as::<AccountPage>(&path).await?.items.iter().map(Candidate::from).collect()
         };
         match matching_ids(&candidates, name)[..] {
-            [id] => Ok(id),
-            [] => bail!("{name} was not found among the {kind}"),
+            [id] => Ok(Some(id)),
+            [] => Ok(None),
             _ => bail!("several {kind} are named {name}: specify the address"),
         }
     }
@@ -93,16 +98,25 @@ impl CliSession {
 
     /// Looks up the ids of users and groups.
     pub(super) async fn member_ids(&self, names: &[String]) -> Result<Vec<Uuid>> {
+        self.ids_among(&["users", "groups"], "user or group", names).await
+    }
+
+    /// Looks up the ids of the members of a group, which can also be contacts.
+    pub(super) async fn group_member_ids(&self, names: &[String]) -> Result<Vec<Uuid>> {
+        self.ids_among(&["users", "groups", "contacts"], "user, group or contact", names).await
+    }
+
+    /// Looks up each name in the first of `kinds` that has it.
+    async fn ids_among(&self, kinds: &[&str], noun: &str, names: &[String]) -> Result<Vec<Uuid>> {
         let mut ids = Vec::new();
-        for name in names {
-            let id = match self.uuid("users", name).await {
-                Ok(id) => id,
-                Err(_) => self
-                    .uuid("groups", name)
-                    .await
-                    .with_context(|| format!("no user or group is named {name}"))?,
-            };
-            ids.push(id);
+        'names: for name in names {
+            for kind in kinds {
+                if let Some(id) = self.find_uuid(kind, name).await? {
+                    ids.push(id);
+                    continue 'names;
+                }
+            }
+            bail!("no {noun} is named {name}");
         }
         Ok(ids)
     }

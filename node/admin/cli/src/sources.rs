@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    ChooseInput, EntryInput, MappingView, ModeName, ScimCredentials, ScimSourceInput, SourceView,
+    ChooseInput, DomainView, EntryInput, MappingView, ModeName, ScimCredentials, ScimSourceInput,
+    SourcePreview, SourceReport, SourceView,
 };
 use posthouse_datadir::client::ApiError;
 use serde_json::{Value, json};
@@ -18,6 +19,7 @@ use super::{
     output::{TableColumn, sanitized},
     prompt::PasswordArguments,
     sites::{self, SiteRulesArguments},
+    source_preview::{omission_lines, source_preview_lines},
 };
 
 const SOURCES: &[TableColumn<SourceView>] = &[
@@ -33,7 +35,7 @@ const SOURCES: &[TableColumn<SourceView>] = &[
 
 #[derive(Debug, Subcommand)]
 pub enum SourceCommand {
-    /// List directory connections and their name and address conflicts.
+    /// List directory connections, their name and address conflicts, and what they leave out.
     List,
     /// Add a directory connection from a TOML file that uses the field names of the API.
     #[command(after_help = "\
@@ -161,7 +163,9 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         SourceCommand::Add { file, dry_run } => {
             let body = read_toml_file(&file)?;
             if dry_run {
-                return session.print_object(&session.post("sources/preview", &body).await?);
+                let preview = session.post_as::<SourcePreview>("sources/preview", &body).await?;
+                return session
+                    .print_success(&source_preview_lines(&preview).join("\n"), &preview.json);
             }
             let created = session.post("sources", &body).await?;
             session.print_success(
@@ -179,15 +183,8 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             issue_scim_token(session, &format!("sources/{id}/token"), &json!({})).await
         }
         SourceCommand::Set(change) => set_source(session, &change).await,
-        SourceCommand::Sync { name } => {
-            let id = source_id(session, &name).await?;
-            session.print_object(&session.post(&format!("sources/{id}/sync"), &json!({})).await?)
-        }
-        SourceCommand::ConfirmRemovals { name } => {
-            let id = source_id(session, &name).await?;
-            let report = session.post(&format!("sources/{id}/confirm"), &json!({})).await?;
-            session.print_object(&report)
-        }
+        SourceCommand::Sync { name } => synchronise(session, &name, "sync").await,
+        SourceCommand::ConfirmRemovals { name } => synchronise(session, &name, "confirm").await,
         SourceCommand::Preview { name, entry, mapping } => {
             let id = source_id(session, &name).await?;
             let mut body = json!(EntryInput { entry, mapping: None });
@@ -221,6 +218,31 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
     }
 }
 
+/// Runs an operation that synchronises a source, and prints its report.
+async fn synchronise(session: &CliSession, name: &str, operation: &str) -> Result<()> {
+    let path = format!("sources/{}", source_id(session, name).await?);
+    let report =
+        session.post_as::<SourceReport>(&format!("{path}/{operation}"), &json!({})).await?;
+    if session.json {
+        return session.print_object(&report.json);
+    }
+    let SourceReport { changed, disabled, withheld, notes, omissions } = &report.body;
+    session.print_object(
+        &json!({ "changed": changed, "disabled": disabled, "withheld": withheld, "notes": notes }),
+    )?;
+    let source = session.get_as::<SourceView>(&path).await?;
+    for line in omission_lines(omissions, &mail_domain(session, &source).await?) {
+        say!("{line}");
+    }
+    Ok(())
+}
+
+async fn mail_domain(session: &CliSession, source: &SourceView) -> Result<String> {
+    let domains = session.get_as::<Vec<DomainView>>("domains").await?;
+    let domain = domains.iter().find(|domain| domain.id == source.domain);
+    Ok(domain.map(|domain| domain.name.clone()).unwrap_or_default())
+}
+
 async fn issue_scim_token(session: &CliSession, path: &str, body: &Value) -> Result<()> {
     let issued = session.post_as::<ScimCredentials>(path, body).await?;
     let [url, token] = [&issued.tenant_url, &issued.token].map(|text| sanitized(text));
@@ -238,6 +260,10 @@ async fn list_sources(session: &CliSession) -> Result<()> {
         for conflict in &source.conflicts {
             say!("{}: {}", sanitized(&source.name), sanitized(&conflict.message));
             say!("  → {}", sanitized(&conflict.remedy));
+        }
+        let lines = omission_lines(&source.omissions, &mail_domain(session, source).await?);
+        if !lines.is_empty() {
+            say!("\nLeft out by {}:{}", sanitized(&source.name), lines.join("\n"));
         }
     }
     Ok(())

@@ -23,7 +23,8 @@ pub(crate) fn compile_equality(
         "member" | "memberOf" | "distinguishedName" | "entryDN" if Dn::parse(value).is_none() => {
             return CompiledFilter::Undefined;
         }
-        "member" | "memberOf" | "distinguishedName" | "entryDN" => tree.account_by_dn(value),
+        "memberOf" => tree.group_by_dn(value),
+        "member" | "distinguishedName" | "entryDN" => tree.account_by_dn(value),
         "memberUid" => tree.user_by_login(value),
         "objectGUID" | "entryUUID" => match normalize(spec.rule, value) {
             Some(uuid) => uuid.parse().ok().map(AccountId),

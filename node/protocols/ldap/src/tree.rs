@@ -38,6 +38,8 @@ pub(crate) struct DirectoryTree {
     pub(crate) contacts: Option<Arc<PersonalContacts>>,
     /// The domain to which the tree is restricted, if any.
     pub(crate) domain: Option<DomainId>,
+    /// Whether the synchronised groups without an address are visible.
+    shows_permission_groups: bool,
     primary: Option<Arc<Domain>>,
     domains: Arc<HashMap<DomainId, String>>,
     /// The base DN, such as `dc=example,dc=test`.
@@ -112,7 +114,17 @@ impl DirectoryTree {
         let base: Vec<String> = parts.map(|part| format!("dc={}", escape(part))).collect();
         let (directory, base) = (directory.clone(), base.join(","));
         let (domains, cost) = (Arc::new(domains), CostCounter::new(MAX_SEARCH_COST));
-        Self { directory, viewer: None, contacts: None, domain: None, primary, domains, base, cost }
+        Self {
+            directory,
+            viewer: None,
+            contacts: None,
+            domain: None,
+            shows_permission_groups: false,
+            primary,
+            domains,
+            base,
+            cost,
+        }
     }
 
     /// Sets the cost limit of the search.
@@ -138,7 +150,12 @@ impl DirectoryTree {
 
     /// Returns whether the address book shows an account to the viewer.
     pub(crate) fn is_visible(&self, account: &AccountView<'_>) -> bool {
-        account.is_in_address_book() && self.domain.is_none_or(|domain| domain == account.domain)
+        let is_shown_group = self.shows_permission_groups
+            && matches!(account.kind, AccountKindView::Group(_))
+            && account.published
+            && account.state.is_in_use();
+        (account.is_in_address_book() || is_shown_group)
+            && self.domain.is_none_or(|domain| domain == account.domain)
     }
 
     /// Returns the viewer if the search results for this base differ between users, and `None`
@@ -284,6 +301,12 @@ impl DirectoryTree {
             | TreeNode::Unit(_)
             | TreeNode::Virtual(_) => None,
         }
+    }
+
+    /// Returns the group that a `memberOf` filter names. A synchronised group without an address is
+    /// not listed, because it receives no mail, but it can still select people unless it is hidden.
+    pub(crate) fn group_by_dn(&self, name: &str) -> Option<AccountId> {
+        Self { shows_permission_groups: true, ..self.clone() }.account_by_dn(name)
     }
 
     fn visible_entries(&self, ids: impl ExactSizeIterator<Item = AccountId>) -> Vec<AccountEntry> {

@@ -182,6 +182,8 @@ kinds! {
         Critical, Shared, QUARTER_HOUR, &[];
     DIRECTORY_CONFLICT: "directory_conflict", "Directory account conflict", "/sources",
         Warning, Shared, HOUR, &[];
+    DIRECTORY_GROUP_INCOMPLETE: "directory_group_incomplete", "Directory group is incomplete", "/sources",
+        Warning, Shared, HOUR, &[];
     BLOCK_PENDING: "block_pending", "User is blocked on some nodes only", "/users",
         Warning, Local, AT_ONCE, &[];
     DOMAIN_MEMBERSHIP: "domain_membership", "Active Directory check failed", "/membership",

@@ -2,17 +2,13 @@
 
 use std::sync::Arc;
 
-use posthouse_api_types::{
-    SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
-    SourceReport,
-};
+use posthouse_api_types::{SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{NodeId, env::BoxFuture};
 use posthouse_directory::{SourceId, SourceSpec};
 use posthouse_jobs::NodeState;
 use posthouse_sources::{
-    EntryPreview, PreviewRow, PreviewStatistic, SourceOptions, SourceStatus, SyncPreview, Syncer,
-    SyncerOptions, preview, preview_entry,
+    SourceOptions, SourceStatus, Syncer, SyncerOptions, preview_entry, preview_in,
 };
 
 use crate::interface::SourceControl;
@@ -47,10 +43,10 @@ impl SourceControl for LocalSources {
         options: SourceOptions,
         password: String,
     ) -> BoxFuture<Result<SourcePreview, String>> {
-        let domain = self.mail_domain(&spec);
+        let directory = self.parts.directory.clone();
         Box::pin(async move {
-            match preview(&spec, &options, &domain, &password).await {
-                Ok(preview) => Ok(to_source_preview(preview)),
+            match preview_in(&directory, &spec, &options, &password).await {
+                Ok(preview) => Ok(preview.into()),
                 Err(error) => Err(format!("{error}. {}", error.remedy())),
             }
         })
@@ -66,7 +62,7 @@ impl SourceControl for LocalSources {
         let domain = self.mail_domain(&spec);
         Box::pin(async move {
             let found = preview_entry(&spec, &options, &domain, &password, &entry).await;
-            found.map(|found| found.map(to_entry_preview)).map_err(|error| error.explain())
+            found.map(|found| found.map(Into::into)).map_err(|error| error.explain())
         })
     }
 
@@ -97,52 +93,11 @@ fn to_source_report(status: SourceStatus) -> SourceReport {
              confirm their removal"
         ));
     }
-    SourceReport { changed: status.changed, disabled: status.disabled, withheld: missing, notes }
-}
-
-fn to_source_preview(preview: SyncPreview) -> SourcePreview {
-    let count = |kind: &str| preview.counts.get(kind).copied().unwrap_or(0);
-    SourcePreview {
-        controller: preview.controller.clone(),
-        users: count("users"),
-        groups: count("groups"),
-        contacts: count("contacts"),
-        resources: count("resources"),
-        understood: preview.statistics.into_iter().map(to_finding).collect(),
-        sample: preview.entries.iter().take(SourcePreview::SAMPLE).map(to_preview_row).collect(),
-        warnings: preview.warnings,
-    }
-}
-
-fn to_finding(one: PreviewStatistic) -> SourceFinding {
-    SourceFinding { what: one.what.to_owned(), count: one.count }
-}
-
-fn to_preview_row(entry: &PreviewRow) -> SourcePreviewEntry {
-    SourcePreviewEntry {
-        kind: entry.kind.to_owned(),
-        name: entry.name.clone(),
-        display_name: entry.display_name.clone(),
-        mail: entry.mail.clone(),
-        state: if entry.disabled { "disabled in the directory".to_owned() } else { String::new() },
-    }
-}
-
-fn to_entry_preview(preview: EntryPreview) -> SourceEntryPreview {
-    let fields = preview.fields.into_iter().map(|field| SourceFieldPreview {
-        field: field.field.to_owned(),
-        attributes: field.attributes,
-        values: field.values,
-    });
-    SourceEntryPreview {
-        dn: preview.dn,
-        key: preview.account.as_ref().map(|account| account.key.clone()).unwrap_or_default(),
-        account: preview.account.as_ref().map(to_preview_row),
-        fields: fields.collect(),
-        login_names: preview.login_names,
-        principals: preview.principals,
-        addresses: preview.addresses,
-        members: preview.members,
-        warnings: preview.warnings,
+    SourceReport {
+        changed: status.changed,
+        disabled: status.disabled,
+        withheld: missing,
+        notes,
+        ..SourceReport::default()
     }
 }

@@ -718,7 +718,7 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
         let shown = preview(&good, &SourceOptions::default(), "example.test", &password).await?;
         assert_eq!(shown.netbios, "EXAMPLE");
         assert_eq!(shown.counts.get("contacts"), Some(&1));
-        assert_eq!(shown.counts.get("users"), Some(&16), "{:?}", shown.counts);
+        assert_eq!(shown.counts.get("users"), Some(&14), "{:?}", shown.counts);
         let bob = shown.entries.iter().find(|e| e.name == "bob").context("bob")?;
         assert_eq!((bob.kind, bob.mail.as_str()), ("user", "bob@example.test"));
 

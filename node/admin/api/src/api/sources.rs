@@ -133,6 +133,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
         problem: spec.problem.clone(),
         accounts: context.directory.accounts_of(spec.id).len(),
         conflicts: context.directory.conflicts(spec.id).into_iter().map(Into::into).collect(),
+        omissions: context.directory.sync_omissions(spec.id).into(),
         tenant_url: (spec.kind == SourceKind::Scim).then(|| scim::tenant_url(context)),
     }
 }
@@ -378,6 +379,7 @@ async fn sync_source(
 ) -> Result<Json<SourceReport>, Problem> {
     let source = find_ldap(&context, id)?;
     let mut report = context.sources.sync(source.id).await.map_err(sync_error)?;
+    report.omissions = context.directory.sync_omissions(source.id).into();
     let conflicts = context.directory.conflicts(source.id);
     let listed = conflicts.iter().take(MAX_CONFLICT_NOTES);
     report
@@ -402,7 +404,11 @@ async fn confirm_source(
     let text =
         format!("confirmed the removal of accounts from the directory connection {}", source.name);
     context.directory.change(caller.actor, Change::Audit(text)).await?;
-    context.sources.confirm_removals(source.id).await.map(Json).map_err(sync_error)
+    let report = context.sources.confirm_removals(source.id).await.map_err(sync_error)?;
+    Ok(Json(SourceReport {
+        omissions: context.directory.sync_omissions(source.id).into(),
+        ..report
+    }))
 }
 
 pub(super) fn sync_error(reason: String) -> Problem {

@@ -74,6 +74,7 @@ impl SourceControl for FakeSources {
                 ],
                 understood: Vec::new(),
                 warnings: vec!["berta has no mail address".to_owned()],
+                ..SourcePreview::default()
             })
         })
     }

@@ -307,3 +307,21 @@ async fn address_book_can_be_restricted_to_the_users_domain() {
     }
     assert_eq!(names(&mut ldap, other, Scope::Base, "(cn=*)").await, (Vec::new(), 32));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn synchronised_group_without_an_address_selects_members_unless_it_is_hidden() {
+    use posthouse_directory::{Account, AccountKind, AccountOrigin, GroupInfo, SourceId, new_id};
+    let server = TestServer::start().await;
+    let mut ldap = bind_as_anna(&server).await;
+    let members = vec![server.directory.user_by_login("bob").unwrap().id];
+    for (name, published, expected) in [("phones", true, "uid=bob"), ("secret", false, "")] {
+        let kind =
+            AccountKind::Group(GroupInfo { members: members.clone(), ..GroupInfo::default() });
+        let origin =
+            AccountOrigin::Mapped { source: SourceId(new_id()), key: name.into(), dn: name.into() };
+        let group = support::account(server.domain, name, name, kind);
+        server.put_account(Account { origin, published, ..group }).await;
+        let filter = format!("(|(cn={name})(memberOf=cn={name},ou=groups,{BASE}))");
+        assert_eq!(names(&mut ldap, BASE, Scope::Subtree, &filter).await.0.join(" "), expected);
+    }
+}

@@ -90,7 +90,9 @@ impl Cluster {
         let response = response.map_err(|error| error.to_string())?;
         let SyncReport { changed, disabled, withheld, notes } =
             serde_json::from_slice(&response).map_err(|error| error.to_string())?;
-        Ok(SourceReport { changed, disabled, withheld, notes })
+        // The caller adds conflicts and omissions from this node's replica.
+        self.parts.directory.catch_up().await.map_err(|error| error.to_string())?;
+        Ok(SourceReport { changed, disabled, withheld, notes, ..SourceReport::default() })
     }
 
     /// Synchronises a source on this node on behalf of another node.
@@ -103,7 +105,7 @@ impl Cluster {
             true => self.sources.confirm_removals(id),
             false => self.sources.sync(id),
         };
-        let SourceReport { changed, disabled, withheld, notes } = read.await?;
+        let SourceReport { changed, disabled, withheld, notes, .. } = read.await?;
         let report = SyncReport { changed, disabled, withheld, notes };
         serde_json::to_vec(&report).map_err(|error| error.to_string())
     }

@@ -9,9 +9,11 @@ import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { MappingPanel } from "../parts/mapping";
+import { Omissions } from "../parts/omissions";
 import { Page } from "../../shared/parts/page";
 import { Preview } from "../parts/preview";
 import { RemoveButton } from "../../shared/parts/remove";
+import { Revealed } from "../parts/revealed";
 import { ScimEditor } from "../parts/scim";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
@@ -108,6 +110,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const test = useMutation({ mutationFn: () => api("post", "/sources/preview", { body: { ...body(), id: before?.id } }) });
   const sync = useMutation({
     mutationFn: () => api("post", "/sources/{id}/sync", { at: { id: before?.id ?? "" } }),
+    onMutate: () => test.reset(),
     onSuccess: () => queries.invalidateQueries(),
   });
   const confirm = useMutation({
@@ -119,6 +122,9 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   });
   const report = confirm.data ?? sync.data;
   const error = save.error ?? test.error;
+  const failure = test.error ?? sync.error ?? confirm.error;
+  const omissions = report?.omissions ?? before?.omissions;
+  const mailDomain = domains.find((one) => one.id === before?.domain)?.name;
   return (
     <Editor title={before?.name ?? t("Add a directory")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
@@ -145,21 +151,23 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
             {before && <Button variant="default" onClick={() => sync.mutate()} loading={sync.isPending}>{t("Synchronise now")}</Button>}
           </Group>
         )}
-        <ProblemAlert error={test.error ?? sync.error ?? confirm.error} />
+        {failure && <Revealed trigger={failure}><ProblemAlert error={failure} /></Revealed>}
         {report && (
-          <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title={t("The directory was synchronised")}>
-            {t("{changed} created or updated, {disabled} disabled.", { changed: report.changed, disabled: report.disabled })} {report.notes.map((note) => said(note)).join(" ")}
-            {report.withheld > 0 && (
-              <Button mt="sm" color="red" variant="light" loading={confirm.isPending} onClick={() => confirm.mutate()}>
-                {t("Disable these {n} accounts", { n: report.withheld })}
-              </Button>
-            )}
-          </Alert>
+          <Revealed trigger={report}>
+            <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title={t("The directory was synchronised")}>
+              {t("{changed} created or updated, {disabled} disabled.", { changed: report.changed, disabled: report.disabled })} {report.notes.map((note) => said(note)).join(" ")}
+              {report.withheld > 0 && (
+                <Button mt="sm" color="red" variant="light" loading={confirm.isPending} onClick={() => confirm.mutate()}>
+                  {t("Disable these {n} accounts", { n: report.withheld })}
+                </Button>
+              )}
+            </Alert>
+          </Revealed>
         )}
-        {test.data && <Preview preview={test.data} />}
+        {test.data ? <Preview preview={test.data} canAddAliases /> : omissions && <Omissions omissions={omissions} aliasesFor={readOnly ? undefined : mailDomain} />}
         {before ? <SiteRulesPanel source={before} readOnly={readOnly} /> : <DefaultSiteSelect value={defaultSite} onChange={setDefaultSite} />}
         {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>{t("Mapping options")}</Button>}
-        {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} /></div>}
+        {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} shown={mapping} /></div>}
       </Stack>
     </Editor>
   );

@@ -7,6 +7,7 @@ import { lines } from "../../shared/format";
 import { said, t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection } from "../../shared/parts/form";
+import { Revealed } from "./revealed";
 
 type View = Schemas["MappingView"];
 type Mapping = Schemas["MappingInput"];
@@ -19,9 +20,9 @@ const CHANGES = [
 ];
 
 /** How a source is mapped: attributes by field, filters, branches, and who is chosen; tried on a real entry before it is applied. */
-export function MappingPanel({ id, readOnly }: { id: string; readOnly: boolean }) {
+export function MappingPanel({ id, readOnly, shown }: { id: string; readOnly: boolean; shown: boolean }) {
   const mapping = useQuery({ queryKey: ["sources", id, "mapping"], queryFn: () => api("get", "/sources/{id}/mapping", { at: { id } }) });
-  return <Loaded query={mapping}>{(view) => <MappingForm id={id} view={view} readOnly={readOnly} />}</Loaded>;
+  return <Loaded query={mapping}>{(view) => <><Revealed trigger={shown} /><MappingForm id={id} view={view} readOnly={readOnly} /></>}</Loaded>;
 }
 
 function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly: boolean }) {

@@ -1,26 +1,22 @@
 import { Alert, List, Stack, Text } from "@mantine/core";
 
+import type { Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { Listing } from "../../shared/parts/listing";
-
-interface Entry {
-  kind: string;
-  name: string;
-  display_name: string;
-  mail: string;
-  state: string;
-}
+import { Omissions, Problems } from "./omissions";
+import { Revealed } from "./revealed";
 
 /** What a directory would bring. */
-export function Preview(props: {
-  preview: { controller: string; users: number; groups: number; contacts: number; understood: { what: string; count: number }[]; sample: Entry[]; warnings: string[] };
-}) {
-  const { preview } = props;
+export function Preview({ preview, canAddAliases }: { preview: Schemas["SourcePreview"]; canAddAliases?: boolean }) {
   return (
     <Stack>
-      <Alert color="green" variant="light" role="status" title={t("Connected to {server}. Nothing was changed.", { server: preview.controller })}>
-        {t("{users} users, {groups} groups and {contacts} contacts would be mapped.", { users: preview.users, groups: preview.groups, contacts: preview.contacts })}
-      </Alert>
+      <Revealed trigger={preview}>
+        <Alert color="green" variant="light" role="status" title={t("Connected to {server}. Nothing was changed.", { server: preview.controller })}>
+          {t("{users} users, {groups} groups and {contacts} contacts would be mapped.", { users: preview.users, groups: preview.groups, contacts: preview.contacts })}
+        </Alert>
+      </Revealed>
+      <Problems title={t("Conflicts that would arise")} problems={preview.conflicts} />
+      <Omissions omissions={preview.omissions} aliasesFor={canAddAliases ? preview.mail_domain : undefined} />
       {preview.understood.length > 0 && (
         <Alert variant="light" title={t("Recognised mail attributes")}>
           <List>{preview.understood.map((one) => <List.Item key={one.what}>{one.count} {said(one.what)}</List.Item>)}</List>

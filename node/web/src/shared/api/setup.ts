@@ -3,6 +3,8 @@
 // All requests but GET carry the header `X-Posthouse-Request: 1`. The cookie of POST /code is
 // `__Host-posthouse-setup`, Secure, HttpOnly, SameSite=Strict, Path=/.
 
+import type { Schemas } from "./client";
+
 /** GET /api/v1/setup  → SetupState. Never needs the cookie. `form` only for the browser that has the cookie; others see `code`. */
 export interface SetupState {
   stage: "code" | "form" | "done";
@@ -90,18 +92,7 @@ export interface SetupLook {
 }
 
 /** POST /api/v1/setup/directory-test with SetupDirectory → SetupPreview. Nothing is written. 422 {message, remedy} if it fails. */
-export interface SetupPreview {
-  controller: string;
-  users: number;
-  groups: number;
-  contacts: number;
-  /** What was understood of mail besides: shared mailboxes, hidden people, lists for some senders only. */
-  understood: { what: string; count: number }[];
-  /** At most 50 of what would be mapped. */
-  sample: { kind: "user" | "group" | "contact"; name: string; display_name: string; mail: string; state: string }[];
-  /** What stands out: double addresses, accounts without mail. */
-  warnings: string[];
-}
+export type SetupPreview = Schemas["SourcePreview"];
 
 /** POST /api/v1/setup/apply → SetupDone. 422 with `field` in the problem where one is to blame. */
 export interface SetupAnswers {

@@ -10,6 +10,8 @@ use crate::{HttpContext, api::domain_join};
 
 /// The maximum number of sync conflicts that are reported individually for one source.
 const MAX_CONFLICTS: usize = 5;
+/// The maximum number of incomplete groups that are reported individually for one source.
+const MAX_GROUPS: usize = 5;
 /// The maximum number of pending blocks that are reported individually.
 const MAX_BLOCKS: usize = 20;
 
@@ -25,6 +27,7 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
             all.push(Finding::new(kind::DIRECTORY_SYNC_FAILED, &source.name, message, remedy));
         }
         all.extend(sync_conflicts(context, source));
+        all.extend(incomplete_groups(context, source));
     }
     for HealthProblem { subject, critical, message, remedy } in
         domain_join::open_membership(context).problems()
@@ -89,6 +92,27 @@ fn sync_conflicts(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
                 false => "Open the connection under Authentication › Directories to list them, or run \
                      posthouse source list.",
             },
+        ));
+    }
+    all
+}
+
+/// Reports the groups that do not reach all the members that they have in their source. The
+/// findings share a subject, so they raise one alert.
+fn incomplete_groups(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
+    let finding = |text: &str, remedy: &str| {
+        let message = format!("directory connection {}: {text}", source.name);
+        Finding::new(kind::DIRECTORY_GROUP_INCOMPLETE, &source.name, message, remedy)
+    };
+    let mut problems = context.directory.sync_omissions(source.id).group_problems();
+    problems.retain(|problem| problem.is_finding);
+    let listed = problems.iter().take(MAX_GROUPS);
+    let mut all: Vec<_> = listed.map(|one| finding(&one.message, one.remedy)).collect();
+    if problems.len() > MAX_GROUPS {
+        all.push(finding(
+            &format!("{} more groups are incomplete", problems.len() - MAX_GROUPS),
+            "Open the connection under Authentication › Directories to list them, or run posthouse \
+             source list.",
         ));
     }
     all

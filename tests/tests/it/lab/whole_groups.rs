@@ -1,0 +1,239 @@
+//! Tests against a real Active Directory that groups reach all their members, and that the preview
+//! and the synchronisation name what they leave out.
+//!
+//! Requires root; see `tests/lab/README.md`.
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    clients::output_to_string,
+    cluster::{TIMEOUT, wait},
+    lab::{self, AdLab, AdminOp},
+    load::ApiClient,
+    node::TestNode,
+    wire::{Imap, tls_config},
+};
+use serde_json::{Value, json};
+
+const PASSWORD: &str = "Whole-Pass-2026";
+
+/// Writes the file of a connection to the lab's domain, and returns its path.
+fn connection(node: &TestNode, lab: &AdLab, name: &str, base: &str) -> Result<String> {
+    let reader = lab.account("posthouse-read");
+    let text = format!(
+        "name = '{name}'\ndirectory_domain = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
+         base = '{base}{}'\nca = '''{}'''\n",
+        lab.dns_domain,
+        reader.upn,
+        reader.password,
+        lab.base_dn,
+        std::fs::read_to_string(&lab.ca)?
+    );
+    let path = node.scratch().join(format!("{name}.toml"));
+    std::fs::write(&path, text)?;
+    Ok(path.display().to_string())
+}
+
+fn add_connection(node: &TestNode, file: &str, name: &str) -> Result<Value> {
+    node.json(["source", "add", file])?;
+    node.json(["source", "sync", name])
+}
+
+/// Returns the sorted addresses to which mail for a name in the mail domain goes.
+fn recipients(node: &TestNode, name: &str) -> Result<Vec<String>> {
+    let output = node.command(["resolve", &format!("{name}@example.test"), "--json"])?;
+    let resolved: Value = serde_json::from_slice(&output.stdout)?;
+    let targets = resolved["targets"].as_array().context("no targets")?.iter();
+    let addresses = targets.filter_map(|target| target["address"].as_str());
+    let mut names: Vec<_> = addresses.map(|one| one.replace("@example.test", "")).collect();
+    names.sort();
+    Ok(names)
+}
+
+fn findings(node: &TestNode) -> Result<String> {
+    Ok(output_to_string(&node.command(["status"])?))
+}
+
+fn group(name: &str, members: &[&str]) -> AdminOp {
+    AdminOp::AddGroup {
+        name: name.into(),
+        members: members.iter().map(|member| (*member).to_owned()).collect(),
+        attributes: json!({ "mail": format!("{name}@example.test") }),
+    }
+}
+
+fn user(name: &str, attributes: Value) -> AdminOp {
+    AdminOp::AddUser { name: name.into(), password: Some(PASSWORD.into()), attributes }
+}
+
+fn modify(name: &str, attributes: Value) -> AdminOp {
+    AdminOp::Modify { name: name.into(), attributes }
+}
+
+async fn rid_of(lab: &AdLab, group: &str) -> Result<String> {
+    let output = lab.exec("dc1", "samba-tool").args(["group", "show", group]).output().await?;
+    let text = output_to_string(&output);
+    let sid = text.lines().find(|line| line.starts_with("objectSid: ")).context(text.clone())?;
+    Ok(sid.rsplit('-').next().unwrap_or_default().to_owned())
+}
+
+#[test]
+fn primary_groups_and_renamed_groups_keep_receiving_mail() {
+    lab::run(|lab| async move {
+        let node = TestNode::start()?;
+        lab.admin(&[group("design", &["alice", "dave", "heidi"]), group("all", &["Domain Users"])])
+            .await?;
+        let primary = json!({ "primaryGroupID": rid_of(&lab, "design").await? });
+        lab.admin(&[modify("alice", primary.clone())]).await?;
+        add_connection(&node, &connection(&node, &lab, "ad", "")?, "ad")?;
+        assert_eq!(recipients(&node, "design")?, ["alice", "dave", "heidi"]);
+        let everybody = recipients(&node, "all")?;
+        ensure!(["alice", "heidi"].iter().all(|one| everybody.contains(&(*one).into())));
+
+        let renamed = json!({ "sAMAccountName": "studio", "mail": "studio@example.test" });
+        lab.admin(&[modify("heidi", primary), user("nina", json!({})), modify("design", renamed)])
+            .await?;
+        node.json(["source", "sync", "ad"])?;
+        for address in ["studio", "design"] {
+            assert_eq!(recipients(&node, address)?, ["alice", "dave", "heidi"], "{address}");
+        }
+        assert_eq!(recipients(&node, "all")?.len(), everybody.len() + 1);
+
+        let leave =
+            AdminOp::RemoveMembers { group: "studio".into(), members: vec!["heidi".into()] };
+        lab.admin(&[modify("heidi", json!({ "primaryGroupID": "513" })), leave]).await?;
+        node.json(["source", "sync", "ad"])?;
+        assert_eq!(recipients(&node, "studio")?, ["alice", "dave"]);
+        assert_eq!(node.json(["source", "sync", "ad"])?["changed"], 0);
+        ensure!(!findings(&node)?.contains("lacks"));
+        Ok(())
+    });
+}
+
+#[test]
+fn members_outside_the_scope_are_named_until_a_connection_provides_them() {
+    lab::run(|lab| async move {
+        let node = TestNode::start()?;
+        node.json(["setting", "set", "sources.interval_seconds", "5"])?;
+        let to_people = |name: &str| AdminOp::Move { name: name.into(), ou: "OU=People".into() };
+        let contact = AdminOp::AddContact {
+            name: "Dave (Berlin)".into(),
+            attributes: json!({ "mail": "dave@example.test" }),
+        };
+        // The nested group developers and the user dave are outside OU=People.
+        let (project, partners) = (["developers", "dave"], ["Dave (Berlin)"]);
+        lab.admin(&[contact, group("project", &project), group("partners", &partners)]).await?;
+        lab.admin(&[to_people("project"), to_people("partners")]).await?;
+        let people = connection(&node, &lab, "people", "OU=People,")?;
+        let missing = "the group project lacks members outside the search base or the filter (1)";
+        let preview = output_to_string(&node.command(["source", "add", "--dry-run", &people])?);
+        ensure!(preview.contains(missing) && preview.contains("OU=Berlin"), "{preview}");
+        add_connection(&node, &people, "people")?;
+        assert_eq!(recipients(&node, "project")?, ["carol.clark", "heidi", "juergen"]);
+        ensure!(findings(&node)?.contains(missing), "{}", findings(&node)?);
+
+        // The first connection follows by itself, although its directory does not change.
+        add_connection(&node, &connection(&node, &lab, "berlin", "OU=Berlin,")?, "berlin")?;
+        wait(TIMEOUT, || {
+            ensure!(recipients(&node, "project")?.contains(&"dave".into()), "dave is missing");
+            let status = findings(&node)?;
+            ensure!(!status.contains("lacks") && !status.contains("dave"), "{status}");
+            Ok(())
+        })?;
+        assert_eq!(recipients(&node, "partners")?, ["dave"]);
+
+        let join = AdminOp::AddMembers { group: "interns".into(), members: vec!["alice".into()] };
+        lab.admin(&[join]).await?;
+        node.json(["source", "sync", "people"])?;
+        ensure!(recipients(&node, "project")?.contains(&"alice".into()));
+        Ok(())
+    });
+}
+
+#[test]
+fn preview_names_what_the_synchronisation_leaves_out() {
+    lab::run(|lab| async move {
+        let node = TestNode::start()?;
+        node.json(["user", "add", "frank", "--generate-password"])?;
+        let old = |name: &str| json!({ "mail": format!("{name}@old.test") });
+        lab.admin(&[
+            user("frank", json!({ "mail": "frank@example.test" })),
+            user("olga", old("o.berg")),
+            user("otto", old("o.lang")),
+            user("svc-backup", json!({})),
+            user("svc-scanner", json!({ "mail": "scanner@example.test" })),
+            user("adm-anna", json!({})),
+        ])
+        .await?;
+        let file = connection(&node, &lab, "ad", "")?;
+        let preview = output_to_string(&node.command(["source", "add", "--dry-run", &file])?);
+        let command = "posthouse domain add-alias example.test old.test";
+        let omitted = ["svc-backup (service", "adm-anna (administrator", "old.test: 2", command];
+        let predicted = ["krbtgt (built-in", "disabled because of a conflict"];
+        for text in omitted.iter().chain(&predicted) {
+            ensure!(preview.contains(text), "{text}: {preview}");
+        }
+        assert_eq!(preview.matches("frank@example.test belongs to a local account").count(), 1);
+
+        node.json(["source", "add", &file])?;
+        let report = output_to_string(&node.command(["source", "sync", "ad"])?);
+        ensure!(omitted.iter().all(|text| report.contains(text)), "{report}");
+        for (name, count) in [("svc-backup", 0), ("adm-anna", 0), ("scanner", 1), ("o.berg", 0)] {
+            assert_eq!(recipients(&node, name)?.len(), count, "{name}");
+        }
+        node.json(["user", "set", "adm-anna", "rights=full"])?;
+        let tls = tls_config(&node.ca())?;
+        let console = ApiClient::login_as(node.port("https"), tls, TIMEOUT, "adm-anna", PASSWORD)?;
+        assert_eq!(console.request("GET", "/api/v1/sources", None)?.0, 200);
+        let imap = |name| Imap::login(node.port("imaps"), &node.ca(), name, PASSWORD);
+        ensure!(imap("olga").is_ok() && imap("adm-anna").is_err());
+
+        // An existing mailbox stays when its entry begins to look like a service account.
+        node.json(["domain", "add-alias", "example.test", "old.test"])?;
+        let address = json!({ "mail": "anna.admin@example.test" });
+        lab.admin(&[modify("svc-scanner", json!({ "mail": null })), modify("adm-anna", address)])
+            .await?;
+        let report = node.json(["source", "sync", "ad"])?;
+        assert_eq!(report["omissions"]["skipped_domains"], json!([]));
+        for name in ["svc-scanner", "anna.admin", "o.berg"] {
+            assert_eq!(recipients(&node, name)?.len(), 1, "{name}");
+        }
+        assert_eq!(node.json(["user", "show", "svc-scanner"])?["enabled"], true);
+        Ok(())
+    });
+}
+
+#[test]
+fn objects_of_exchange_are_named_and_get_no_mailbox() {
+    lab::run_exchange(|lab| async move {
+        let node = TestNode::start()?;
+        lab.admin(&[group("notices", &[&format!("CN=All Staff,OU=Office,{}", lab.base_dn)])])
+            .await?;
+        let file = connection(&node, &lab, "ad", "")?;
+        let dynamic = "dynamic distribution group All Staff is not synchronised";
+        let nested = "the group notices lacks dynamic groups";
+        let preview = output_to_string(&node.command(["source", "add", "--dry-run", &file])?);
+        for text in [dynamic, nested, "healthmailbox3f9c2a7 (system account of Exchange)"] {
+            ensure!(preview.contains(text), "{text}: {preview}");
+        }
+        add_connection(&node, &file, "ad")?;
+        ensure!(node.json(["user", "show", "healthmailbox3f9c2a7"]).is_err());
+        let status = findings(&node)?;
+        ensure!(status.contains(dynamic) && status.contains(nested), "{status}");
+
+        node.json(["group", "add", "all-staff", "--address", "all-staff"])?;
+        node.json([
+            "group",
+            "members",
+            "all-staff",
+            "--add",
+            "anna",
+            "--add",
+            "clara@partner.example",
+        ])?;
+        node.json(["source", "sync", "ad"])?;
+        assert_eq!(recipients(&node, "notices")?, ["anna", "clara@partner.example"]);
+        let status = findings(&node)?;
+        ensure!(!status.contains(dynamic) && !status.contains(nested), "{status}");
+        Ok(())
+    });
+}
