@@ -191,7 +191,7 @@ impl AuthState {
             certificates: ClientCertificates::new(ctx.clone()),
             scram: Arc::new(scram_availability::ScramAvailability::new(ctx.clone())),
             oidc_metadata: MetadataCache::default(),
-            domain: Arc::new(ntlm::NtlmDomain::new(directories.binder.clone())),
+            domain: Arc::new(ntlm::NtlmDomain::new(directories.controllers.clone())),
             directories: Arc::new(directories),
             queues: (0..QUEUE_COUNT).map(|_| Semaphore::new(MAX_CONCURRENT_ATTEMPTS)).collect(),
             random: RandomState::new(),

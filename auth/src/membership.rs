@@ -5,6 +5,7 @@
 //! is generated from it. An administrator's password is used for one connection and then zeroized.
 //! It is never stored or logged.
 
+mod controller_health;
 mod diagnostics;
 mod error;
 mod findings;
@@ -23,12 +24,14 @@ use std::{collections::HashMap, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use parking_lot::Mutex;
-use posthouse_directory::{
-    Actor, Change, Directory, DocumentSpace, SourceId, SourceSpec, SourceTls,
+use posthouse_directory::{Actor, Change, Directory, DocumentSpace, SourceId, SourceSpec};
+use posthouse_sources::{
+    BindPassword,
+    join::{Machine, MachineKey},
 };
-use posthouse_sources::join::{JoinTarget, Machine, MachineKey};
 use zeroize::Zeroizing;
 
+pub use controller_health::ControllerMonitor;
 pub use error::MembershipError;
 pub use health_check::HealthProblem;
 pub use join::{JoinReport, JoinRequest};
@@ -37,7 +40,7 @@ pub use rotate::RotateReport;
 pub use crate::machine_account::MachineAccount;
 use crate::{
     Authenticator, Service,
-    machine_account::{PASSWORD_CONTEXT, machine_accounts, password},
+    machine_account::{PASSWORD_CONTEXT, bind_password, machine_accounts, password},
     mechanism::SIEVE_SERVICE_NAME,
     verify::keytab::Keytab,
 };
@@ -258,13 +261,9 @@ async fn run_to_completion<T: Send + 'static>(
     done.unwrap_or_else(|e| Err(MembershipError::WriteFailed(e.to_string())))
 }
 
-/// Returns the connection parameters for joining a domain whose controllers are discovered through
-/// DNS.
-pub fn target(domain: &str) -> JoinTarget {
-    JoinTarget {
-        domain: domain.trim().trim_end_matches('.').to_lowercase(),
-        controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
+impl Authenticator {
+    /// Decrypts the passwords with which a source's bind account can bind.
+    pub fn bind_password(&self, source: &SourceSpec) -> Option<BindPassword> {
+        bind_password(&self.inner.ctx, source)
     }
 }

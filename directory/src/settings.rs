@@ -40,13 +40,15 @@ impl SourceKind {
     }
 }
 
-/// The TLS mode of the connection to a source. Cleartext connections are not supported.
+/// The protection of the connection to a source. Cleartext connections are not supported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SourceTls {
     /// LDAPS.
     Ldaps,
     /// StartTLS on the LDAP port.
     StartTls,
+    /// Kerberos sealing on the LDAP port, for Active Directory without certificates.
+    Kerberos,
 }
 
 /// The connection and mapping configuration of an external directory.

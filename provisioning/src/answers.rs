@@ -90,15 +90,30 @@ pub struct AliasAnswers {
     pub targets: Vec<String>,
 }
 
-/// The TLS mode of the connection to the directory.
+/// The protection of the connection to the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DirectoryTls {
-    /// LDAPS, port 636.
+    /// LDAPS, except that a join uses Kerberos sealing if a controller has no certificate and the
+    /// answers name none to trust.
     #[default]
+    Auto,
+    /// LDAPS, port 636.
     Ldaps,
     /// StartTLS, port 389.
     StartTls,
+    /// Kerberos sealing, port 389.
+    Kerberos,
+}
+
+impl From<DirectoryTls> for posthouse_directory::SourceTls {
+    fn from(tls: DirectoryTls) -> Self {
+        match tls {
+            DirectoryTls::Auto | DirectoryTls::Ldaps => Self::Ldaps,
+            DirectoryTls::StartTls => Self::StartTls,
+            DirectoryTls::Kerberos => Self::Kerberos,
+        }
+    }
 }
 
 /// The type of an external directory.
@@ -144,12 +159,10 @@ pub struct DirectoryAnswers {
     /// read with the bind account.
     #[serde(default)]
     pub join: Option<DirectoryJoinAnswers>,
-    /// The search base. Empty searches the whole directory. It must be omitted when joining an
-    /// Active Directory.
+    /// The search base. Empty searches the whole directory.
     #[serde(default)]
     pub base: String,
-    /// An additional LDAP filter that users must match to be mapped. Empty matches all users. It
-    /// must be omitted when joining an Active Directory.
+    /// An additional LDAP filter that users must match to be mapped. Empty matches all users.
     #[serde(default)]
     pub user_filter: String,
     /// A keytab for Kerberos authentication (answers file only).
@@ -349,15 +362,18 @@ impl Answers {
                 is_valid_host(&directory.domain),
                 "a domain name is required, such as ad.example.test",
             );
+            check(
+                &field("tls"),
+                directory.tls != DirectoryTls::Kerberos
+                    || directory.kind == DirectoryKind::ActiveDirectory,
+                "Kerberos sealing needs Active Directory",
+            );
             let needed = "this is required to read the directory";
             let [name, password] = [directory.bind_name.trim(), directory.bind_password.expose()];
             if directory.creates_machine_account() {
                 let own = "omit this when joining: the cluster reads the directory with its \
                      machine account";
                 check(&field("bind_name"), name.is_empty() && password.is_empty(), own);
-                let later = "omit this when joining: edit the directory connection afterwards";
-                check(&field("base"), directory.base.trim().is_empty(), later);
-                check(&field("user_filter"), directory.user_filter.trim().is_empty(), later);
             } else {
                 check(&field("bind_name"), !name.is_empty(), needed);
                 check(&field("bind_password"), !password.is_empty(), needed);

@@ -7,14 +7,14 @@ use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
     ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SettingChange, SourceId,
-    SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, User, key, new_id,
+    SourceKind, SourceSpec, StoreId, StoreInfo, User, key, new_id,
 };
 use posthouse_net::dns::BuiltinResolver;
 use posthouse_store::{MailboxId, Quota};
 
 use crate::{
-    Answers, DirectoryAnswers, DirectoryJoinError, DirectoryKind, DirectoryTls, GroupAnswers,
-    InvalidAnswer, NodeState, Password, UserAnswers, directory,
+    Answers, DirectoryAnswers, DirectoryJoinError, DirectoryKind, GroupAnswers, InvalidAnswer,
+    NodeState, Password, UserAnswers, directory,
 };
 
 /// Opens this node's components as a new single-node cluster. It is called after the answers have
@@ -359,10 +359,7 @@ pub(crate) fn source_spec_without_secret(
         domain,
         directory_domain: answers.domain.to_ascii_lowercase(),
         controllers: answers.controllers.clone(),
-        tls: match answers.tls {
-            DirectoryTls::Ldaps => SourceTls::Ldaps,
-            DirectoryTls::StartTls => SourceTls::StartTls,
-        },
+        tls: answers.tls.into(),
         ca: answers.ca.clone(),
         bind_name: answers.bind_name.clone(),
         bind_secret: Vec::new(),

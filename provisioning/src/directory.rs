@@ -3,9 +3,10 @@
 //! replicated directory.
 
 use posthouse_auth::membership::{JoinReport, JoinRequest, Membership, services};
-use posthouse_directory::{Actor, SourceTls};
+use posthouse_directory::Actor;
 use posthouse_sources::join::{
-    self, AccountSpec, CertificateInfo, DirectoryCredentials, DomainProbe, JoinError, JoinTarget,
+    self, AccountSpec, CertificateInfo, DirectoryCredentials, DomainProbe, JoinError, JoinScope,
+    JoinTarget, Preflight,
 };
 use zeroize::Zeroizing;
 
@@ -18,10 +19,7 @@ fn target(answers: &DirectoryAnswers) -> JoinTarget {
     JoinTarget {
         domain: answers.domain.to_ascii_lowercase(),
         controllers: answers.controllers.clone(),
-        tls: match answers.tls {
-            DirectoryTls::Ldaps => SourceTls::Ldaps,
-            DirectoryTls::StartTls => SourceTls::StartTls,
-        },
+        tls: answers.tls.into(),
         ca: answers.ca.clone(),
     }
 }
@@ -49,7 +47,10 @@ pub struct DirectoryJoinError {
 
 impl From<JoinError> for DirectoryJoinError {
     fn from(error: JoinError) -> Self {
-        let field = error.field().map(|name| format!("directory.join.{name}"));
+        let field = error.field().map(|name| match error {
+            JoinError::Scope(_) => format!("directory.{name}"),
+            _ => format!("directory.join.{name}"),
+        });
         Self {
             message: error.to_string(),
             remedy: error.remedy(),
@@ -86,6 +87,13 @@ async fn trusted_target(
     fingerprint: &str,
 ) -> Result<JoinTarget, DirectoryJoinError> {
     let mut target = target(directory);
+    let expects_certificate = !(directory.ca.trim().is_empty() && fingerprint.is_empty());
+    if directory.tls == DirectoryTls::Auto
+        && directory.creates_machine_account()
+        && !expects_certificate
+    {
+        target.tls = join::select_protection(&target).await;
+    }
     let now = posthouse_cluster::Environment::real().clock.now();
     let probe = join::probe_domain(&target, now).await?;
     if !probe.trusted {
@@ -98,6 +106,7 @@ async fn trusted_target(
 pub(crate) struct PreparedJoin {
     target: JoinTarget,
     credentials: DirectoryJoinAnswers,
+    checked: Preflight,
 }
 
 /// Checks that the directory in the answers can be joined, without creating anything. Returns
@@ -121,8 +130,11 @@ pub(crate) async fn prepare_join(
         services: services(),
         replace: credentials.replace,
     };
-    join::preflight(&target, &administrator(credentials), &wanted, now).await?;
-    Ok(Some(PreparedJoin { target, credentials: credentials.clone() }))
+    let scope =
+        JoinScope { base: directory.base.clone(), user_filter: directory.user_filter.clone() };
+    let checked =
+        join::preflight(&target, &administrator(credentials), &wanted, &scope, now).await?;
+    Ok(Some(PreparedJoin { target, credentials: credentials.clone(), checked }))
 }
 
 /// Returns the controller's certificate in PEM format if it matches the fingerprint from the
@@ -163,7 +175,7 @@ fn computer_name(credentials: &DirectoryJoinAnswers) -> &str {
 /// Joins the directory after the domain has been created. The error text tells the administrator
 /// how to join later.
 pub(crate) async fn join(parts: &NodeState, prepared: PreparedJoin) -> Result<JoinReport, String> {
-    let PreparedJoin { target, credentials } = prepared;
+    let PreparedJoin { target, credentials, checked } = prepared;
     let request = JoinRequest {
         target,
         administrator: administrator(&credentials),
@@ -172,6 +184,8 @@ pub(crate) async fn join(parts: &NodeState, prepared: PreparedJoin) -> Result<Jo
         ou: credentials.ou.clone(),
         names: credentials.names.clone(),
         replace: credentials.replace,
+        base: Some(checked.scope.base),
+        user_filter: Some(checked.scope.user_filter),
     };
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
     let joined = membership.join(Actor::System("setup".to_owned()), request).await;

@@ -57,7 +57,7 @@ pub async fn start_auth_fixture(lab: &AdLab) -> Result<AuthFixture> {
         domain,
         directory_domain: lab.dns_domain.clone(),
         controllers: vec![lab.dc_host.clone()],
-        tls: SourceTls::Ldaps,
+        tls: if lab.has_tls { SourceTls::Ldaps } else { SourceTls::Kerberos },
         ca: std::fs::read_to_string(&lab.ca)?,
         bind_name: "posthouse-read@ad.example.test".into(),
         bind_secret: Vec::new(),

@@ -1,7 +1,7 @@
 //! Exponential backoff for failed domain controllers, so that logins do not each wait for a timeout
 //! on the same controller.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Backoff;
@@ -10,6 +10,8 @@ use tokio::time::Instant;
 use crate::DomainController;
 
 const BACKOFF: Backoff = Backoff::from_secs(1, 8);
+/// How long after its backoff a controller still counts as having failed.
+const FAILURE_MEMORY: Duration = Duration::from_secs(45);
 /// The maximum number of controllers that are tracked.
 const MAX_CONTROLLERS: usize = 256;
 
@@ -35,9 +37,9 @@ impl ControllerBackoff {
         entry.map(|entry| entry.reason.clone())
     }
 
-    /// Returns whether the controller has failed and has not responded since.
-    pub(crate) fn has_failed(&self, controller: &DomainController) -> bool {
-        self.0.lock().contains_key(controller)
+    /// Returns whether the controller has failed recently and has not responded since.
+    pub(crate) fn has_failed(&self, controller: &DomainController, now: Instant) -> bool {
+        self.0.lock().get(controller).is_some_and(|entry| now < entry.until + FAILURE_MEMORY)
     }
 
     pub(crate) fn record_failure(
@@ -68,8 +70,6 @@ impl ControllerBackoff {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -90,9 +90,9 @@ mod tests {
             now = end;
         }
         fail(now);
-        assert!(backoff.has_failed(&controller));
+        assert!(backoff.has_failed(&controller, now));
         backoff.reset(&controller);
-        assert!(!backoff.has_failed(&controller));
+        assert!(!backoff.has_failed(&controller, now));
         assert_eq!(backoff.active_reason(&controller, now), None);
         fail(now);
         assert_eq!(

@@ -27,6 +27,8 @@ const LOGON_TIMEOUT: Duration = Duration::from_secs(1);
 /// If no session is established within this time, an attempt with the next controller starts in
 /// parallel.
 const HEDGE_DELAY: Duration = Duration::from_millis(200);
+/// How long a session with another controller than the nearest one is used.
+const FALLBACK_SESSION_LIFETIME: Duration = Duration::from_secs(60);
 
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -68,11 +70,13 @@ pub struct NetlogonClient {
 struct NetlogonSession {
     channel: SecureChannel,
     connection: SealedConnection,
+    /// When the session is replaced because a nearer controller may be back.
+    expiry: Option<Instant>,
 }
 
 impl NetlogonClient {
-    /// Asks a controller to validate an NTLM response. The NTLM response is never evaluated twice,
-    /// because each failure counts towards the lockout of the user's account.
+    /// Asks a controller to validate an NTLM response. If it fails before it has answered, the next
+    /// one is asked. None is asked twice, because each failure counts towards the user's lockout.
     ///
     /// # Errors
     /// See [`LogonError`].
@@ -86,13 +90,16 @@ impl NetlogonClient {
             return Err(LogonError::NotSent("the request is too long".to_owned()));
         }
         let mut slot = self.lock_session(deadlines.connect).await.map_err(LogonError::NotSent)?;
-        let mut retried = false;
+        let (mut retried, mut asked, mut unanswered) = (false, Vec::new(), None);
         loop {
-            let connected = self.ensure_session(slot.take(), config, deadlines.connect).await;
+            let connected =
+                self.ensure_session(slot.take(), config, &asked, deadlines.connect).await;
             // The session is returned to `slot` only after the response has arrived. A session that
             // times out is dropped, so that its late response cannot be matched to the next
             // request.
-            let mut session = connected.map_err(LogonError::NotSent)?;
+            let mut session = connected.map_err(|problem| {
+                unanswered.take().map_or(LogonError::NotSent(problem), LogonError::OutcomeUnknown)
+            })?;
             let response = session.channel.logon(&mut session.connection, logon);
             match timeout_at(deadlines.response.min(Instant::now() + LOGON_TIMEOUT), response).await
             {
@@ -115,12 +122,14 @@ impl NetlogonClient {
                     retried = true;
                 }
                 Ok(Err(problem)) => {
-                    return Err(LogonError::OutcomeUnknown(session.format_error(&problem)));
+                    unanswered = Some(session.format_error(&problem));
+                    asked.push(session.channel.controller);
                 }
                 Err(_) => {
                     let problem = session.format_error(&"the request timed out");
-                    self.back_off(session.channel.controller, problem.clone());
-                    return Err(LogonError::OutcomeUnknown(problem));
+                    self.back_off(session.channel.controller.clone(), problem.clone());
+                    unanswered = Some(problem);
+                    asked.push(session.channel.controller);
                 }
             }
         }
@@ -139,7 +148,7 @@ impl NetlogonClient {
         let mut slot = self.lock_session(deadline).await?;
         self.backoff.reset_all();
         *slot = None;
-        let session = self.ensure_session(None, config, deadline).await?;
+        let session = self.ensure_session(None, config, &[], deadline).await?;
         Ok(slot.insert(session).channel.controller.host.clone())
     }
 
@@ -157,22 +166,27 @@ impl NetlogonClient {
     }
 
     /// Returns the current session if it is still usable for this account, or else establishes a
-    /// new one.
+    /// new one with a controller that is not `excluded`.
     async fn ensure_session(
         &self,
         current: Option<NetlogonSession>,
         config: &dyn ChannelConfig,
+        excluded: &[DomainController],
         deadline: Instant,
     ) -> Result<NetlogonSession, String> {
         let account = config.account();
         let is_reusable = |current: &NetlogonSession| {
-            current.channel.account == account && current.connection.is_usable()
+            current.channel.account == account
+                && current.connection.is_usable()
+                && current.expiry.is_none_or(|expiry| Instant::now() < expiry)
         };
         if let Some(session) = current.filter(is_reusable) {
             return Ok(session);
         }
         let timed_out = |_| Err("timed out connecting to the domain controllers".to_owned());
-        timeout_at(deadline, self.open_session(config, account)).await.unwrap_or_else(timed_out)
+        timeout_at(deadline, self.open_session(config, account, excluded))
+            .await
+            .unwrap_or_else(timed_out)
     }
 
     /// Establishes a session with the first controller that accepts one. An unresponsive controller
@@ -181,14 +195,17 @@ impl NetlogonClient {
         &self,
         config: &dyn ChannelConfig,
         account: ComputerAccount,
+        excluded: &[DomainController],
     ) -> Result<NetlogonSession, String> {
         let mut problem = "no domain controller is available".to_owned();
         let (mut opening, mut attempted) = (JoinSet::new(), Vec::new());
         let secrets: Arc<[Key]> = config.secrets().into();
         let mut controllers = config.controllers().await?;
-        // Controllers that have not responded since their last failure are tried last. Otherwise
-        // each unresponsive controller would be tried first again when its backoff ends.
-        controllers.sort_by_key(|controller| self.backoff.has_failed(controller));
+        let nearest = controllers.first().cloned();
+        controllers.retain(|controller| !excluded.contains(controller));
+        // Controllers that have failed recently are tried last. Otherwise each unresponsive
+        // controller would be tried first again when its backoff ends.
+        controllers.sort_by_key(|controller| self.backoff.has_failed(controller, Instant::now()));
         for controller in controllers {
             match self.backoff.active_reason(&controller, Instant::now()) {
                 Some(reason) => problem = reason,
@@ -208,7 +225,10 @@ impl NetlogonClient {
             let Ok((controller, opened)) = opened else { continue };
             attempted.retain(|one| *one != controller || opened.is_ok());
             match opened {
-                Ok(session) => {
+                Ok(mut session) => {
+                    if nearest.as_ref() != Some(&controller) {
+                        session.expiry = Some(Instant::now() + FALLBACK_SESSION_LIFETIME);
+                    }
                     for slower in attempted.into_iter().take_while(|one| *one != controller) {
                         let problem = format_error(
                             &slower,
@@ -273,7 +293,7 @@ async fn authenticate(
     let opened = timeout(HANDSHAKE_TIMEOUT, async {
         let channel = SecureChannel::open(stream, controller.clone(), account, secrets).await?;
         let connection = channel.connect().await?;
-        Ok::<_, ProtocolError>(NetlogonSession { channel, connection })
+        Ok::<_, ProtocolError>(NetlogonSession { channel, connection, expiry: None })
     });
     match opened.await {
         Ok(opened) => opened.map_err(|problem| problem.to_string()),

@@ -126,7 +126,7 @@ async fn invalidated_session_is_reestablished_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn logon_with_unknown_outcome_is_not_retried() {
+async fn logon_with_unknown_outcome_is_not_repeated_at_the_same_controller() {
     pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let (client, config) = (NetlogonClient::default(), TestConfig(vec![controller], vec![SECRET]));
@@ -139,6 +139,24 @@ async fn logon_with_unknown_outcome_is_not_retried() {
         // A silent controller is in backoff until the next check resets it.
         client.check(&config, Instant::now() + Duration::from_secs(20)).await.unwrap();
         assert_eq!(validate(&client, &config).await.as_deref(), Ok("EXAMPLE\\alice"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn next_controller_serves_until_the_nearest_is_back() {
+    pace_clock();
+    for reply in [LogonReply::Disconnect, LogonReply::Hang] {
+        let (near, first) = FakeController::start(SECRET, false).await;
+        let (far, second) = FakeController::start(SECRET, false).await;
+        let client = NetlogonClient::default();
+        let config = TestConfig(vec![first, second], vec![SECRET]);
+        near.replies.lock().push_back(reply);
+        // The session is never idle for long enough to end.
+        for expected in [(1, 1), (1, 2), (2, 2)] {
+            validate(&client, &config).await.unwrap();
+            assert_eq!((near.logons.load(SeqCst), far.logons.load(SeqCst)), expected, "{reply:?}");
+            tokio::time::advance(Duration::from_secs(35)).await;
+        }
     }
 }
 
@@ -248,8 +266,8 @@ async fn hanging_controller_causes_only_bounded_delay() {
     let client = Arc::new(NetlogonClient::default());
     assert_eq!(concurrent_logons(&client, &[unresponsive.clone(), last.clone()]).await, [20, 0, 0]);
 
-    // These controllers hang after the session is established. Only the logon in flight fails, and
-    // none is sent twice.
+    // These controllers hang after the session is established. The logon in flight goes on to the
+    // next one.
     let (first, second) =
         (FakeController::start(SECRET, false).await, FakeController::start(SECRET, false).await);
     let client = Arc::new(NetlogonClient::default());
@@ -259,10 +277,9 @@ async fn hanging_controller_causes_only_bounded_delay() {
         assert_eq!(fake.logons.load(SeqCst), logons);
         fake.replies.lock().extend([LogonReply::Hang; 20]);
     }
-    let [validated, _, lost] = concurrent_logons(&client, &all).await;
-    assert!(validated > 0 && lost == 2, "{validated} proven, {lost} lost");
+    assert_eq!(concurrent_logons(&client, &all).await, [20, 0, 0]);
     assert_eq!((first.0.logons.load(SeqCst), second.0.logons.load(SeqCst)), (21, 1));
-    assert_eq!(good.logons.load(SeqCst), 20 + validated);
+    assert_eq!(good.logons.load(SeqCst), 40);
 
     // No working controller is left.
     let client = Arc::new(NetlogonClient::default());

@@ -2,7 +2,7 @@
 //! remedy.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{SourceKind, SourceSpec, key};
+use posthouse_directory::{SourceKind, SourceSpec, SourceTls, key};
 use posthouse_sources::{
     BindMethod, SourceOptions, Watermark,
     join::{self, AES_ONLY, AccountState, DomainProbe, JoinTarget, MAX_SKEW, Machine},
@@ -42,6 +42,7 @@ impl Membership {
                 Findings::new(if uses_ldap { &spec.directory_domain } else { &spec.name });
             if uses_ldap {
                 self.check_sync(spec, &mut findings);
+                self.check_each_controller(spec, &mut findings).await;
             }
             self.check_conflicts(spec, &mut findings);
             if uses_ldap && self.machine_account(spec.id).is_none() {
@@ -129,7 +130,15 @@ impl Membership {
     /// Checks that an externally created keytab has keys for every service for which clients
     /// request tickets.
     async fn check_keys(&self, spec: &SourceSpec, findings: &mut Findings) {
-        let Some(acceptor) = self.auth.inner.keytabs.acceptor() else { return };
+        let Some(acceptor) = self.auth.inner.keytabs.acceptor() else {
+            if spec.tls == SourceTls::Kerberos {
+                let detail =
+                    "passwords cannot be verified, because Kerberos sealing needs a keytab";
+                let remedy = "Join the Active Directory domain: posthouse directory join.";
+                findings.add("keys", CheckStatus::Failed, detail.to_owned(), remedy);
+            }
+            return;
+        };
         let options = SourceOptions::load(&self.directory, spec.id).unwrap_or_default();
         let realm = options.realm_for(&spec.directory_domain);
         let local: Vec<&KeytabEntry> =
@@ -238,8 +247,9 @@ impl Membership {
         // The stored `machine.hosts` lacks a new name as long as another account holds its SPNs.
         let wanted = join::service_principals(&self.hosts(&machine.names), &services());
         let target = JoinTarget::from_source(spec);
+        let passwords = self.auth.bind_password(spec).unwrap_or_else(|| password.as_str().into());
         let queried =
-            join::read_account_state(&target, &machine.account, &password, &wanted, self.now())
+            join::read_account_state(&target, &machine.account, &passwords, &wanted, self.now())
                 .await;
         let state = match queried {
             Ok(state) => state,
@@ -258,7 +268,12 @@ impl Membership {
         let days = self.directory.integer(key::MACHINE_PASSWORD_DAYS);
         check_password_age(&state, days, self.now(), findings);
         let keytab = self.auth.secret(super::KEYTAB).unwrap_or_default();
-        match self.test_login_once(&machine, &password, &keytab).await {
+        // The controller that answered may not have replicated the current password yet.
+        let key = machine.keys().find(|key| key.kvno == state.kvno);
+        let password = key.and_then(|key| self.decrypt_password(key)).unwrap_or(password);
+        let controllers = vec![state.controller.clone()];
+        let queried = SourceSpec { controllers, ..spec.clone() };
+        match self.test_login_as(&queried, &machine.principal(), &password, &keytab).await {
             Ok(principal) => {
                 findings.ok("sign-on", format!("a ticket for {principal} was accepted"))
             }
@@ -336,6 +351,7 @@ fn check_clock(probe: &DomainProbe, findings: &mut Findings) {
 fn describe_bind(state: &AccountState) -> String {
     let method = match &state.bind {
         BindMethod::Kerberos => "a Kerberos bind".to_owned(),
+        BindMethod::Sealed => "Kerberos sealing".to_owned(),
         BindMethod::Simple => "a simple bind".to_owned(),
         BindMethod::SimpleFallback(error) => {
             format!("a simple bind because Kerberos failed: {error}")
@@ -351,6 +367,9 @@ fn check_key_version(machine: &Machine, state: &AccountState, findings: &mut Fin
             "key version",
             format!("the keytab and the directory both have key version {local}"),
         );
+    } else if machine.previous.iter().any(|key| key.kvno == remote) {
+        let detail = format!("{} has not yet replicated key version {local}", state.controller);
+        findings.ok("key version", detail);
     } else {
         let detail =
             format!("the directory has key version {remote}, but the keytab has version {local}");

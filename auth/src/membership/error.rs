@@ -52,9 +52,8 @@ impl MembershipError {
         match self {
             Self::Directory(error) => error.remedy(),
             Self::TestLoginFailed(_) => {
-                "Check that this node can reach port 88 (Kerberos) on the domain controllers and \
-                 that DNS has _kerberos._tcp records. If there are several domain controllers, \
-                 wait until they have replicated and try again."
+                "Check that this node can reach port 88 (Kerberos) on the domain controllers, \
+                 and that the clocks agree."
                     .to_owned()
             }
             Self::WriteFailed(_) => "Check the status of the cluster and the disk.".to_owned(),

@@ -17,7 +17,7 @@ pub enum CheckStatus {
 /// The finding of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DoctorFinding {
-    /// The name of the check: `controllers`, `clock`, `certificate`, `account`, `key version`,
+    /// The name of the check: `controllers`, `controller`, `clock`, `certificate`, `account`, `key version`,
     /// `names`, `encryption`, `password`, `sign-on`, `reading`, `conflicts`, `keytab`, `keys`,
     /// `bind` or `ntlm`.
     pub check: &'static str,

@@ -3,28 +3,27 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_directory::{Actor, Change, DomainId, SourceId, SourceKind, SourceSpec, new_id};
-use posthouse_sources::join::{
-    self, AccountSpec, DirectoryCredentials, JoinResult, JoinTarget, MAX_HOSTS, Machine,
-    MachineKey, computer_account_name, generate_machine_password,
+use posthouse_directory::{
+    Actor, Change, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
+use posthouse_sources::join::{
+    self, AccountSpec, DirectoryCredentials, JoinResult, JoinScope, JoinTarget, MAX_HOSTS, Machine,
+    MachineKey, Preflight, computer_account_name, generate_machine_password,
+};
+use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{
     MachineAccount, Membership, MembershipError, run_to_completion, service_list, services,
 };
 use crate::verify::{
-    kerberos::{self, Acceptor, Realm},
+    kerberos::Acceptor,
     keytab::Keytab,
+    password::{ControllerPool, by_kerberos},
 };
 
-/// The maximum number of test logins. Other domain controllers may not have replicated the account
-/// yet.
-const MAX_TEST_ATTEMPTS: u32 = 6;
-/// The delay between test logins.
-const RETRY_DELAY: Duration = Duration::from_secs(3);
-/// The timeout of one test login.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout of a test login.
+const TEST_LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The parameters of a domain join.
 #[derive(Clone)]
@@ -44,6 +43,10 @@ pub struct JoinRequest {
     pub names: Vec<String>,
     /// Whether an existing account with this name may be taken over.
     pub replace: bool,
+    /// The search base. `None` keeps that of the domain's existing source.
+    pub base: Option<String>,
+    /// The filter that users must match. `None` keeps that of the domain's existing source.
+    pub user_filter: Option<String>,
 }
 
 /// The result of a domain join.
@@ -84,6 +87,66 @@ impl Membership {
         })
     }
 
+    /// Returns the connection settings for joining a domain. A domain that is already connected
+    /// keeps its protection and its trusted certificates unless others are given. For a new one,
+    /// the protection is chosen by what its controllers offer.
+    pub async fn join_target(
+        &self,
+        domain: &str,
+        controllers: Vec<String>,
+        tls: Option<SourceTls>,
+        ca: String,
+    ) -> JoinTarget {
+        let domain = domain.trim().trim_end_matches('.').to_lowercase();
+        let existing = self.source_of_domain(&domain);
+        let has_ca = !ca.trim().is_empty();
+        let ca = existing.as_ref().filter(|_| !has_ca).map_or(ca, |spec| spec.ca.clone());
+        let kept =
+            existing.map(|spec| spec.tls).filter(|tls| !has_ca || *tls != SourceTls::Kerberos);
+        let target = JoinTarget { domain, controllers, tls: SourceTls::Ldaps, ca };
+        let tls = match tls.or(kept) {
+            Some(tls) => tls,
+            None if has_ca => SourceTls::Ldaps,
+            None => join::select_protection(&target).await,
+        };
+        let ca = if tls == SourceTls::Kerberos { String::new() } else { target.ca };
+        JoinTarget { tls, ca, ..target }
+    }
+
+    /// Returns the source that reads an Active Directory domain.
+    pub fn source_of_domain(&self, domain: &str) -> Option<Arc<SourceSpec>> {
+        self.directory.sources().into_iter().find(|spec| {
+            spec.kind == SourceKind::ActiveDirectory
+                && spec.directory_domain.eq_ignore_ascii_case(domain)
+        })
+    }
+
+    /// Checks that the join would succeed, without changing anything. The source in the result reads
+    /// what the join would synchronise.
+    ///
+    /// # Errors
+    /// See [`MembershipError`].
+    pub async fn preflight(&self, request: &JoinRequest) -> Result<Preflight, MembershipError> {
+        let (wanted, mail_domain) =
+            (self.account_spec(request)?, self.mail_domain(request.mail_domain)?);
+        let existing = self.source_of_domain(&request.target.domain);
+        let scope = JoinScope {
+            base: (request.base.clone())
+                .or_else(|| existing.as_ref().map(|spec| spec.base.clone()))
+                .unwrap_or_default(),
+            user_filter: (request.user_filter.clone())
+                .or_else(|| existing.as_ref().map(|spec| spec.user_filter.clone()))
+                .unwrap_or_default(),
+        };
+        let (target, administrator) = (&request.target, &request.administrator);
+        let mut checked =
+            join::preflight(target, administrator, &wanted, &scope, self.now()).await?;
+        let source = &mut checked.source;
+        (source.id, source.domain) =
+            existing.map_or((source.id, mail_domain), |spec| (spec.id, spec.domain));
+        Ok(checked)
+    }
+
     /// Joins the domain.
     ///
     /// # Errors
@@ -109,7 +172,6 @@ impl Membership {
         request: JoinRequest,
     ) -> Result<JoinReport, MembershipError> {
         let wanted = self.account_spec(&request)?;
-        let mail_domain = self.mail_domain(request.mail_domain)?;
         if !self.auth.inner.directory.supports_documents() {
             let text =
                 "some nodes of the cluster run a version that does not support machine accounts";
@@ -120,11 +182,11 @@ impl Membership {
             "joining Active Directory domain");
         let (target, administrator) = (&request.target, &request.administrator);
         let mut password = generate_machine_password();
-        if request.replace {
-            join::preflight(target, administrator, &wanted, self.now()).await?;
-            if let Some(member) = self.find_machine_account(domain, &wanted.account) {
-                password = self.stage_password(&actor, member, password).await?;
-            }
+        let checked = self.preflight(&request).await?;
+        if request.replace
+            && let Some(member) = self.find_machine_account(domain, &wanted.account)
+        {
+            password = self.stage_password(&actor, member, password).await?;
         }
         let wrap_takeover_error = |error: MembershipError| match request.replace {
             true => {
@@ -136,24 +198,12 @@ impl Membership {
         let made =
             join::create_account(target, administrator, &wanted, &password, self.now()).await;
         let made = made.map_err(|error| wrap_takeover_error(error.into()))?;
-        // The test login and the first binds use the KDC that created the account. Others may not
-        // have replicated it yet, and DNS need not list any controller.
-        let kdcs = vec![join::controller_host(&made.controller)];
-        self.set_joining_realm(Some((made.domain.to_uppercase(), kdcs))).await;
-        let joined =
-            self.complete_join(actor, &request, &wanted, &made, mail_domain, &password).await;
-        self.set_joining_realm(None).await;
-        match joined {
+        match self.complete_join(actor, &request, &wanted, &made, checked, &password).await {
             Ok(report) => Ok(report),
             Err(error) if made.created => {
-                let controller_target = target_at_controller(target, &made.controller);
-                let removed =
-                    join::remove_account(&controller_target, administrator, &wanted.account);
-                if let Err(problem) = removed.await {
-                    tracing::warn!(target: "warning", account = wanted.account, %problem,
-                        "cannot delete the machine account after a failed join");
-                }
-                Err(error)
+                let target = target_at_controller(target, &made);
+                let left = join::undo_join(&target, administrator, &wanted.account, &error).await;
+                Err(left.map_or(error, MembershipError::from))
             }
             Err(error) => Err(wrap_takeover_error(error)),
         }
@@ -197,7 +247,7 @@ impl Membership {
         request: &JoinRequest,
         wanted: &AccountSpec,
         made: &JoinResult,
-        mail_domain: DomainId,
+        checked: Preflight,
         password: &str,
     ) -> Result<JoinReport, MembershipError> {
         let now = self.now();
@@ -216,14 +266,20 @@ impl Membership {
             joined: now.0,
         };
         let keytab = self.build_keytab(&machine).await?;
-        let test_principal = self.test_login(&machine, password, &keytab).await?;
-        let controller_target = target_at_controller(&request.target, &made.controller);
+        // The other controllers have not yet replicated the account.
+        let controller_target = target_at_controller(&request.target, made);
+        let at_controller = controller_target.to_source_spec("");
+        let tested =
+            self.test_login_as(&at_controller, &machine.principal(), password, &keytab).await;
+        let test_principal = tested.map_err(MembershipError::TestLoginFailed)?;
         let (ca, pin_warning) =
             self.discover_cas(&controller_target, &machine.bind_name(), password).await;
         let trusts = join::list_trusts(&controller_target, &machine.bind_name(), password)
             .await
             .unwrap_or_default();
-        let spec = SourceSpec { ca, ..self.source_spec(request, &machine, mail_domain) };
+        let JoinScope { base, user_filter } = checked.scope;
+        let spec = self.source_spec(request, &machine, checked.source.domain);
+        let spec = SourceSpec { ca, base, user_filter, ..spec };
         let spec = self.with_machine_bind(&spec, &machine, password);
         let probe =
             SourceSpec { controllers: controller_target.controllers.clone(), ..spec.clone() };
@@ -238,6 +294,13 @@ impl Membership {
             "joined Active Directory domain");
         let mut warnings = made.warnings.clone();
         warnings.extend(pin_warning);
+        if checked.source.tls != request.target.tls {
+            warnings.push(format!(
+                "{} may sign in only with Kerberos, so its connection used Kerberos sealing; the \
+                 directory connection uses TLS",
+                request.administrator.user
+            ));
+        }
         let states = Box::pin(posthouse_sources::check_account_states(&probe, password)).await;
         warnings.extend(states.unwrap_or_else(|error| {
             Some(format!("cannot check whether the users are readable: {}", error.explain()))
@@ -255,13 +318,6 @@ impl Membership {
             trusts,
             warnings,
         })
-    }
-
-    /// Configures the Kerberos library with the KDCs of a realm that has no source yet.
-    async fn set_joining_realm(&self, realm: Option<Realm>) {
-        let inner = self.auth.inner.clone();
-        let update = move || inner.realms.set_joining(&*inner.directory, realm);
-        let _ = tokio::task::spawn_blocking(update).await;
     }
 
     /// Returns the keys that the account had before the takeover, which are needed for tickets that
@@ -298,12 +354,7 @@ impl Membership {
         machine: &Machine,
         domain: DomainId,
     ) -> SourceSpec {
-        let sources = self.directory.sources();
-        let existing = sources.iter().find(|spec| {
-            spec.kind == SourceKind::ActiveDirectory
-                && spec.directory_domain.eq_ignore_ascii_case(&machine.domain)
-        });
-        let mut spec = existing.map_or_else(
+        let mut spec = self.source_of_domain(&machine.domain).map_or_else(
             || SourceSpec {
                 id: SourceId(new_id()),
                 name: machine.domain.clone(),
@@ -331,59 +382,24 @@ impl Membership {
         spec
     }
 
-    /// Obtains a ticket for one of the cluster's services as the machine account, and verifies it
-    /// with the new keytab. Failed attempts are retried.
-    pub(super) async fn test_login(
-        &self,
-        machine: &Machine,
-        password: &str,
-        keytab: &[u8],
-    ) -> Result<String, MembershipError> {
-        let mut problem = String::new();
-        for attempt in 0..MAX_TEST_ATTEMPTS {
-            if attempt > 0 {
-                tokio::time::sleep(RETRY_DELAY).await;
-            }
-            match self.test_login_once(machine, password, keytab).await {
-                Ok(principal) => return Ok(principal),
-                Err(error) => problem = error,
-            }
-            tracing::debug!(target: "debug", attempt, problem, "test login has not succeeded yet");
-        }
-        Err(MembershipError::TestLoginFailed(problem))
-    }
-
-    pub(super) async fn test_login_once(
-        &self,
-        machine: &Machine,
-        password: &str,
-        keytab: &[u8],
-    ) -> Result<String, String> {
-        self.test_login_as(&machine.principal(), password, keytab).await
-    }
-
-    /// Obtains a ticket as `principal` for the keytab's first service in the same realm, and
-    /// verifies it with the keytab.
+    /// Obtains a ticket as `principal` from a controller of `source` for one of the keytab's
+    /// services, and verifies it with the keytab.
     pub(super) async fn test_login_as(
         &self,
+        source: &SourceSpec,
         principal: &str,
         password: &str,
         keytab: &[u8],
     ) -> Result<String, String> {
-        let folder = self.auth.inner.options.folder.clone();
-        let (principal, password) = (principal.to_owned(), Zeroizing::new(password.to_owned()));
-        let keytab = Zeroizing::new(keytab.to_vec());
-        let work = self.auth.inner.kdc_pool.run(move || {
-            let acceptor = Acceptor::new(Keytab::parse(&keytab)?, &folder)?;
-            let proven = kerberos::verify_password(&principal, &password, Arc::new(acceptor));
-            let principal = proven.map(|client| client.principal);
-            principal.map_err(|verify_error| verify_error.into_auth_error().to_string())
-        });
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, work).await {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => Err("the node is too busy".to_owned()),
-            Err(_) => Err("no KDC responded".to_owned()),
-        }
+        let (keytab, folder) = (Keytab::parse(keytab)?, self.auth.inner.options.folder.clone());
+        let acceptor = tokio::task::spawn_blocking(move || Acceptor::new(keytab, &folder)).await;
+        let acceptor = Arc::new(acceptor.map_err(|error| error.to_string())??);
+        // The test must also try the controllers that sign-ins currently skip.
+        let (pool, deadline) = (ControllerPool::default(), Instant::now() + TEST_LOGIN_TIMEOUT);
+        let verified =
+            by_kerberos::verify_password(&pool, source, principal, password, acceptor, deadline);
+        let client = verified.await.map_err(|error| error.into_auth_error().to_string())?;
+        Ok(client.principal)
     }
 }
 
@@ -399,7 +415,10 @@ pub(super) fn missing(machine: &Machine) -> String {
     )
 }
 
-/// Returns the target restricted to one domain controller.
-fn target_at_controller(target: &JoinTarget, controller: &str) -> JoinTarget {
-    JoinTarget { controllers: vec![controller.to_owned()], ..target.clone() }
+/// Returns the target restricted to the domain controller that performed the join.
+fn target_at_controller(target: &JoinTarget, made: &JoinResult) -> JoinTarget {
+    let is_that_host = |configured: &&String| join::controller_host(configured) == made.controller;
+    // A configured entry may include a port.
+    let controller = target.controllers.iter().find(is_that_host).unwrap_or(&made.controller);
+    JoinTarget { controllers: vec![controller.clone()], ..target.clone() }
 }

@@ -2,9 +2,9 @@
 //!
 //! 1. The new password is stored as pending, and its keys are added to the keytab of all nodes
 //!    under their future key version.
-//! 2. The password is changed in the external directory.
+//! 2. The password is changed on a writable domain controller.
 //! 3. The pending password becomes current. The previous keys stay in the keytab for the overlap
-//!    period, because clients cache tickets.
+//!    period, because clients cache tickets and other controllers replicate late.
 //!
 //! A crash between steps 1 and 3 leaves both passwords stored. [`Membership::finish_rotation`] then
 //! determines which one the directory has.
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use posthouse_directory::{Actor, Change, SourceId, key};
 use posthouse_sources::join::{
-    self, AccountState, JoinError, JoinTarget, Machine, MachineKey, generate_machine_password,
+    self, AccountState, JoinTarget, Machine, MachineKey, generate_machine_password,
 };
 
 use super::{MachineAccount, Membership, MembershipError, run_to_completion};
@@ -96,16 +96,8 @@ impl Membership {
             return Err(MembershipError::NotJoined(machine.domain));
         };
         let new = self.decrypt_password(&pending).ok_or(MembershipError::NoPassword)?;
-        let state = match self.query_account(&target, &machine, &new).await {
-            Ok(state) => state,
-            Err(JoinError::WrongPassword(_)) => {
-                let old =
-                    self.decrypt_password(&machine.current).ok_or(MembershipError::NoPassword)?;
-                join::change_password(&target, &machine.account, &old, &new).await?;
-                self.query_account(&target, &machine, &new).await?
-            }
-            Err(error) => return Err(error.into()),
-        };
+        let old = self.decrypt_password(&machine.current).ok_or(MembershipError::NoPassword)?;
+        let state = join::change_password(&target, &machine.account, &old, &new).await?;
         let report = self.promote_pending_key(&mut machine, pending, &state);
         let spec = self.with_machine_bind(&spec, &machine, &new);
         let text = format!(
@@ -142,15 +134,6 @@ impl Membership {
         }
         machine.pending = None;
         RotateReport { before, after: kvno, overlap_until: until }
-    }
-
-    async fn query_account(
-        &self,
-        target: &JoinTarget,
-        machine: &Machine,
-        password: &str,
-    ) -> Result<AccountState, JoinError> {
-        join::read_account_state(target, &machine.account, password, &[], self.now()).await
     }
 
     pub(super) fn require_machine_account(

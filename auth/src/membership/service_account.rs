@@ -31,7 +31,10 @@ impl Membership {
         }
         let mut problem = String::new();
         for keytab in account.candidate_keytabs(&credentials.password, self.now()) {
-            match self.test_login_as(&account.principal(), &credentials.password, &keytab).await {
+            match self
+                .test_login_as(spec, &account.principal(), &credentials.password, &keytab)
+                .await
+            {
                 Ok(_) => {
                     let current = self.auth.secret(KEYTAB).unwrap_or_default();
                     let mut writer = KeytabWriter::new(&account.domain.to_uppercase());
@@ -72,7 +75,7 @@ impl Membership {
             return findings.ok("keys", success_detail);
         };
         let keytab = self.auth.secret(KEYTAB).unwrap_or_default();
-        match self.test_login_as(&account.principal(), &reader.password, &keytab).await {
+        match self.test_login_as(spec, &account.principal(), &reader.password, &keytab).await {
             Ok(principal) => {
                 findings
                     .ok("keys", format!("{success_detail}; a ticket for {principal} was accepted"));

@@ -1,10 +1,8 @@
 //! Trust in domain controller certificates. A source that pins one controller's certificate is
 //! switched to the issuing CAs, and upcoming expiry is reported in advance.
 
-use std::sync::Arc;
-
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Actor, Change, SourceKind, SourceSpec};
+use posthouse_directory::{Actor, Change, SourceSpec};
 use posthouse_sources::join::{self, CaDiscovery, DomainProbe, JoinTarget};
 
 use super::{CheckStatus, Membership, MembershipError, findings::Findings};
@@ -62,12 +60,7 @@ impl Membership {
     /// Returns the trust relationships of a domain, as seen by its source's bind account. The list
     /// is empty if the domain has no source.
     pub async fn trusts(&self, domain: &str) -> Vec<String> {
-        let is_domain = |spec: &&Arc<SourceSpec>| {
-            spec.kind == SourceKind::ActiveDirectory
-                && spec.directory_domain.eq_ignore_ascii_case(domain)
-        };
-        let sources = self.directory.sources();
-        let Some(spec) = sources.iter().find(is_domain) else { return Vec::new() };
+        let Some(spec) = &self.source_of_domain(domain) else { return Vec::new() };
         let Some(password) = self.bind_password(spec) else { return Vec::new() };
         join::list_trusts(&JoinTarget::from_source(spec), &spec.bind_name, &password)
             .await

@@ -4,7 +4,6 @@
 mod acceptor;
 mod error;
 pub(crate) mod kpasswd;
-mod password;
 pub(crate) mod principal;
 mod realms;
 mod sys;
@@ -12,6 +11,5 @@ pub(crate) mod token;
 
 pub(crate) use acceptor::{AcceptStep, Acceptor, AcceptorContext};
 pub(crate) use error::GssError;
-pub(crate) use password::verify_password;
+pub(crate) use realms::RealmConfig;
 pub use realms::set_krb5_config_path;
-pub(crate) use realms::{Realm, RealmConfig};

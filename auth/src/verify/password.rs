@@ -3,8 +3,10 @@
 
 mod argon2id;
 mod bind_result;
+pub(crate) mod by_kerberos;
 pub(crate) mod change;
 mod circuit_breaker;
+mod controllers;
 mod directories;
 mod entry;
 mod entry_cache;
@@ -18,6 +20,7 @@ pub(crate) mod text;
 pub(crate) mod verify_error;
 
 pub(crate) use argon2id::{Argon2Cost, Argon2Hasher};
+pub(crate) use controllers::ControllerPool;
 pub(crate) use directories::{ExternalDirectories, account_source, source_options};
 use entry_cache::EntryCache;
 pub use error::DirectoryAuthError;

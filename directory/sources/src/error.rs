@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt;
 
-use crate::{cert_error::ServerCertError, options::OptionsError};
+use crate::{cert_error::ServerCertError, options::OptionsError, result_codes::SignInRefusal};
 
 /// An error from reading a source. The message states the cause, and [`SourceError::remedy`] says
 /// what to do.
@@ -23,6 +23,15 @@ pub enum SourceError {
     /// TLS failed for a reason other than the certificate.
     #[error("cannot establish TLS with {host}: {cause}")]
     Tls { host: String, cause: String },
+    /// The KDC issued no ticket for the server, or the server did not accept it.
+    #[error("cannot sign in to {host} with Kerberos: {cause}")]
+    Kerberos { host: String, cause: String },
+    /// The bind name is a DN, for which no ticket can be requested.
+    #[error("Kerberos cannot sign in with the distinguished name {0}")]
+    NoPrincipal(String),
+    /// A change was to be made, and no writable server was found.
+    #[error("{host} is a read-only domain controller, and no writable one was found")]
+    ReadOnly { host: String },
     /// The configured CA is not a PEM certificate.
     #[error("the CA certificate of the directory connection is not a PEM certificate")]
     InvalidCa,
@@ -31,7 +40,7 @@ pub enum SourceError {
     WrongPassword,
     /// The bind account is not allowed to log in.
     #[error("the directory does not allow the bind account to sign in: {0}")]
-    AccountRefused(String),
+    AccountRefused(SignInRefusal),
     /// The password of the source cannot be decrypted on this node.
     #[error("the stored password of the bind account cannot be decrypted")]
     NoPassword,
@@ -81,6 +90,15 @@ pub enum SourceError {
     TooLarge(String),
 }
 
+impl From<SignInRefusal> for SourceError {
+    fn from(refusal: SignInRefusal) -> Self {
+        match refusal {
+            SignInRefusal::WrongPassword | SignInRefusal::UnknownUser => Self::WrongPassword,
+            other => Self::AccountRefused(other),
+        }
+    }
+}
+
 impl SourceError {
     /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
@@ -94,12 +112,22 @@ impl SourceError {
             }
             Self::Unreachable { .. } => {
                 "Check that the domain controller is running and that no firewall blocks port \
-                 636 (LDAPS) or 389 (StartTLS)."
+                 636 (LDAPS), 389 (StartTLS and Kerberos sealing) or 88 (Kerberos)."
             }
             Self::Certificate { reason, .. } => reason.remedy(),
             Self::Tls { .. } => {
                 "Check that the domain controller offers TLS 1.2 or 1.3 on this port. It needs a \
-                 certificate for LDAPS and StartTLS."
+                 certificate for LDAPS and StartTLS. Without one, Active Directory offers Kerberos \
+                 sealing (posthouse directory join --kerberos)."
+            }
+            Self::Kerberos { .. } => {
+                "Check that the server is a controller of this domain, and that its clock differs \
+                 from this node's by less than 5 minutes."
+            }
+            Self::NoPrincipal(_) => "Enter the name as user@domain or DOMAIN\\user.",
+            Self::ReadOnly { .. } => {
+                "Check that DNS lists a writable domain controller, or add one to the directory \
+                 connection."
             }
             Self::InvalidCa => "Paste the whole text from BEGIN CERTIFICATE to END CERTIFICATE.",
             Self::WrongPassword => {
@@ -151,20 +179,25 @@ impl SourceError {
         }
     }
 
-    /// Returns whether trying another server may help.
-    pub(crate) fn should_fail_over(&self) -> bool {
+    /// Returns whether trying another server may help when binding as `bind_name`.
+    pub fn should_fail_over_for(&self, bind_name: &str) -> bool {
         match self {
             Self::HostNotFound { .. }
             | Self::Unreachable { .. }
             | Self::Certificate { .. }
             | Self::Tls { .. }
+            | Self::Kerberos { .. }
+            | Self::ReadOnly { .. }
             | Self::Interrupted { .. }
             | Self::Refused { .. }
             | Self::InvalidResponse { .. } => true,
-            // Trying a wrong password on every server would lock the account.
-            Self::WrongPassword | Self::AccountRefused(_) => false,
-            Self::NoControllers { .. }
+            // Trying a wrong password on every server would lock a user account. A controller may
+            // not have replicated a computer account or its password yet.
+            Self::WrongPassword => crate::bind::is_computer_account(bind_name),
+            Self::AccountRefused(_)
+            | Self::NoControllers { .. }
             | Self::InvalidCa
+            | Self::NoPrincipal(_)
             | Self::NoPassword
             | Self::NoSuchBase(_)
             | Self::BadFilter(_)

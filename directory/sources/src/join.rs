@@ -14,6 +14,7 @@ mod kadmin;
 mod keytab;
 mod machine;
 mod names;
+mod preflight;
 mod probe;
 mod realms;
 mod session;
@@ -23,7 +24,7 @@ mod user;
 
 pub use account::{
     AccountSpec, AccountState, DirectoryCredentials, JoinResult, change_password, create_account,
-    encode_unicode_pwd, preflight, read_account_state, remove_account, set_hosts,
+    encode_unicode_pwd, read_account_state, remove_account, set_hosts, undo_join,
 };
 pub use ca_discovery::{CaDiscovery, discover_cas, is_pinned, trust_expiry};
 pub use commands::{KeytabCommands, keytab_commands};
@@ -32,7 +33,8 @@ pub use kadmin::{CreatedKeys, create_keys};
 pub use keytab::KeytabWriter;
 pub use machine::{Machine, MachineKey, generate_machine_password};
 pub use names::{MAX_HOSTS, computer_account_name, service_principals};
-pub use probe::{CertificateInfo, DomainProbe, MAX_SKEW, probe_domain, to_pem};
+pub use preflight::{JoinScope, Preflight, preflight};
+pub use probe::{CertificateInfo, DomainProbe, MAX_SKEW, probe_domain, select_protection, to_pem};
 pub use realms::{configured_hosts, controller_host, realms_section};
 pub use session::JoinTarget;
 pub use string_to_key::{AES_ONLY, KerberosKey, derive_keys, machine_salt};

@@ -28,32 +28,38 @@ pub async fn send_to_kdc(
     message: &[u8],
     limit: usize,
 ) -> Result<Vec<u8>, SourceError> {
-    let mut last_error = None;
-    for address in kdc_addresses(spec, port).await? {
-        match exchange(address, message, limit).await {
-            Ok(response) => return Ok(response),
-            Err(error) => last_error = Some(format!("{address}: {error}")),
-        }
-    }
-    Err(SourceError::NoControllers {
+    let hosts = locate::controllers(spec).await?.into_iter().map(|one| one.host).collect();
+    send_to_hosts(hosts, port, message, limit).await.map_err(|cause| SourceError::NoControllers {
         domain: spec.directory_domain.clone(),
-        cause: last_error.unwrap_or_else(|| "none are configured".into()),
+        cause,
     })
 }
 
-async fn kdc_addresses(spec: &SourceSpec, port: u16) -> Result<Vec<SocketAddr>, SourceError> {
-    let mut found = Vec::new();
-    for controller in locate::controllers(spec).await? {
-        // Hosts that do not resolve are skipped.
-        if let Ok(more) = locate::resolve(&Controller { port, ..controller }).await {
-            found.extend(more);
-        }
-        if found.len() >= MAX_ADDRESSES {
-            break;
+/// Works like [`send_to_kdc`] for the given hosts.
+pub(crate) async fn send_to_hosts(
+    hosts: Vec<String>,
+    port: u16,
+    message: &[u8],
+    limit: usize,
+) -> Result<Vec<u8>, String> {
+    let (mut cause, mut remaining) = ("no KDC is known".to_owned(), MAX_ADDRESSES);
+    for host in hosts {
+        let addresses = locate::resolve(&Controller { host, port }).await.unwrap_or_else(|error| {
+            cause = error.to_string();
+            Vec::new()
+        });
+        for address in addresses {
+            match exchange(address, message, limit).await {
+                Ok(response) => return Ok(response),
+                Err(error) => cause = format!("{address}: {error}"),
+            }
+            remaining -= 1;
+            if remaining == 0 {
+                return Err(cause);
+            }
         }
     }
-    found.truncate(MAX_ADDRESSES);
-    Ok(found)
+    Err(cause)
 }
 
 async fn exchange(address: SocketAddr, message: &[u8], limit: usize) -> std::io::Result<Vec<u8>> {

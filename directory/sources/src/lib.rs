@@ -8,22 +8,25 @@
 //! accounts, removals above the threshold wait for the administrator's confirmation, and a removed
 //! account is disabled, not deleted. [`preview`] shows the result of a mapping before anything is
 //! written.
-#![forbid(unsafe_code)]
 
 pub mod ad;
 mod attributes;
+mod bind;
+mod bind_password;
 mod cert_error;
 mod completion;
 mod connect;
 mod connection;
+mod controller_status;
 pub mod dn;
 mod entries;
 mod entry_access;
 mod error;
+mod failover;
 pub mod fuzz;
 pub mod join;
 mod kdc;
-mod kerberos_bind;
+mod kerberos;
 mod ldap;
 mod locate;
 mod mail_attributes;
@@ -35,6 +38,8 @@ pub mod plan;
 mod preview;
 mod reader;
 mod referrals;
+pub mod result_codes;
+mod sealing;
 mod state_reader;
 mod statistics;
 mod syncer;
@@ -43,12 +48,16 @@ mod user_import;
 mod watermark;
 mod x500;
 
+pub use bind::{BindMethod, BoundConnection};
+pub use bind_password::BindPassword;
 pub use cert_error::ServerCertError;
-pub use connect::tls_error;
+pub use connect::{UnboundConnection, connect_tcp};
+pub use controller_status::{ControllerStatus, WorkingController, check_controllers};
 pub use error::SourceError;
+pub use failover::first_writable;
 pub use kdc::send_to_kdc;
-pub use kerberos_bind::{BindMethod, KerberosBindError, try_kerberos_bind};
-pub use locate::locate_controllers;
+pub use kerberos::{ClientName, KDC_PORT, Ticket, TicketError};
+pub use locate::{Controller, controllers as locate_controllers};
 pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
 pub use preview::{
     EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry, preview_in,

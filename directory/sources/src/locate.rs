@@ -19,11 +19,11 @@ const MAX_CONTROLLERS: usize = 16;
 const MAX_ADDRESSES: usize = 8;
 
 /// A domain controller or other directory server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Controller {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Controller {
     /// The DNS name, which the server's certificate must match.
-    pub(crate) host: String,
-    pub(crate) port: u16,
+    pub host: String,
+    pub port: u16,
 }
 
 impl std::fmt::Display for Controller {
@@ -33,6 +33,12 @@ impl std::fmt::Display for Controller {
 }
 
 impl Controller {
+    /// Returns another service on the same host.
+    #[must_use]
+    pub fn at_port(&self, port: u16) -> Self {
+        Self { host: self.host.clone(), port }
+    }
+
     /// Formats the server as a source's configuration lists it, with an IPv6 address in brackets.
     pub(crate) fn address(&self) -> String {
         match self.host.contains(':') {
@@ -58,10 +64,10 @@ impl Controller {
     }
 }
 
-fn default_port(tls: SourceTls) -> u16 {
+pub(crate) fn default_port(tls: SourceTls) -> u16 {
     match tls {
         SourceTls::Ldaps => 636,
-        SourceTls::StartTls => 389,
+        SourceTls::StartTls | SourceTls::Kerberos => 389,
     }
 }
 
@@ -85,8 +91,9 @@ pub(crate) async fn ordered_controllers(
     Ok(order)
 }
 
-/// Returns the servers in order, without preferring one that responded before.
-pub(crate) async fn controllers(spec: &SourceSpec) -> Result<Vec<Controller>, SourceError> {
+/// Returns the servers in order, without preferring one that responded before. DNS results are
+/// cached for a minute and stay in use while DNS is unavailable.
+pub async fn controllers(spec: &SourceSpec) -> Result<Vec<Controller>, SourceError> {
     ordered_controllers(spec, None).await
 }
 
@@ -96,26 +103,9 @@ pub(crate) fn mark_failed(controller: &Controller) {
     discovery::mark_failed(&controller.host);
 }
 
-/// Returns the servers of a source as `host` or `host:port`, in the order in which they are tried.
-/// Configured servers keep their order, and servers from DNS start with those at this node's site.
-/// `last`, the server that responded most recently, is tried first unless others are nearer. DNS
-/// results are cached for a minute and stay in use while DNS is unavailable.
-///
-/// # Errors
-/// Returns the reason why no server was found.
-pub async fn locate_controllers(
-    spec: &SourceSpec,
-    last: Option<&str>,
-) -> Result<Vec<String>, String> {
-    let last = last.map(|last| Controller::parse(last, spec.tls));
-    let order =
-        ordered_controllers(spec, last.as_ref()).await.map_err(|error| error.to_string())?;
-    let port = default_port(spec.tls);
-    let format = |one: Controller| match one.port == port && !one.host.contains(':') {
-        true => one.host,
-        false => one.address(),
-    };
-    Ok(order.into_iter().map(format).collect())
+/// Returns the KDCs that DNS lists for a realm.
+pub(crate) async fn kdc_hosts(realm: &str) -> Result<Vec<String>, String> {
+    srv::lookup_hosts(&format!("_kerberos._tcp.{}", realm.to_lowercase())).await
 }
 
 /// Resolves a server's host name.
@@ -165,14 +155,16 @@ mod tests {
         }
         .to_source_spec("");
         for (last, want) in [
-            (None, "dc1.ad.test dc2.ad.test:1636 [2001:db8::1]:636"),
-            (Some("dc2.ad.test:1636"), "dc2.ad.test:1636 dc1.ad.test [2001:db8::1]:636"),
-            (Some("dc9.ad.test"), "dc1.ad.test dc2.ad.test:1636 [2001:db8::1]:636"),
+            (None, "dc1.ad.test:636 dc2.ad.test:1636 [2001:db8::1]:636"),
+            (Some("dc2.ad.test:1636"), "dc2.ad.test:1636 dc1.ad.test:636 [2001:db8::1]:636"),
+            (Some("dc9.ad.test"), "dc1.ad.test:636 dc2.ad.test:1636 [2001:db8::1]:636"),
         ] {
-            assert_eq!(locate_controllers(&spec, last).await.unwrap().join(" "), want);
+            let last = last.map(|last| Controller::parse(last, spec.tls));
+            let order = ordered_controllers(&spec, last.as_ref()).await.unwrap();
+            assert_eq!(order.iter().map(Controller::address).collect::<Vec<_>>().join(" "), want);
         }
         spec.controllers.clear();
         spec.directory_domain = "invalid".into();
-        assert!(locate_controllers(&spec, None).await.is_err());
+        assert!(controllers(&spec).await.is_err());
     }
 }

@@ -4,12 +4,12 @@
 use posthouse_directory::{SourceKind, SourceSpec};
 
 use crate::{
-    SourceError,
+    BindPassword, SourceError, UnboundConnection,
     ad::{self, LdapEntry},
-    connect,
     connection::LdapConnection,
     entries::{KeySet, ListedEntry, MappedEntries, MemberName, PhotoCursor, Photos, SyncStart},
     entry_access::FoundEntries,
+    failover::first_available,
     ldap,
     locate::{self, Controller},
     mapped::{MappedEntry, MappingError},
@@ -28,12 +28,12 @@ impl SourceReader {
     pub(crate) async fn open(
         spec: &SourceSpec,
         options: &EffectiveOptions,
-        password: &str,
+        password: impl Into<BindPassword>,
         preferred: Option<&Controller>,
     ) -> Result<Self, SourceError> {
         options.validate_filter(&spec.user_filter)?;
         let controllers = locate::ordered_controllers(spec, preferred).await?;
-        Self::open_first(spec, options, password, controllers).await
+        Self::open_first(spec, options, &password.into(), controllers).await
     }
 
     /// Connects to a server other than that of `current`. Servers are compared by address, so an
@@ -41,7 +41,7 @@ impl SourceReader {
     pub(crate) async fn open_another(
         spec: &SourceSpec,
         options: &EffectiveOptions,
-        password: &str,
+        password: impl Into<BindPassword>,
         current: &Self,
     ) -> Result<Option<Self>, SourceError> {
         let current_addresses = locate::resolve(current.controller()).await?;
@@ -56,39 +56,22 @@ impl SourceReader {
         }
         match others.is_empty() {
             true => Ok(None),
-            false => Self::open_first(spec, options, password, others).await.map(Some),
+            false => Self::open_first(spec, options, &password.into(), others).await.map(Some),
         }
     }
 
     async fn open_first(
         spec: &SourceSpec,
         options: &EffectiveOptions,
-        password: &str,
+        password: &BindPassword,
         controllers: Vec<Controller>,
     ) -> Result<Self, SourceError> {
-        let config = connect::tls_config(spec)?;
-        let mut first_error = None;
-        for controller in controllers {
-            let opened = async {
-                let (ldap, _) = connect::connect(spec, &controller, &config, password).await?;
-                Self::from_connection(LdapConnection::new(ldap, controller.clone()), spec, options)
-                    .await
-            };
-            match opened.await {
-                Ok(reader) => return Ok(reader),
-                Err(error) if error.should_fail_over() => {
-                    let host = controller.to_string();
-                    tracing::warn!(target: "warning", source = spec.name, host, %error, "skipping a failed domain controller");
-                    locate::mark_failed(&controller);
-                    first_error.get_or_insert(error);
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Err(first_error.unwrap_or_else(|| SourceError::NoControllers {
-            domain: spec.directory_domain.clone(),
-            cause: "none are configured".into(),
-        }))
+        let open = |mut connection: UnboundConnection| async move {
+            let bound = connection.bind(&spec.bind_name, password).await?;
+            let connection = LdapConnection::new(bound.ldap, bound.controller);
+            Self::from_connection(connection, spec, options).await
+        };
+        first_available(spec, controllers, open).await
     }
 
     async fn from_connection(

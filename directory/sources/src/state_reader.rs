@@ -52,7 +52,7 @@ impl StateReader {
         &mut self,
         directory: &Directory,
         spec: &SourceSpec,
-        password: &str,
+        password: &crate::BindPassword,
         query: &StateQuery,
     ) -> Result<Vec<ReportedState>, SourceError> {
         let known = directory.accounts_of(spec.id);

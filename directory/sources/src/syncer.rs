@@ -22,11 +22,13 @@ use posthouse_directory::{
 };
 use tokio::{task::JoinHandle, time::Instant};
 
-use crate::{SourceError, error::catch_panic, locate::Controller, plan::WithheldRemovals};
+use crate::{
+    BindPassword, SourceError, error::catch_panic, locate::Controller, plan::WithheldRemovals,
+};
 
 /// Decrypts [`SourceSpec::bind_secret`], or returns `None` on failure. The vault in `auth`, which
 /// depends on this crate, provides the function.
-pub type Unseal = Arc<dyn Fn(&SourceSpec) -> Option<String> + Send + Sync>;
+pub type Unseal = Arc<dyn Fn(&SourceSpec) -> Option<BindPassword> + Send + Sync>;
 
 /// The maximum delay between retries after failures.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);

@@ -189,6 +189,7 @@ impl Audited for SourceSpec {
         let tls = match self.tls {
             SourceTls::Ldaps => "LDAPS",
             SourceTls::StartTls => "StartTLS",
+            SourceTls::Kerberos => "Kerberos sealing",
         };
         vec![
             ("name", json!(self.name)),

@@ -60,13 +60,14 @@ fn each_invalid_answer_is_reported_by_field() {
             a.directory =
                 Some(joined_directory(DirectoryJoinAnswers { names, ..directory_join() }));
         }),
-        ("directory.base", |a| {
-            let member = joined_directory(directory_join());
-            a.directory = Some(DirectoryAnswers { base: "OU=x,DC=x".into(), ..member });
-        }),
-        ("directory.user_filter", |a| {
-            let member = joined_directory(directory_join());
-            a.directory = Some(DirectoryAnswers { user_filter: "(cn=a)".into(), ..member });
+        ("directory.tls", |a| {
+            a.directory = Some(DirectoryAnswers {
+                kind: DirectoryKind::Ldap,
+                tls: crate::DirectoryTls::Kerberos,
+                bind_name: "reader".into(),
+                bind_password: directory_join().password,
+                ..joined_directory(directory_join())
+            });
         }),
         ("directory.bind_name", |a| {
             let member = joined_directory(directory_join());

@@ -135,7 +135,12 @@ impl DirectoryRequest {
             kind: self.kind,
             domain: self.directory_domain,
             controllers: self.controllers,
-            tls: if self.tls == "start_tls" { DirectoryTls::StartTls } else { DirectoryTls::Ldaps },
+            tls: match self.tls.as_str() {
+                "auto" => DirectoryTls::Auto,
+                "start_tls" => DirectoryTls::StartTls,
+                "kerberos" => DirectoryTls::Kerberos,
+                _ => DirectoryTls::Ldaps,
+            },
             ca: self.ca,
             ca_file: None,
             bind_name: self.bind_name,

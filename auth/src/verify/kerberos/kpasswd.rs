@@ -80,11 +80,6 @@ unsafe extern "C" {
     fn krb5_free_error_message(context: *mut c_void, text: *const c_char);
 }
 
-/// Checks whether the KDC accepts the password, expired or not, for a password change.
-pub(crate) fn verify_old_password(principal: &str, password: &str) -> Result<(), VerifyError> {
-    ChangePwTicket::acquire(principal, password).map(|_| ())
-}
-
 /// Changes the password of `principal`. If the KDC rejects the new password, its message is
 /// returned in [`AuthError::NewPassword`].
 pub(crate) fn change(principal: &str, old: &str, new: &str) -> Result<(), VerifyError> {

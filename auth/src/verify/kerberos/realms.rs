@@ -51,28 +51,15 @@ fn prepend_config(file: &Path, before: Option<&OsStr>) -> Option<OsString> {
 /// This node's generated `krb5.conf`.
 pub(crate) struct RealmConfig {
     path: PathBuf,
-    state: Mutex<RealmConfigState>,
-}
-
-#[derive(Default)]
-struct RealmConfigState {
-    written: String,
-    joining: Option<Realm>,
+    written: Mutex<String>,
 }
 
 /// A realm and its KDC hosts.
-pub(crate) type Realm = (String, Vec<String>);
+type Realm = (String, Vec<String>);
 
 impl RealmConfig {
     pub(crate) fn new(folder: &Path) -> Self {
-        Self { path: folder.join(CONFIG_FILE), state: Mutex::default() }
-    }
-
-    /// Sets or clears the realm of a directory that is being joined and has no source yet. It takes
-    /// precedence over all other realms. This call blocks briefly.
-    pub(crate) fn set_joining(&self, directory: &dyn DirectoryAccess, realm: Option<Realm>) {
-        self.state.lock().joining = realm;
-        self.update(directory);
+        Self { path: folder.join(CONFIG_FILE), written: Mutex::default() }
     }
 
     /// Writes the controllers that the sources list explicitly. Other realms use DNS discovery.
@@ -88,8 +75,8 @@ impl RealmConfig {
             (spec.kind != SourceKind::Ldap && !hosts.is_empty()).then_some((realm, hosts))
         };
         let sources = directory.sources();
-        let mut state = self.state.lock();
-        let mut all: Vec<Realm> = state.joining.iter().cloned().collect();
+        let mut written = self.written.lock();
+        let mut all: Vec<Realm> = Vec::new();
         for one in sources.iter().filter_map(of) {
             if !all.iter().any(|(realm, _)| *realm == one.0) {
                 all.push(one);
@@ -97,13 +84,13 @@ impl RealmConfig {
         }
         let text =
             join::realms_section(all.iter().map(|(realm, hosts)| (realm.as_str(), &hosts[..])));
-        if state.written == text {
+        if *written == text {
             return;
         }
         let new = self.path.with_extension("new");
         let put = std::fs::write(&new, &text).and_then(|()| std::fs::rename(&new, &self.path));
         match put {
-            Ok(()) => state.written = text,
+            Ok(()) => *written = text,
             Err(error) => {
                 tracing::warn!(target: "warning", %error,
                     "cannot write the KDC list; Kerberos falls back to DNS discovery");

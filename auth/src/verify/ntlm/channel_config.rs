@@ -7,7 +7,7 @@ use super::crypto;
 use crate::{
     context::AuthContext,
     machine_account::{self, MachineAccount},
-    verify::password::ldap::LdapBinder,
+    verify::password::ControllerPool,
 };
 
 /// The number of passwords that are tried: the current one, a pending one, and the previous one for
@@ -17,7 +17,7 @@ const MAX_SECRETS: usize = 3;
 /// The configuration of this node's secure channel to a domain's controllers.
 pub(super) struct MachineChannelConfig<'a> {
     pub(super) ctx: &'a AuthContext,
-    pub(super) binder: &'a LdapBinder,
+    pub(super) controllers: &'a ControllerPool,
     pub(super) member: &'a MachineAccount,
 }
 
@@ -38,10 +38,10 @@ impl ChannelConfig for MachineChannelConfig<'_> {
             let sources = self.ctx.directory.sources();
             let spec = sources.iter().find(|spec| spec.id == self.member.source);
             let spec = spec.ok_or("the directory connection of the machine account was removed")?;
-            let listed = self.binder.controllers(spec).await?;
+            let listed = self.controllers.controllers(spec).await?;
             let mut found: Vec<DomainController> = Vec::new();
             for controller in
-                listed.iter().map(|controller| DomainController::new(host(controller)))
+                listed.iter().map(|controller| DomainController::new(&controller.host))
             {
                 if !found.contains(&controller) {
                     found.push(controller);
@@ -49,36 +49,5 @@ impl ChannelConfig for MachineChannelConfig<'_> {
             }
             Ok(found)
         })
-    }
-}
-
-/// Returns the host part of `host`, `host:port` or `[address]:port`. The port is the LDAP port and
-/// does not apply here.
-fn host(controller: &str) -> &str {
-    let controller = controller.trim();
-    if let Some((address, _)) = controller.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-        return address;
-    }
-    match controller.split_once(':') {
-        Some((host, port)) if !port.contains(':') => host,
-        _ => controller,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ldap_port_is_stripped() {
-        for (controller, want) in [
-            ("dc1.ad.test", "dc1.ad.test"),
-            (" dc1.ad.test:636 ", "dc1.ad.test"),
-            ("[2001:db8::1]:636", "2001:db8::1"),
-            ("2001:db8::1", "2001:db8::1"),
-            ("192.0.2.1:636", "192.0.2.1"),
-        ] {
-            assert_eq!(host(controller), want);
-        }
     }
 }

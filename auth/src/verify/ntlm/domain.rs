@@ -31,7 +31,7 @@ use crate::{
     context::AuthContext,
     jobs::JobReceiver,
     machine_account::{self, MachineAccount},
-    verify::password::ldap::{self, LdapBinder},
+    verify::password::{ControllerPool, ldap},
 };
 
 /// The part of a request's time limit that is reserved for the controller's response.
@@ -59,7 +59,7 @@ enum NetlogonRequest {
 /// The Netlogon state for the joined domain, if there is one.
 #[derive(Default)]
 pub(crate) struct NtlmDomain {
-    binder: Arc<LdapBinder>,
+    controllers: Arc<ControllerPool>,
     client: NetlogonClient,
     member: RwLock<Option<Arc<DomainMembership>>>,
     forwarder: RwLock<Option<Arc<dyn NetlogonForwarder>>>,
@@ -88,9 +88,9 @@ pub(crate) struct VerifiedLogon {
 }
 
 impl NtlmDomain {
-    /// Creates the state. `binder` is used to locate domain controllers.
-    pub(crate) fn new(binder: Arc<LdapBinder>) -> Self {
-        Self { binder, ..Self::default() }
+    /// Creates the state.
+    pub(crate) fn new(controllers: Arc<ControllerPool>) -> Self {
+        Self { controllers, ..Self::default() }
     }
 
     /// Returns the server's names in the domain, or `None` if the cluster has not joined one.
@@ -121,8 +121,7 @@ impl NtlmDomain {
         *self.member.write() = found;
     }
 
-    /// Has a domain controller validate an NTLM response. The response is submitted only once,
-    /// whatever the result, because the controller counts failures.
+    /// Has a domain controller validate an NTLM response.
     pub(crate) async fn validate_logon(
         &self,
         ctx: &AuthContext,
@@ -197,15 +196,21 @@ impl NtlmDomain {
             return mock(logon);
         }
         let membership = self.require_membership()?;
-        let channel =
-            MachineChannelConfig { ctx, binder: &self.binder, member: &membership.member };
+        let channel = MachineChannelConfig {
+            ctx,
+            controllers: &self.controllers,
+            member: &membership.member,
+        };
         self.client.logon(&channel, logon, limits).await
     }
 
     async fn check_locally(&self, ctx: &AuthContext, reach: Instant) -> Result<String, LogonError> {
         let membership = self.require_membership()?;
-        let channel =
-            MachineChannelConfig { ctx, binder: &self.binder, member: &membership.member };
+        let channel = MachineChannelConfig {
+            ctx,
+            controllers: &self.controllers,
+            member: &membership.member,
+        };
         self.client.check(&channel, reach).await.map_err(LogonError::NotSent)
     }
 

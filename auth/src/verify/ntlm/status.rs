@@ -1,20 +1,16 @@
 //! Maps a domain controller's NTSTATUS codes to authentication errors (MS-ERREF §2.3.1).
 
+use posthouse_sources::result_codes::ResultCode;
+
 use super::NtlmError;
 use crate::AuthError;
 
 /// Returns the error for a logon that failed with this status.
 pub(crate) fn reason(status: u32) -> AuthError {
-    let locked = || AuthError::LockedOut("in the directory".to_owned());
     let by_controller = |text: &str| AuthError::Ntlm(NtlmError::ByController(text.to_owned()));
     let down = |text: &str| AuthError::DirectoryDown(text.to_owned());
     match status {
-        0xc000_006a | 0xc000_006d => AuthError::WrongPassword,
         0xc000_0064 => AuthError::UnknownUser,
-        0xc000_0072 => AuthError::Disabled("in the directory".to_owned()),
-        0xc000_0193 => AuthError::Expired,
-        0xc000_0071 | 0xc000_0224 => AuthError::PasswordExpired,
-        0xc000_0234 => locked(),
         0xc000_0250 => AuthError::Ntlm(NtlmError::SmartcardOnly),
         0xc000_006e => by_controller("the account is restricted"),
         0xc000_006f => by_controller("the sign-in is outside the permitted logon hours"),
@@ -30,9 +26,10 @@ pub(crate) fn reason(status: u32) -> AuthError {
         }
         0xc000_018a..=0xc000_018d => down("the trust between the domains is broken"),
         0xc000_00df => down("the domain controller does not know the user's domain"),
-        other => AuthError::DirectoryDown(format!(
-            "the domain controller returned NTSTATUS 0x{other:08x}"
-        )),
+        other => ResultCode::NtStatus(other).refusal().map_or_else(
+            || down(&format!("the domain controller returned NTSTATUS 0x{other:08x}")),
+            AuthError::from,
+        ),
     }
 }
 

@@ -2,43 +2,60 @@
 //! wrong password, because no other error may lead to a lockout.
 
 use ldap3::LdapResult;
+use posthouse_directory::SourceKind;
+use posthouse_sources::result_codes::{ResultCode, SignInRefusal, code};
 
 use super::{DirectoryAuthError, ppolicy};
 use crate::{AuthError, error::escaped};
 
-/// LDAP result codes (RFC 4511 appendix A.2).
-pub(super) mod code {
-    pub(crate) const SUCCESS: u32 = 0;
-    pub(crate) const STRONGER_AUTH_REQUIRED: u32 = 8;
-    pub(crate) const CONFIDENTIALITY_REQUIRED: u32 = 13;
-    pub(crate) const CONSTRAINT_VIOLATION: u32 = 19;
-    pub(crate) const NO_SUCH_OBJECT: u32 = 32;
-    pub(crate) const INAPPROPRIATE_AUTHENTICATION: u32 = 48;
-    pub(crate) const INVALID_CREDENTIALS: u32 = 49;
-    pub(crate) const INSUFFICIENT_RIGHTS: u32 = 50;
-    pub(crate) const BUSY: u32 = 51;
-    pub(crate) const UNAVAILABLE: u32 = 52;
-    pub(crate) const UNWILLING_TO_PERFORM: u32 = 53;
+impl From<SignInRefusal> for AuthError {
+    fn from(refusal: SignInRefusal) -> Self {
+        let in_directory = || "in the directory".to_owned();
+        match refusal {
+            SignInRefusal::WrongPassword => Self::WrongPassword,
+            SignInRefusal::UnknownUser => DirectoryAuthError::Gone.into(),
+            SignInRefusal::TicketsOnly => DirectoryAuthError::TicketsOnly.into(),
+            SignInRefusal::LogonHours => DirectoryAuthError::Hours.into(),
+            SignInRefusal::Workstation => DirectoryAuthError::Computer.into(),
+            SignInRefusal::LogonRight => DirectoryAuthError::Right.into(),
+            SignInRefusal::TooManyGroups => DirectoryAuthError::TooManyGroups.into(),
+            SignInRefusal::PasswordExpired | SignInRefusal::PasswordMustChange => {
+                Self::PasswordExpired
+            }
+            SignInRefusal::Disabled => Self::Disabled(in_directory()),
+            SignInRefusal::Expired => Self::Expired,
+            SignInRefusal::LockedOut => Self::LockedOut(in_directory()),
+            SignInRefusal::Revoked => {
+                Self::Disabled("disabled, expired or locked in the directory".to_owned())
+            }
+        }
+    }
 }
 
 /// Maps a bind result to an authentication result. An unknown result is a rejection, even if it may
 /// be temporary.
-pub(super) fn check_bind_result(result: &LdapResult) -> Result<(), AuthError> {
+pub(super) fn check_bind_result(kind: SourceKind, result: &LdapResult) -> Result<(), AuthError> {
     let text = result.text.trim();
     let not_checked = |cause: &str| match text {
         "" => DirectoryAuthError::NotLookedAt(cause.to_owned()).into(),
         text => DirectoryAuthError::NotLookedAt(format!("{cause} ({})", escaped(text))).into(),
     };
+    let reported = ResultCode::from_bind_response(kind, result.rc, text);
+    if let Some(refusal) = reported.and_then(ResultCode::refusal) {
+        return Err(refusal.into());
+    }
+    if let Some(ResultCode::Win32(error)) = reported.filter(|_| text.contains("LdapErr")) {
+        // The remaining codes concern domain controllers and trusts.
+        let cause = format!("Windows error {error}, hexadecimal {error:x}");
+        return Err(DirectoryAuthError::NotLookedAt(cause).into());
+    }
     Err(match result.rc {
         code::SUCCESS => return Ok(()),
         code::INVALID_CREDENTIALS => {
             // The diagnostic message takes precedence over the password policy control, because
             // FreeIPA's control reports "expired" before the password has been checked.
             let from_control = || ppolicy::parse_response(&result.ctrls);
-            from_ad_code(text)
-                .or_else(|| from_message(text))
-                .or_else(from_control)
-                .unwrap_or(AuthError::WrongPassword)
+            from_message(text).or_else(from_control).unwrap_or(AuthError::WrongPassword)
         }
         code::INAPPROPRIATE_AUTHENTICATION => DirectoryAuthError::NoPassword.into(),
         code::NO_SUCH_OBJECT => DirectoryAuthError::Gone.into(),
@@ -58,32 +75,6 @@ pub(super) fn check_bind_result(result: &LdapResult) -> Result<(), AuthError> {
             not_checked("the directory's access rules do not allow the password comparison")
         }
         other => not_checked(&format!("LDAP result code {other}")),
-    })
-}
-
-/// Parses the hexadecimal Win32 error (MS-ERREF §2.2) in an Active Directory message such as
-/// `… data 52e, …`.
-fn from_ad_code(text: &str) -> Option<AuthError> {
-    let word = text.split("data ").nth(1)?.split(|c: char| !c.is_alphanumeric()).next()?;
-    let locked = || AuthError::LockedOut("in the directory".to_owned());
-    Some(match u32::from_str_radix(word, 16).ok()? {
-        0x56 | 0x52b | 0x52e => AuthError::WrongPassword,
-        0x525 => DirectoryAuthError::Gone.into(),
-        0x52f => DirectoryAuthError::TicketsOnly.into(),
-        0x530 => DirectoryAuthError::Hours.into(),
-        0x531 => DirectoryAuthError::Computer.into(),
-        0x534 | 0x569 => DirectoryAuthError::Right.into(),
-        0x568 => DirectoryAuthError::TooManyGroups.into(),
-        0x532 | 0x773 => AuthError::PasswordExpired,
-        0x533 => AuthError::Disabled("in the directory".to_owned()),
-        0x701 => AuthError::Expired,
-        0x775 => locked(),
-        // The remaining codes concern domain controllers and trusts.
-        other if text.contains("LdapErr") => {
-            DirectoryAuthError::NotLookedAt(format!("Windows error {other}, hexadecimal {word}"))
-                .into()
-        }
-        _ => return None,
     })
 }
 
@@ -122,7 +113,7 @@ mod tests {
     fn label(rc: u32, text: &str) -> (Option<&'static str>, bool) {
         let (matched, text) = (String::new(), text.to_owned());
         let result = LdapResult { rc, matched, text, refs: Vec::new(), ctrls: Vec::new() };
-        let reason = check_bind_result(&result).err();
+        let reason = check_bind_result(SourceKind::Ldap, &result).err();
         (reason.as_ref().map(AuthError::label), reason.is_some_and(|reason| reason.is_guess()))
     }
 
@@ -154,6 +145,14 @@ mod tests {
     }
 
     #[test]
+    fn result_50_from_open_directory_counts_as_a_guess() {
+        let (matched, text) = (String::new(), String::new());
+        let result = LdapResult { rc: 50, matched, text, refs: Vec::new(), ctrls: Vec::new() };
+        let checked = check_bind_result(SourceKind::OpenDirectory, &result);
+        assert_eq!(checked, Err(AuthError::WrongPassword));
+    }
+
+    #[test]
     fn policy_control_is_used_when_message_is_unknown() {
         let raw = |error| RawControl {
             ctype: ppolicy::request().ctype,
@@ -170,7 +169,7 @@ mod tests {
             let ctrls = vec![Control(None, raw(error))];
             let result = LdapResult { rc, matched, text, refs: Vec::new(), ctrls };
             assert_eq!(
-                check_bind_result(&result).err().as_ref().map(AuthError::label),
+                check_bind_result(SourceKind::Ldap, &result).err().as_ref().map(AuthError::label),
                 Some(what),
                 "{rc} {error}"
             );

@@ -4,20 +4,21 @@
 use std::{collections::HashSet, time::Duration};
 
 use ldap3::{Ldap, LdapResult, Mod, exop::PasswordModify};
-use posthouse_directory::{Account, SourceKind, SourceSpec, key};
-use posthouse_sources::{PasswordChange, join::encode_unicode_pwd};
-use tokio::{
-    sync::SemaphorePermit,
-    time::{Instant, timeout_at},
+use posthouse_directory::{Account, SourceKind, SourceSpec};
+use posthouse_sources::{
+    PasswordChange, SourceError, UnboundConnection, first_writable,
+    join::encode_unicode_pwd,
+    result_codes::{SignInRefusal, code},
 };
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     ExternalDirectories,
-    bind_result::{check_bind_result, code},
+    bind_result::check_bind_result,
     directories::{account_source, source_options},
     entry::UserEntry,
     lookup::{self, read},
-    mapped::primary_principal,
+    mapped::{is_verified_by_kdc, primary_principal},
     ppolicy,
     text::Password,
     verify_error::VerifyError,
@@ -52,7 +53,7 @@ pub(crate) fn change_method(
 ) -> Option<ChangeMethod> {
     let source = account_source(&directories.ctx, account)?;
     let wanted = source_options(&directories.ctx, &source).ok()?.password_change;
-    let is_verified_by_kdc = directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS);
+    let is_verified_by_kdc = is_verified_by_kdc(directories, &source);
     select_method(source.kind, wanted, primary_principal(account).is_some(), is_verified_by_kdc)
 }
 
@@ -77,7 +78,7 @@ fn select_method(
     }
 }
 
-/// Changes the password on a single controller. The old password must have been verified or have
+/// Changes the password on a single writable controller. The old password must have been verified or have
 /// expired. If the directory rejects the new password, the error is [`AuthError::NewPassword`].
 pub(crate) async fn change(
     directories: &ExternalDirectories,
@@ -92,14 +93,15 @@ pub(crate) async fn change(
         || AuthError::NewPassword("the password must be changed in the directory".to_owned());
     let (source, way) = source.zip(change_method(directories, account)).ok_or_else(not_allowed)?;
     let changed = async {
+        let _permit = directories.controllers.permit(deadline).await?;
         match way {
             ChangeMethod::Kerberos => change_by_kerberos(directories, account, old, new).await,
             ChangeMethod::UnicodePwd | ChangeMethod::UnicodePwdOrKerberos => {
-                let bind = bind_as_user(directories, &source, account, old, deadline).await;
+                let bind = bind_as_user(directories, &source, account, old).await;
                 if bind.is_err() && way == ChangeMethod::UnicodePwdOrKerberos {
                     return change_by_kerberos(directories, account, old, new).await;
                 }
-                change_by_unicode_pwd(directories, &source, account, old, new, bind?).await
+                change_by_unicode_pwd(directories, account, old, new, bind?).await
             }
             ChangeMethod::Modify => {
                 change_by_password_modify(directories, &source, account, old, new, deadline).await
@@ -137,12 +139,11 @@ async fn change_by_password_modify(
     new: &Password,
     deadline: Instant,
 ) -> Result<(), VerifyError> {
-    let UserBind { entry, permit: _permit, mut ldap, expired } =
-        bind_as_user(directories, source, account, old, deadline).await?;
-    if expired {
+    let UserBind { entry, ldap } = bind_as_user(directories, source, account, old).await?;
+    let Some(mut ldap) = ldap else {
         let text = "the directory does not allow an expired password to be changed";
         return Err(VerifyError::Rejected(AuthError::NewPassword(text.to_owned())));
-    }
+    };
     // The operation changes the password of the bound user, so the entry must be confirmed to be
     // this account's.
     let own_entry = entry.read(&mut ldap).await;
@@ -157,21 +158,16 @@ async fn change_by_password_modify(
     check_change_result(&answer.1, None)
 }
 
-/// Changes `unicodePwd` while bound as the user. An expired password cannot bind, so the source's
-/// bind account is used instead. Active Directory allows the change to any user who supplies the
-/// old password.
 async fn change_by_unicode_pwd(
     directories: &ExternalDirectories,
-    source: &SourceSpec,
     account: &Account,
     old: &Password,
     new: &Password,
-    bind: UserBind<'_>,
+    UserBind { entry, ldap }: UserBind,
 ) -> Result<(), VerifyError> {
-    let UserBind { entry, permit: _permit, mut ldap, expired } = bind;
-    if expired && !lookup::bind_as_source(directories, source, &mut ldap).await? {
+    let Some(mut ldap) = ldap else {
         return change_by_kerberos(directories, account, old, new).await;
-    }
+    };
     let one =
         |password: &Password| HashSet::from([encode_unicode_pwd(password.as_sent()).to_vec()]);
     let changes = || {
@@ -187,31 +183,58 @@ async fn change_by_unicode_pwd(
     check_change_result(&answer, rules)
 }
 
-/// A connection on which a user's old password was accepted.
-struct UserBind<'a> {
+/// A connection to a writable controller that has accepted a user's old password.
+struct UserBind {
     entry: UserEntry,
-    permit: SemaphorePermit<'a>,
-    ldap: Ldap,
-    /// The password has expired, so the connection is not bound.
-    expired: bool,
+    /// The connection, or `None` if the password has expired and nobody could bind instead.
+    ldap: Option<Ldap>,
 }
 
-/// Binds as the user with the old password.
-async fn bind_as_user<'a>(
-    directories: &'a ExternalDirectories,
+/// Binds as the user with the old password. An expired password cannot bind, so the source's bind
+/// account is then used in Active Directory, which lets anyone make the change who knows the old
+/// password.
+async fn bind_as_user(
+    directories: &ExternalDirectories,
     source: &SourceSpec,
     account: &Account,
     old: &Password,
-    deadline: Instant,
-) -> Result<UserBind<'a>, VerifyError> {
+) -> Result<UserBind, VerifyError> {
     let entry = lookup::user_entry(directories, source, account)?;
-    let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
-    let bound = ldap.with_controls(ppolicy::request()).simple_bind(&entry.name, old.as_sent());
-    match check_bind_result(&bound.await.map_err(connection_error)?) {
-        Ok(()) => Ok(UserBind { entry, permit, ldap, expired: false }),
-        Err(AuthError::PasswordExpired) => Ok(UserBind { entry, permit, ldap, expired: true }),
-        Err(reason) => Err(VerifyError::Rejected(reason)),
-    }
+    let name = entry.name.as_str();
+    let bind = |mut connection: UnboundConnection| async move {
+        Ok(match try_user_bind(source, &mut connection, name, old).await? {
+            Err(AuthError::PasswordExpired) if source.kind == SourceKind::ActiveDirectory => {
+                Ok(lookup::bind_as_source(directories, source, &mut connection).await?)
+            }
+            Err(AuthError::PasswordExpired) => Ok(None),
+            bound => bound.map(Some),
+        })
+    };
+    let bound = first_writable(source, bind).await;
+    let bound = bound.map_err(|error| VerifyError::Unreachable(error.to_string()))?;
+    Ok(UserBind { ldap: bound.map_err(VerifyError::Rejected)?, entry })
+}
+
+/// Returns the bound connection or the directory's refusal. An error means that the controller has
+/// failed.
+async fn try_user_bind(
+    source: &SourceSpec,
+    connection: &mut UnboundConnection,
+    name: &str,
+    password: &Password,
+) -> Result<Result<Ldap, AuthError>, SourceError> {
+    let Some(mut ldap) = connection.over_tls() else {
+        return match connection.bind(name, &password.as_sent().into()).await {
+            Ok(bound) => Ok(Ok(bound.ldap)),
+            Err(SourceError::WrongPassword) => Ok(Err(SignInRefusal::WrongPassword.into())),
+            Err(SourceError::AccountRefused(refusal)) => Ok(Err(refusal.into())),
+            Err(error) => Err(error),
+        };
+    };
+    let response =
+        ldap.with_controls(ppolicy::request()).simple_bind(name, password.as_sent()).await;
+    let response = response.map_err(|error| connection.unreachable(&error.to_string()))?;
+    Ok(check_bind_result(source.kind, &response).map(|()| ldap))
 }
 
 /// Interprets the result of a password change. `rules` describes the directory's password policy.

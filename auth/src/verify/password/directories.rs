@@ -6,12 +6,12 @@ use posthouse_directory::{Account, AccountOrigin, SourceSpec};
 use posthouse_sources::SourceOptions;
 use tokio::sync::Semaphore;
 
-use super::{EntryCache, ldap::LdapBinder, verify_error::VerifyError};
+use super::{ControllerPool, EntryCache, verify_error::VerifyError};
 use crate::{blocking_pool::BlockingPool, context::AuthContext, verify::keytab::KeytabStore};
 
 pub(crate) struct ExternalDirectories {
     pub(crate) ctx: Arc<AuthContext>,
-    pub(crate) binder: Arc<LdapBinder>,
+    pub(crate) controllers: Arc<ControllerPool>,
     /// Cached information about directory entries.
     pub(super) entry_cache: EntryCache,
     /// The keytab, for verifying passwords with Kerberos.
@@ -29,9 +29,9 @@ impl ExternalDirectories {
         keytabs: Arc<KeytabStore>,
         kdc_pool: Arc<BlockingPool>,
     ) -> Self {
-        let (binder, entry_cache, diagnosis_permit) =
+        let (controllers, entry_cache, diagnosis_permit) =
             (Arc::default(), EntryCache::default(), Semaphore::new(1));
-        Self { ctx, binder, entry_cache, keytabs, kdc_pool, diagnosis_permit }
+        Self { ctx, controllers, entry_cache, keytabs, kdc_pool, diagnosis_permit }
     }
 }
 

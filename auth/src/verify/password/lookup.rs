@@ -8,28 +8,22 @@ use std::time::Duration;
 
 use ldap3::{Ldap, Scope, SearchEntry, ldap_escape};
 use posthouse_directory::{Account, SourceKind, SourceSpec};
-use posthouse_sources::{BindMethod, dn, options::format_key, try_kerberos_bind};
-use tokio::{
-    sync::SemaphorePermit,
-    time::{Instant, timeout_at},
-};
-use zeroize::Zeroizing;
+use posthouse_sources::{SourceError, UnboundConnection, dn, options::format_key};
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     DirectoryAuthError, ExternalDirectories, VerifyError,
-    bind_result::check_bind_result,
+    controllers::Attempt,
     directories::source_options,
     entry::{EntryMatch, UserEntry, no_bind_name_error},
     entry_cache::insert_bounded,
 };
-use crate::AuthError;
+use crate::{AuthError, machine_account::bind_password};
 
 /// How long a confirmed entry is trusted without another lookup.
 const CONFIRMATION_TTL: Duration = Duration::from_secs(3_600);
 /// How long a rejected password of a source's bind account is not retried.
 const BIND_FAILURE_BACKOFF: Duration = Duration::from_secs(300);
-/// The time limit of a Kerberos bind. It leaves half of a login's time for the simple bind.
-const KERBEROS_BIND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the account's entry with its most recently known bind name.
 pub(super) fn user_entry(
@@ -75,7 +69,7 @@ pub(super) async fn confirm_identity(
         return Ok(());
     }
     let lookup = async {
-        let Some((_permit, mut ldap)) = connect(directories, source, deadline).await? else {
+        let Some(mut ldap) = connect(directories, source, deadline).await? else {
             return Ok(None);
         };
         Ok(entry.read(&mut ldap).await)
@@ -120,7 +114,7 @@ pub(super) async fn find_moved_entry(
     deadline: Instant,
 ) -> Option<UserEntry> {
     let lookup = async {
-        let (_permit, mut ldap) = connect(directories, source, deadline).await.ok()??;
+        let mut ldap = connect(directories, source, deadline).await.ok()??;
         let returned = entry.read(&mut ldap).await;
         let is_unmoved = entry.compare(returned.as_ref()) == EntryMatch::Same;
         if source.kind == SourceKind::ActiveDirectory {
@@ -175,51 +169,47 @@ pub(super) async fn read(ldap: &mut Ldap, dn: &str, attributes: &[&str]) -> Opti
     found.0.into_iter().next().map(SearchEntry::construct)
 }
 
-/// Returns a permit and a connection that is bound as the source's bind account. Returns `None` if
-/// that account's password is not available.
-pub(super) async fn connect<'a>(
-    directories: &'a ExternalDirectories,
+/// Returns a connection that is bound as the source's bind account. Returns `None` if that
+/// account's password is not available.
+pub(super) async fn connect(
+    directories: &ExternalDirectories,
     source: &SourceSpec,
     deadline: Instant,
-) -> Result<Option<(SemaphorePermit<'a>, Ldap)>, VerifyError> {
-    let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
-    Ok(bind_as_source(directories, source, &mut ldap).await?.then_some((permit, ldap)))
+) -> Result<Option<Ldap>, VerifyError> {
+    let attempt = |mut connection: UnboundConnection| async move {
+        match bind_as_source(directories, source, &mut connection).await {
+            Ok(bound) => Attempt::Final(Ok(bound)),
+            Err(error) => {
+                let cause = format!("the bind account cannot authenticate: {error}");
+                match error.should_fail_over_for(&source.bind_name) {
+                    true => Attempt::Undecided(VerifyError::Unreachable(cause)),
+                    false => Attempt::Final(Err(VerifyError::misconfigured(cause))),
+                }
+            }
+        }
+    };
+    directories.controllers.ask_ldap(source, deadline, attempt).await
 }
 
-/// Binds as the source's bind account. Returns `false` if its password is not available.
+/// Binds as the source's bind account. Returns `None` if its password is not available.
 pub(super) async fn bind_as_source(
     directories: &ExternalDirectories,
     source: &SourceSpec,
-    ldap: &mut Ldap,
-) -> Result<bool, VerifyError> {
-    let secret = directories.ctx.vault.unseal(SourceSpec::SECRET_CONTEXT, &source.bind_secret);
-    let secret = secret.and_then(|secret| String::from_utf8(secret.to_vec()).ok());
-    let secret = Zeroizing::new(secret.unwrap_or_default());
-    if secret.is_empty() {
-        return Ok(false);
-    }
+    connection: &mut UnboundConnection,
+) -> Result<Option<Ldap>, SourceError> {
+    let Some(password) = bind_password(&directories.ctx, source) else { return Ok(None) };
     let (now, refused) = (directories.ctx.now(), &directories.entry_cache.refused);
     let known = refused.lock().get(&source.id).cloned();
     if known.is_some_and(|(secret, until)| secret == source.bind_secret && until > now) {
-        return Err(VerifyError::misconfigured(
-            "the directory rejected the password of the bind account",
-        ));
+        return Err(SourceError::WrongPassword);
     }
-    if try_kerberos_bind(ldap, source, &secret, KERBEROS_BIND_TIMEOUT).await == BindMethod::Kerberos
-    {
-        return Ok(true);
-    }
-    let result = ldap.simple_bind(&source.bind_name, &secret).await;
-    let result = result.map_err(|error| VerifyError::Unreachable(error.to_string()))?;
-    check_bind_result(&result).map_err(|reason| {
-        if reason.is_guess() {
-            refused
-                .lock()
-                .insert(source.id, (source.bind_secret.clone(), now.after(BIND_FAILURE_BACKOFF)));
+    let bound = connection.bind(&source.bind_name, &password).await.inspect_err(|error| {
+        if *error == SourceError::WrongPassword && !error.should_fail_over_for(&source.bind_name) {
+            let until = now.after(BIND_FAILURE_BACKOFF);
+            refused.lock().insert(source.id, (source.bind_secret.clone(), until));
         }
-        VerifyError::misconfigured(format!("the bind account cannot authenticate: {reason}"))
-    })?;
-    Ok(true)
+    });
+    Ok(Some(bound?.ldap))
 }
 
 fn timeout_error() -> VerifyError {

@@ -1,16 +1,16 @@
 //! Verifies the passwords of mapped users against their external directory.
 
-use posthouse_directory::{Account, SourceKind, key};
+use posthouse_directory::{Account, SourceKind, SourceSpec, SourceTls, key};
 use tokio::time::Instant;
 
 use super::directories::account_source;
 use crate::{
     AuthError,
     verify::{
-        kerberos::{self, principal},
+        kerberos::principal,
         password::{
-            DirectoryAuthError, ExternalDirectories, entry::no_bind_name_error, lookup,
-            text::Password, verify_error::VerifyError,
+            DirectoryAuthError, ExternalDirectories, by_kerberos, entry::no_bind_name_error, ldap,
+            lookup, text::Password, verify_error::VerifyError,
         },
     },
 };
@@ -30,15 +30,12 @@ pub(crate) async fn verify(
     if !source.kind.uses_ldap() {
         return Err(VerifyError::Rejected(AuthError::WrongPassword));
     }
-    // A generic LDAP directory need not have a Kerberos realm, so its passwords are always verified
-    // by a bind.
-    let has_realm = source.kind != SourceKind::Ldap;
-    if has_realm && directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS) {
-        return verify_by_kerberos(directories, account, password, deadline).await;
+    if is_verified_by_kdc(directories, &source) {
+        return verify_by_kerberos(directories, &source, account, password, deadline).await;
     }
     let entry = lookup::user_entry(directories, &source, account)?;
-    let sent = password.as_sent();
-    let refused = match directories.binder.bind(&source, &entry, sent, deadline).await {
+    let (pool, sent) = (&directories.controllers, password.as_sent());
+    let refused = match ldap::bind(pool, &source, &entry, sent, deadline).await {
         Ok(own_entry) => {
             let seen = (&entry, own_entry.as_ref());
             return lookup::confirm_identity(directories, &source, account, seen, deadline).await;
@@ -50,9 +47,37 @@ pub(crate) async fn verify(
     match lookup::find_moved_entry(directories, &source, account, seen, deadline).await {
         // The entry was found by its permanent key, so its identity needs no confirmation. The
         // first attempt used the old name and did not count towards this entry's lockout.
-        Some(moved) => directories.binder.bind(&source, &moved, sent, deadline).await.map(|_| ()),
+        Some(moved) => ldap::bind(pool, &source, &moved, sent, deadline).await.map(|_| ()),
+        None if has_expired_at_kdc(directories, &source, account, password, deadline).await => {
+            Err(VerifyError::Rejected(AuthError::PasswordExpired))
+        }
         None => Err(VerifyError::Rejected(refused)),
     }
+}
+
+/// Returns whether the source's passwords are verified by a KDC instead of a bind.
+pub(super) fn is_verified_by_kdc(directories: &ExternalDirectories, source: &SourceSpec) -> bool {
+    // A generic LDAP directory need not have a Kerberos realm.
+    let has_realm = source.kind != SourceKind::Ldap;
+    source.tls == SourceTls::Kerberos
+        || (has_realm && directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS))
+}
+
+/// Asks the KDC of Open Directory, whose LDAP server reports an expired password as a wrong one.
+async fn has_expired_at_kdc(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    password: &Password,
+    deadline: Instant,
+) -> bool {
+    let (SourceKind::OpenDirectory, Some(name)) = (source.kind, primary_principal(account)) else {
+        return false;
+    };
+    let pool = &directories.controllers;
+    let answer =
+        by_kerberos::check_password(pool, source, name, password.as_sent(), deadline).await;
+    answer == Err(VerifyError::Rejected(AuthError::PasswordExpired))
 }
 
 /// Returns whether the error could be caused by a stale bind name. Most directories report an
@@ -66,10 +91,9 @@ pub(super) fn primary_principal(account: &Account) -> Option<&str> {
     account.user()?.principals.first().map(String::as_str)
 }
 
-/// Obtains a ticket for a local service with the password and verifies it with the keytab. A
-/// spoofed KDC cannot produce such a ticket.
 async fn verify_by_kerberos(
     directories: &ExternalDirectories,
+    source: &SourceSpec,
     account: &Account,
     password: &Password,
     deadline: Instant,
@@ -78,23 +102,10 @@ async fn verify_by_kerberos(
         VerifyError::misconfigured("there is no keytab to verify the KDC's ticket")
     })?;
     let name = primary_principal(account)
-        .ok_or_else(|| no_bind_name_error("it has no Kerberos principal"))?
-        .to_owned();
-    let password = password.clone();
-    let job = move || match kerberos::verify_password(&name, password.as_sent(), acceptor) {
-        // Some KDCs report expiry without checking the password, so the password is verified
-        // separately before the expiry is reported.
-        Err(expired @ VerifyError::Rejected(AuthError::PasswordExpired)) => {
-            kerberos::kpasswd::verify_old_password(&name, password.as_sent())?;
-            Err(expired)
-        }
-        verified => verified,
-    };
-    let work = directories.kdc_pool.run(job);
-    let verified = tokio::time::timeout_at(deadline, work)
-        .await
-        .map_err(|_| VerifyError::NoResponse("no KDC responded in time".to_owned()))?
-        .map_err(|_| VerifyError::NotSent(AuthError::Busy))??;
+        .ok_or_else(|| no_bind_name_error("it has no Kerberos principal"))?;
+    let (pool, password) = (&directories.controllers, password.as_sent());
+    let verified =
+        by_kerberos::verify_password(pool, source, name, password, acceptor, deadline).await?;
     let verified = principal::account(&*directories.ctx.directory, &verified)
         .map_err(VerifyError::Rejected)?;
     let same = verified.id == account.id;

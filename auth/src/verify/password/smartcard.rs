@@ -39,7 +39,7 @@ async fn read_smartcard_flag(
 ) -> Option<bool> {
     let source = account_source(&directories.ctx, account)?;
     let entry = lookup::user_entry(directories, &source, account).ok()?;
-    let (_permit, mut ldap) = lookup::connect(directories, &source, deadline).await.ok()??;
+    let mut ldap = lookup::connect(directories, &source, deadline).await.ok()??;
     let wanted = ["userAccountControl"];
     let entry = match read(&mut ldap, &entry.object_dn(), &wanted).await {
         Some(entry) => entry,

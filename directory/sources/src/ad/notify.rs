@@ -5,9 +5,10 @@ use ldap3::{Scope, SearchEntry, SearchStream, controls::RawControl};
 use posthouse_directory::SourceSpec;
 
 use crate::{
-    SourceError, connect,
+    BindPassword, SourceError, UnboundConnection,
     connection::LdapConnection,
     error::{catch_panic, sanitize_message},
+    failover::first_available,
     locate::{self, Controller},
 };
 
@@ -26,29 +27,16 @@ impl ChangeListener {
     /// `preferred` (`host:port`) first.
     pub(crate) async fn listen(
         spec: &SourceSpec,
-        password: &str,
+        password: &BindPassword,
         preferred: &str,
     ) -> Result<Self, SourceError> {
-        let config = connect::tls_config(spec)?;
         let mut controllers = locate::controllers(spec).await?;
         controllers.sort_by_key(|controller| controller.to_string() != preferred);
-        let mut first_error = None;
-        for controller in controllers {
-            let host = controller.host.clone();
-            let opened = async {
-                let (ldap, _) = connect::connect(spec, &controller, &config, password).await?;
-                Self::start(LdapConnection::new(ldap, controller.clone())).await
-            };
-            match catch_panic(&host, opened).await {
-                Ok(changes) => return Ok(changes),
-                Err(error) if error.should_fail_over() => _ = first_error.get_or_insert(error),
-                Err(error) => return Err(error),
-            }
-        }
-        Err(first_error.unwrap_or_else(|| SourceError::NoControllers {
-            domain: spec.directory_domain.clone(),
-            cause: "none are configured".into(),
-        }))
+        let start = |mut connection: UnboundConnection| async move {
+            let bound = connection.bind(&spec.bind_name, password).await?;
+            Self::start(LdapConnection::new(bound.ldap, bound.controller)).await
+        };
+        first_available(spec, controllers, start).await
     }
 
     async fn start(mut link: LdapConnection) -> Result<Self, SourceError> {

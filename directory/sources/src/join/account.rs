@@ -9,10 +9,10 @@ use zeroize::Zeroizing;
 use super::{
     JoinError, JoinTarget, SpnConflict, names,
     probe::{MAX_SKEW, skew},
-    session::{JoinSession, is_attribute_rejection},
+    session::{Access, JoinSession, is_attribute_rejection},
     string_to_key::AES_ONLY,
 };
-use crate::{BindMethod, referrals::dn_to_domain};
+use crate::{BindMethod, BindPassword, SourceError, referrals::dn_to_domain, result_codes::code};
 
 /// UF_WORKSTATION_TRUST_ACCOUNT (MS-SAMR §2.2.1.13).
 const WORKSTATION_TRUST: i64 = 0x1000;
@@ -24,8 +24,6 @@ const DISABLED: i64 = 0x2;
 /// GUID_COMPUTERS_CONTAINER_W (MS-ADTS §6.1.1.4), the default container for computer accounts.
 const COMPUTERS_CONTAINER_GUID: &str = "AA312825768811D1ADED00C04FD8D5CD";
 const SPNS_PER_SEARCH: usize = 40;
-/// LDAP result code `entryAlreadyExists` (RFC 4511 appendix A.2).
-const ALREADY_EXISTS: u32 = 68;
 
 /// The desired state of the machine account.
 #[derive(Clone, Debug)]
@@ -66,7 +64,7 @@ pub struct JoinResult {
     pub kvno: u32,
     /// Whether the account was created rather than taken over.
     pub created: bool,
-    /// The domain controller that performed the join.
+    /// The host name of the domain controller that performed the join.
     pub controller: String,
     /// The SPNs that could not be set because of insufficient rights.
     pub missing: Vec<String>,
@@ -96,25 +94,11 @@ pub struct AccountState {
     pub conflicts: Vec<SpnConflict>,
 }
 
-/// Checks whether the account could be created, without changing anything.
-///
-/// # Errors
-/// Returns any [`JoinError`] that can be detected in advance.
-pub async fn preflight(
-    target: &JoinTarget,
-    administrator: &DirectoryCredentials,
-    spec: &AccountSpec,
-    now: Timestamp,
-) -> Result<(), JoinError> {
-    let mut session = open(target, administrator).await?;
-    check_preconditions(&mut session, spec, now).await.map(drop)
-}
-
 /// Creates or takes over the account and sets its password.
 ///
 /// # Errors
-/// After a [`JoinError`], the directory is either unchanged or has an account that can be taken
-/// over.
+/// After a [`JoinError`], an account that this call created has been deleted, or the error says
+/// that it remains.
 pub async fn create_account(
     target: &JoinTarget,
     administrator: &DirectoryCredentials,
@@ -127,22 +111,30 @@ pub async fn create_account(
     let mut result = JoinResult {
         domain: dn_to_domain(&session.root.base).unwrap_or_else(|| target.domain.to_lowercase()),
         netbios: read_netbios_name(&mut session).await.unwrap_or_default(),
-        controller: session.controller.address(),
+        controller: session.controller.host.clone(),
         ..JoinResult::default()
     };
-    if let Err(error) =
-        create_or_take_over(&mut session, location, spec, password, &mut result).await
-    {
-        if result.created
-            && let Err(problem) =
-                remove_account(&session.target(), administrator, &spec.account).await
-        {
-            let account = &spec.account;
-            tracing::warn!(target: "warning", account, %problem, "cannot delete the machine account after a failed join");
+    match create_or_take_over(&mut session, location, spec, password, &mut result).await {
+        Ok(()) => Ok(result),
+        Err(error) if result.created => {
+            let left = undo_join(&session.target(), administrator, &spec.account, &error).await;
+            Err(left.unwrap_or(error))
         }
-        return Err(error);
+        Err(error) => Err(error),
     }
-    Ok(result)
+}
+
+/// Deletes the account that a failed join has created. If it remains, returns the error to report
+/// in place of `cause`.
+pub async fn undo_join(
+    target: &JoinTarget,
+    administrator: &DirectoryCredentials,
+    account: &str,
+    cause: &(dyn std::error::Error + Sync),
+) -> Option<JoinError> {
+    let is_deleted = remove_account(target, administrator, account).await == Ok(true);
+    let (account, cause) = (account.to_owned(), cause.to_string());
+    (!is_deleted).then_some(JoinError::AccountLeftBehind { account, cause })
 }
 
 async fn create_or_take_over(
@@ -167,7 +159,8 @@ async fn create_or_take_over(
     Ok(())
 }
 
-/// Changes the account's password, authenticating with the old one.
+/// Changes the account's password unless the controller already has the new one, and returns the
+/// account's state there.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -176,13 +169,18 @@ pub async fn change_password(
     account: &str,
     old: &str,
     new: &str,
-) -> Result<(), JoinError> {
-    let mut session = open_as(target, account, old).await?;
-    let (state, _) = read_account(&mut session, account).await?;
-    let one = |password: &str| HashSet::from([encode_unicode_pwd(password).to_vec()]);
-    let name = b"unicodePwd".to_vec();
-    let changes = vec![Mod::Delete(name.clone(), one(old)), Mod::Add(name, one(new))];
-    session.modify(&state.dn, changes, "change the machine account's password").await
+) -> Result<AccountState, JoinError> {
+    // The new password comes first, because Windows accepts the old one for another hour.
+    let password = BindPassword::from(new).or(old);
+    let mut session = JoinSession::open(target, Access::Write, account, password).await?;
+    if session.used_other_password {
+        let (state, _) = read_account(&mut session, account).await?;
+        let one = |password: &str| HashSet::from([encode_unicode_pwd(password).to_vec()]);
+        let name = b"unicodePwd".to_vec();
+        let changes = vec![Mod::Delete(name.clone(), one(old)), Mod::Add(name, one(new))];
+        session.modify(&state.dn, changes, "change the machine account's password").await?;
+    }
+    Ok(read_account(&mut session, account).await?.0)
 }
 
 /// Binds as the account, reads its state and checks for SPN conflicts.
@@ -192,11 +190,17 @@ pub async fn change_password(
 pub async fn read_account_state(
     target: &JoinTarget,
     account: &str,
-    password: &str,
+    password: &BindPassword,
     principals: &[String],
     now: Timestamp,
 ) -> Result<AccountState, JoinError> {
-    let mut session = open_as(target, account, password).await?;
+    // A read-only controller may not have replicated a new account or its names yet.
+    let mut session = match JoinSession::open(target, Access::Write, account, password).await {
+        Err(JoinError::Source(_)) => {
+            JoinSession::open(target, Access::Read, account, password).await?
+        }
+        opened => opened?,
+    };
     let (mut state, _) = read_account(&mut session, account).await?;
     state.skew = skew(&session.root, now);
     state.conflicts = find_spn_conflicts(&mut session, principals, account).await?;
@@ -265,29 +269,22 @@ pub async fn remove_account(
     }
 }
 
-async fn open(
+/// Binds to a writable controller.
+pub(super) async fn open(
     target: &JoinTarget,
-    administrator: &DirectoryCredentials,
+    credentials: &DirectoryCredentials,
 ) -> Result<JoinSession, JoinError> {
-    JoinSession::open(target, &administrator.user, &administrator.password).await
-}
-
-async fn open_as(
-    target: &JoinTarget,
-    account: &str,
-    password: &str,
-) -> Result<JoinSession, JoinError> {
-    JoinSession::open(target, account, password).await
+    JoinSession::open(target, Access::Write, &credentials.user, credentials.password.as_str()).await
 }
 
 /// The DN of the existing account, or of the account to create.
-enum AccountLocation {
+pub(super) enum AccountLocation {
     Existing(String),
     New(String),
 }
 
 /// Runs all checks that are possible before the directory is changed.
-async fn check_preconditions(
+pub(super) async fn check_preconditions(
     session: &mut JoinSession,
     spec: &AccountSpec,
     now: Timestamp,
@@ -362,12 +359,9 @@ async fn create(
         list.into_iter().map(|(name, values)| (name.as_bytes().to_vec(), values)).collect()
     };
     let what = format!("create the computer account {account}");
-    match session.add(&result.dn, bytes(all), &what).await {
-        Ok(()) => {
-            result.created = true;
-            return Ok(());
-        }
-        Err(JoinError::Refused { code: ALREADY_EXISTS, .. }) => {
+    match add_account(session, bytes(all), &what, result).await {
+        Ok(()) => return Ok(()),
+        Err(JoinError::Refused { code: code::ENTRY_ALREADY_EXISTS, .. }) => {
             let (account, dn) = (account.to_owned(), result.dn.clone());
             return Err(JoinError::AccountExists { account, dn });
         }
@@ -376,9 +370,21 @@ async fn create(
         Err(error) if is_attribute_rejection(&error) => {}
         Err(error) => return Err(error),
     }
-    session.add(&result.dn, bytes(required), &what).await?;
-    result.created = true;
+    add_account(session, bytes(required), &what, result).await?;
     set_optional_attributes(session, spec, password, result).await
+}
+
+async fn add_account(
+    session: &mut JoinSession,
+    attributes: Vec<(Vec<u8>, HashSet<Vec<u8>>)>,
+    operation: &str,
+    result: &mut JoinResult,
+) -> Result<(), JoinError> {
+    let added = session.add(&result.dn, attributes, operation).await;
+    // The controller may have created the account although its response was lost.
+    result.created =
+        matches!(added, Ok(()) | Err(JoinError::Source(SourceError::Interrupted { .. })));
+    added
 }
 
 /// Sets the optional attributes one at a time with the administrator's rights, falling back to the
@@ -390,7 +396,7 @@ async fn set_optional_attributes(
     result: &mut JoinResult,
 ) -> Result<(), JoinError> {
     let target = session.target();
-    let mut own = open_as(&target, &spec.account, password).await?;
+    let mut own = JoinSession::open(&target, Access::Write, &spec.account, password).await?;
     for (name, values) in optional_attributes(spec) {
         if name == "servicePrincipalName" {
             continue;
@@ -503,7 +509,7 @@ async fn read_account(
         disabled: number("useraccountcontrol").is_some_and(|flags| flags & DISABLED != 0),
         password_set: number("pwdlastset").map(|ticks| ticks / 10_000_000 - 11_644_473_600),
         skew: None,
-        controller: session.controller.to_string(),
+        controller: session.controller.address(),
         bind: session.bind.clone(),
         conflicts: Vec::new(),
     };

@@ -7,7 +7,11 @@ use ldap3::Scope;
 use rustls_pki_types::{CertificateDer, UnixTime, pem::PemObject};
 use x509_parser::parse_x509_certificate;
 
-use super::{JoinError, JoinTarget, probe, session::JoinSession, to_pem};
+use super::{
+    JoinError, JoinTarget, probe,
+    session::{Access, JoinSession},
+    to_pem,
+};
 use crate::{ServerCertError, dn, trust};
 
 /// The containers below Public Key Services from which domain members take their CAs
@@ -59,7 +63,7 @@ pub async fn discover_cas(
     password: &str,
 ) -> Result<Option<CaDiscovery>, JoinError> {
     let Some(pinned) = trust::pinned_certificates(&target.ca) else { return Ok(None) };
-    let mut session = JoinSession::open(target, user, password).await?;
+    let mut session = JoinSession::open(target, Access::Read, user, password).await?;
     let chain = probe::fetch_chain(target, &session.controller).await?;
     // The leaf is checked against the pinned certificates again, because the chain comes from a
     // second connection, which may have reached another host with this name.

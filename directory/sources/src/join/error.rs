@@ -1,6 +1,6 @@
 //! Errors from joining a domain and maintaining the machine account, with their remedies.
 
-use crate::SourceError;
+use crate::{SourceError, result_codes::SignInRefusal};
 
 /// An error from a join or a related operation. The message states the cause, and
 /// [`JoinError::remedy`] says what to do.
@@ -14,7 +14,7 @@ pub enum JoinError {
     WrongPassword(String),
     /// The administrator's account is not allowed to log in.
     #[error("the directory does not allow {user} to sign in: {cause}")]
-    AccountRefused { user: String, cause: String },
+    AccountRefused { user: String, cause: SignInRefusal },
     /// The clock skew is so large that Kerberos would reject all requests.
     #[error("the clock of this node is {} {} that of {host}", format_duration(.seconds.unsigned_abs()), if *.seconds > 0 { "ahead of" } else { "behind" })]
     ClockSkew {
@@ -67,6 +67,12 @@ pub enum JoinError {
     /// The KDC created no keys.
     #[error("no keys were created: {0}")]
     NoKeys(String),
+    /// The search base or the user filter of the join cannot be used.
+    #[error("{0}")]
+    Scope(SourceError),
+    /// A join has failed, and the account that it created could not be deleted.
+    #[error("{cause}; the new computer account {account} could not be deleted")]
+    AccountLeftBehind { account: String, cause: String },
     /// The domain controller returned an error result.
     #[error("the domain controller rejected the request to {operation}: {text} (result {code})")]
     Refused {
@@ -121,7 +127,7 @@ fn format_duration(seconds: u64) -> String {
 }
 
 impl JoinError {
-    /// Returns the API request field that caused the error: `user`, `password`, `computer` or `ou`.
+    /// Returns the API request field that caused the error.
     pub const fn field(&self) -> Option<&'static str> {
         match self {
             Self::WrongPassword(_) => Some("password"),
@@ -132,6 +138,8 @@ impl JoinError {
                 Some("computer")
             }
             Self::NoSuchContainer(_) => Some("ou"),
+            Self::Scope(SourceError::BadFilter(_)) => Some("user_filter"),
+            Self::Scope(_) => Some("base"),
             _ => None,
         }
     }
@@ -139,7 +147,7 @@ impl JoinError {
     /// Returns advice for the administrator.
     pub fn remedy(&self) -> String {
         match self {
-            Self::Source(error) => error.remedy().to_owned(),
+            Self::Source(error) | Self::Scope(error) => error.remedy().to_owned(),
             Self::WrongPassword(_) => {
                 "Enter the name and password again. The name can be Administrator, user@domain \
                  or DOMAIN\\user."
@@ -205,6 +213,11 @@ impl JoinError {
             Self::NoKeys(_) => {
                 "Use an administrator account of the Kerberos realm, or run the commands that \
                  `posthouse directory commands` prints on the KDC and upload the keytab."
+                    .to_owned()
+            }
+            Self::AccountLeftBehind { .. } => {
+                "Delete the account in the directory, or take it over in the next attempt \
+                 (--replace)."
                     .to_owned()
             }
             Self::Refused { .. } => "Check the domain controller's event log.".to_owned(),

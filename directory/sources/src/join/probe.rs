@@ -2,7 +2,9 @@
 //! needs no credentials.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use futures_util::future::join_all;
 use posthouse_cluster::Timestamp;
+use posthouse_directory::{SourceSpec, SourceTls};
 use ring::digest;
 use rustls_pki_types::CertificateDer;
 
@@ -35,7 +37,7 @@ pub struct DomainProbe {
     pub certificate: Option<CertificateInfo>,
     /// The earliest expiry in the presented chain, in seconds since the Unix epoch.
     pub chain_expiry: Option<i64>,
-    /// Whether the certificate is trusted.
+    /// Whether the certificate is trusted, or none is needed.
     pub trusted: bool,
     /// Why the certificate is not trusted.
     pub certificate_error: String,
@@ -58,6 +60,30 @@ pub struct CertificateInfo {
     pub pem: String,
 }
 
+/// Chooses the protection for a domain: LDAPS, unless a domain controller answers on the LDAP port
+/// without offering it. An attacker gains nothing by forcing that choice, because Kerberos sealing
+/// authenticates the controller too.
+pub async fn select_protection(target: &JoinTarget) -> SourceTls {
+    let spec = |tls| SourceSpec { tls, ..target.to_source_spec("") };
+    let (ldaps, plain) = (&spec(SourceTls::Ldaps), &spec(SourceTls::Kerberos));
+    let lacks_tls = |controller: Controller| async move {
+        let plain_controller = match controller.port == locate::default_port(ldaps.tls) {
+            true => controller.at_port(locate::default_port(plain.tls)),
+            false => controller.clone(),
+        };
+        let (over_tls, without_tls) = tokio::join!(
+            read_root_dse_anonymously(ldaps, &controller),
+            read_root_dse_anonymously(plain, &plain_controller)
+        );
+        without_tls.is_ok() && over_tls.is_err_and(|error| !is_certificate_error(&error))
+    };
+    let controllers = locate::controllers(ldaps).await.unwrap_or_default();
+    match join_all(controllers.into_iter().map(lacks_tls)).await.contains(&true) {
+        true => SourceTls::Kerberos,
+        false => SourceTls::Ldaps,
+    }
+}
+
 /// Probes the first domain controller that responds.
 ///
 /// # Errors
@@ -74,8 +100,9 @@ pub async fn probe_domain(target: &JoinTarget, now: Timestamp) -> Result<DomainP
         match read_root_dse_anonymously(&spec, controller).await {
             Ok(root) => {
                 probe.controller = controller.to_string();
-                if let Ok((certificate, chain_expiry)) =
-                    certificate_to_trust(target, controller).await
+                if target.tls != SourceTls::Kerberos
+                    && let Ok((certificate, chain_expiry)) =
+                        certificate_to_trust(target, controller).await
                 {
                     (probe.certificate, probe.chain_expiry) = (Some(certificate), chain_expiry);
                 }
@@ -118,7 +145,7 @@ pub(super) async fn fetch_chain(
     controller: &Controller,
 ) -> Result<Vec<CertificateDer<'static>>, SourceError> {
     let stream = connect::connect_tcp(controller).await?;
-    let start_tls = target.tls == posthouse_directory::SourceTls::StartTls;
+    let start_tls = target.tls == SourceTls::StartTls;
     let presented = trust::fetch_server_chain(stream, &controller.host, start_tls).await;
     presented.map_err(|cause| SourceError::Tls { host: controller.to_string(), cause })
 }

@@ -5,24 +5,20 @@ use std::{collections::HashSet, time::Duration};
 use ldap3::{Ldap, Mod, Scope, SearchEntry};
 use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id};
 
-use super::{JoinError, names};
+use super::{JoinError, controller_host, names};
 use crate::{
-    BindMethod, SourceError,
+    BindMethod, BindPassword, BoundConnection, SourceError, UnboundConnection,
     ad::LdapEntry,
-    connect::{self, code},
     error::{catch_panic, sanitize_message},
+    failover::{first_available, first_writable},
     locate::{self, Controller},
     options,
+    result_codes::{SignInRefusal, code},
 };
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum number of entries in one search result.
 const MAX_ENTRIES: usize = 1_000;
-
-/// LDAP result codes (RFC 4511 appendix A.2).
-const CONSTRAINT_VIOLATION: u32 = 19;
-const INSUFFICIENT_RIGHTS: u32 = 50;
-const UNWILLING_TO_PERFORM: u32 = 53;
 
 /// ERROR_DS_MACHINE_ACCOUNT_QUOTA_EXCEEDED (MS-ERREF §2.2), as it appears in a diagnostic message.
 const QUOTA_EXCEEDED: &str = "0000216D";
@@ -52,7 +48,7 @@ impl JoinTarget {
     }
 
     /// Converts the target to the `SourceSpec` that the connection code expects.
-    pub(crate) fn to_source_spec(&self, bind_name: &str) -> SourceSpec {
+    pub fn to_source_spec(&self, bind_name: &str) -> SourceSpec {
         SourceSpec {
             id: SourceId(new_id()),
             name: self.domain.clone(),
@@ -103,40 +99,47 @@ pub(crate) struct JoinSession {
     pub(crate) user: String,
     pub(crate) root: RootDse,
     pub(crate) bind: BindMethod,
+    /// See [`BoundConnection::used_other_password`].
+    pub(crate) used_other_password: bool,
+}
+
+/// What a session is used for, which determines the controllers that can serve it.
+#[derive(Clone, Copy)]
+pub(crate) enum Access {
+    Read,
+    Write,
 }
 
 impl JoinSession {
-    /// Binds to the first available domain controller.
+    /// Binds to the first available domain controller that allows the access.
     pub(crate) async fn open(
         target: &JoinTarget,
+        access: Access,
         user: &str,
-        password: &str,
+        password: impl Into<BindPassword>,
     ) -> Result<Self, JoinError> {
-        let spec = target.to_source_spec(&names::bind_name(user, &target.domain));
-        let config = connect::tls_config(&spec)?;
-        let mut first_error = None;
-        for controller in locate::controllers(&spec).await? {
-            let connected = connect::connect(&spec, &controller, &config, password);
-            match catch_panic(&controller.host, connected).await {
-                Ok((ldap, bind)) => {
-                    let root = RootDse::default();
-                    let (user, target) = (user.to_owned(), target.clone());
-                    let mut session = Self { ldap, controller, target, user, root, bind };
-                    session.root = session.read_root_dse().await?;
-                    return Ok(session);
-                }
-                Err(SourceError::WrongPassword) => {
-                    return Err(JoinError::WrongPassword(user.to_owned()));
-                }
-                Err(SourceError::AccountRefused(cause)) => {
-                    return Err(JoinError::AccountRefused { user: user.to_owned(), cause });
-                }
-                Err(error) => {
-                    first_error.get_or_insert(error);
-                }
-            }
+        let (mut target, password) = (target.clone(), password.into());
+        let mut bound = bind(&target, access, user, &password).await;
+        // A member of Protected Users needs Kerberos, which Samba may refuse over TLS. Only this
+        // session is then sealed, and the source keeps TLS.
+        if matches!(bound, Err(SourceError::AccountRefused(SignInRefusal::TicketsOnly))) {
+            let controllers = target.controllers.iter().map(|one| controller_host(one)).collect();
+            target = JoinTarget { controllers, tls: SourceTls::Kerberos, ..target };
+            bound = bind(&target, access, user, &password).await;
         }
-        Err(first_error.map_or_else(|| no_controllers_error(target), JoinError::from))
+        let user = user.to_owned();
+        let BoundConnection { ldap, controller, method: bind, used_other_password } = match bound {
+            Ok(bound) => bound,
+            Err(SourceError::WrongPassword) => return Err(JoinError::WrongPassword(user)),
+            Err(SourceError::AccountRefused(cause)) => {
+                return Err(JoinError::AccountRefused { user, cause });
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let root = RootDse::default();
+        let mut session = Self { ldap, controller, target, user, root, bind, used_other_password };
+        session.root = session.read_root_dse().await?;
+        Ok(session)
     }
 
     /// Returns the connection settings restricted to this domain controller. Later connections must
@@ -227,11 +230,27 @@ impl JoinSession {
             _ if response.text.contains(QUOTA_EXCEEDED) => {
                 Err(JoinError::QuotaExceeded(self.user.clone()))
             }
-            INSUFFICIENT_RIGHTS => {
+            code::INSUFFICIENT_RIGHTS => {
                 Err(JoinError::AccessDenied { user: self.user.clone(), operation, text })
             }
             code => Err(JoinError::Refused { operation, code, text }),
         }
+    }
+}
+
+async fn bind(
+    target: &JoinTarget,
+    access: Access,
+    user: &str,
+    password: &BindPassword,
+) -> Result<BoundConnection, SourceError> {
+    let spec = &target.to_source_spec(&names::bind_name(user, &target.domain));
+    let bind = |mut connection: UnboundConnection| async move {
+        connection.bind(&spec.bind_name, password).await
+    };
+    match access {
+        Access::Read => first_available(spec, locate::controllers(spec).await?, bind).await,
+        Access::Write => first_writable(spec, bind).await,
     }
 }
 
@@ -241,7 +260,10 @@ pub(crate) fn is_attribute_rejection(error: &JoinError) -> bool {
     matches!(
         error,
         JoinError::AccessDenied { .. }
-            | JoinError::Refused { code: CONSTRAINT_VIOLATION | UNWILLING_TO_PERFORM, .. }
+            | JoinError::Refused {
+                code: code::CONSTRAINT_VIOLATION | code::UNWILLING_TO_PERFORM,
+                ..
+            }
     )
 }
 
@@ -250,14 +272,9 @@ pub(crate) async fn read_root_dse_anonymously(
     spec: &SourceSpec,
     controller: &Controller,
 ) -> Result<RootDse, SourceError> {
-    let config = connect::tls_config(spec)?;
     let query = async {
-        let mut ldap = connect::connect_tls(spec, controller, &config).await?;
-        let host = &controller.host;
-        let found =
-            search(&mut ldap, host, "", Scope::Base, "(objectClass=*)", ROOT_DSE_ATTRIBUTES)
-                .await?;
-        let root = found.first().map(RootDse::from_entry).unwrap_or_default();
+        let mut connection = UnboundConnection::open(spec, controller).await?;
+        let root = RootDse::from_entry(&connection.root_dse(ROOT_DSE_ATTRIBUTES).await?);
         if root.base.is_empty() {
             let cause = "its rootDSE has no defaultNamingContext".to_owned();
             return Err(SourceError::InvalidResponse { host: controller.to_string(), cause });
@@ -316,11 +333,6 @@ async fn search(
             Err(SourceError::Refused { host, code, text })
         }
     }
-}
-
-fn no_controllers_error(target: &JoinTarget) -> JoinError {
-    let cause = "none are configured".to_owned();
-    SourceError::NoControllers { domain: target.domain.clone(), cause }.into()
 }
 
 fn invalid_root_dse_error(controller: &Controller) -> JoinError {

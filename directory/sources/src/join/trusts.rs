@@ -2,7 +2,10 @@
 
 use ldap3::Scope;
 
-use super::{JoinError, JoinTarget, session::JoinSession};
+use super::{
+    JoinError, JoinTarget,
+    session::{Access, JoinSession},
+};
 use crate::{ad::LdapEntry, error::sanitize_message};
 
 /// Bits of trustAttributes (MS-ADTS §6.1.6.7.9).
@@ -23,7 +26,7 @@ pub async fn list_trusts(
     user: &str,
     password: &str,
 ) -> Result<Vec<String>, JoinError> {
-    let mut session = JoinSession::open(target, user, password).await?;
+    let mut session = JoinSession::open(target, Access::Read, user, password).await?;
     let base = format!("CN=System,{}", session.root.base);
     let attributes = ["trustPartner", "trustDirection", "trustAttributes", "trustType"];
     let filter = "(objectClass=trustedDomain)";

@@ -6,7 +6,8 @@ use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{
-    DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, derive_keys, session::JoinSession,
+    DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, derive_keys,
+    session::{Access, JoinSession},
     string_to_key::user_salt,
 };
 
@@ -33,7 +34,8 @@ pub async fn read_user_account(
     target: &JoinTarget,
     user: &DirectoryCredentials,
 ) -> Result<UserAccount, JoinError> {
-    let mut session = JoinSession::open(target, &user.user, &user.password).await?;
+    let mut session =
+        JoinSession::open(target, Access::Read, &user.user, user.password.as_str()).await?;
     let attributes =
         ["sAMAccountName", "userPrincipalName", "msDS-KeyVersionNumber", "servicePrincipalName"];
     let name = user.user.trim();

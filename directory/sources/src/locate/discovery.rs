@@ -1,7 +1,7 @@
 //! Discovers domain controllers through DNS, orders them by site and caches the result.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{Arc, LazyLock},
     time::Duration,
 };
@@ -17,16 +17,12 @@ use crate::SourceError;
 /// use.
 const CACHE_TTL: Duration = Duration::from_secs(60);
 /// How long a failed server is tried only after all others.
-const FAILURE_BACKOFF: Duration = Duration::from_mins(10);
+const FAILURE_BACKOFF: Duration = Duration::from_mins(1);
 
-/// The host names of a domain's controllers.
+/// The host names of a domain's controllers in groups of equal distance, nearest first: this node's
+/// site, the next closest site, and all others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct DiscoveredHosts {
-    /// The controllers at this node's site, followed by those at the next closest site.
-    pub(super) near: Vec<String>,
-    /// All other controllers.
-    pub(super) far: Vec<String>,
-}
+pub(super) struct DiscoveredHosts(Vec<Vec<String>>);
 
 /// The results by domain, with the time of each lookup.
 type DiscoveryCache = HashMap<String, (Instant, Arc<DiscoveredHosts>)>;
@@ -66,31 +62,16 @@ async fn query_dns(spec: &SourceSpec, domain: &str) -> Result<DiscoveredHosts, S
             }
         });
     }
-    let mut near = Vec::new();
-    // With a single controller, the site is irrelevant.
-    if all.len() > 1 {
-        for site in site::sites(spec, &all).await {
-            // A site without a domain controller has no such records (MS-ADTS §6.3.2.3).
-            let name = format!("_ldap._tcp.{site}._sites.dc._msdcs.{domain}");
-            near.extend(
-                srv::lookup_hosts(&name).await.unwrap_or_default().into_iter().filter(is_in_domain),
-            );
-        }
+    let mut groups = Vec::new();
+    // A read-only controller is listed only under its site (MS-ADTS §6.3.2.3).
+    for site in site::sites(spec, &all).await {
+        // A site without a domain controller has no such records.
+        let name = format!("_ldap._tcp.{site}._sites.dc._msdcs.{domain}");
+        let hosts = srv::lookup_hosts(&name).await.unwrap_or_default();
+        groups.push(hosts.into_iter().filter(is_in_domain).collect());
     }
-    Ok(partition_by_site(near, all))
-}
-
-fn partition_by_site(near: Vec<String>, all: Vec<String>) -> DiscoveredHosts {
-    let mut found = DiscoveredHosts::default();
-    let add = |list: &mut Vec<String>, host: String, others: &[String]| {
-        let is_host = |known: &String| known.eq_ignore_ascii_case(&host);
-        if !list.iter().chain(others).any(is_host) {
-            list.push(host);
-        }
-    };
-    near.into_iter().for_each(|host| add(&mut found.near, host, &[]));
-    all.into_iter().for_each(|host| add(&mut found.far, host, &found.near));
-    found
+    groups.push(all);
+    Ok(DiscoveredHosts::new(groups))
 }
 
 /// Records that a server failed, so that others are preferred for `FAILURE_BACKOFF`.
@@ -101,8 +82,15 @@ pub(super) fn mark_failed(host: &str) {
 }
 
 impl DiscoveredHosts {
-    /// Returns the near hosts, then the far hosts, then those that failed recently. `last`, the
-    /// host that responded most recently, comes first within its group.
+    /// Keeps each host in the nearest of its groups.
+    fn new(mut groups: Vec<Vec<String>>) -> Self {
+        let mut seen = HashSet::new();
+        groups.iter_mut().for_each(|group| group.retain(|host| seen.insert(host.to_lowercase())));
+        Self(groups)
+    }
+
+    /// Returns the hosts by distance, followed by those that failed recently. `last`, the host that
+    /// responded most recently, comes first within its group.
     pub(super) fn ordered(&self, last: Option<&str>) -> Vec<String> {
         let failed_hosts = FAILED_HOSTS.lock();
         let has_failed = |host: &&String| {
@@ -110,13 +98,13 @@ impl DiscoveredHosts {
             at.is_some_and(|at| at.elapsed() < FAILURE_BACKOFF)
         };
         let is_last = |host: &&String| last.is_some_and(|last| last.eq_ignore_ascii_case(host));
-        let mut order = Vec::with_capacity(self.near.len() + self.far.len());
-        for group in [&self.near, &self.far] {
+        let mut order = Vec::new();
+        for group in &self.0 {
             let (first, rest): (Vec<_>, Vec<_>) =
                 group.iter().filter(|host| !has_failed(host)).partition(is_last);
             order.extend(first.into_iter().chain(rest).cloned());
         }
-        order.extend(self.near.iter().chain(&self.far).filter(has_failed).cloned());
+        order.extend(self.0.iter().flatten().filter(has_failed).cloned());
         order
     }
 }
@@ -131,7 +119,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn near_controllers_come_first_and_failed_ones_last() {
-        let found = partition_by_site(names("b1 b2 B1"), names("a1 b2 c1 b1"));
+        let found = DiscoveredHosts::new(vec![names("b1 b2 B1"), names("a1 b2 c1 b1")]);
         let order = |last: Option<&str>| found.ordered(last).join(" ");
         assert_eq!(order(None), "b1 b2 a1 c1");
         assert_eq!(order(Some("B2")), "b2 b1 a1 c1");
@@ -141,5 +129,11 @@ mod tests {
         assert_eq!(order(Some("c1")), "c1 a1 b1 b2");
         tokio::time::advance(FAILURE_BACKOFF).await;
         assert_eq!(order(Some("c1")), "b1 b2 c1 a1", "they are tried again");
+    }
+
+    #[test]
+    fn own_site_comes_before_the_next_closest_one_that_responded_last() {
+        let found = DiscoveredHosts::new(vec![names("rodc"), names("hub"), names("far hub")]);
+        assert_eq!(found.ordered(Some("hub")), ["rodc", "hub", "far"]);
     }
 }

@@ -10,6 +10,8 @@ const TRAILER_LEN: usize = 8;
 const HEADER_LEN: usize = 24;
 /// LOGON_SAM_LOGON_RESPONSE_EX, LOGON_SAM_PAUSE_RESPONSE_EX and LOGON_SAM_USER_UNKNOWN_EX (MS-ADTS §6.3.1.3).
 const RESPONSE_OPCODES: std::ops::RangeInclusive<u16> = 23..=25;
+/// DS_WRITABLE_FLAG (MS-ADTS §6.3.1.2).
+const WRITABLE: u32 = 0x100;
 /// The maximum length of a DNS name, in bytes (RFC 1035 §2.3.4).
 const MAX_NAME_LEN: usize = 255;
 
@@ -26,6 +28,7 @@ pub(crate) struct PingResponse {
     pub(crate) client_site: String,
     /// The site closest to the client's site. It is empty if unknown.
     pub(crate) next_closest_site: String,
+    pub(crate) is_writable: bool,
 }
 
 /// Encodes the ping request for a domain.
@@ -92,8 +95,10 @@ fn take_element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     (found == tag).then(|| rest.split_at_checked(length))?
 }
 
-fn parse_netlogon(value: &[u8]) -> Option<PingResponse> {
+/// Parses the value of the attribute `Netlogon`.
+pub(crate) fn parse_netlogon(value: &[u8]) -> Option<PingResponse> {
     let opcode = u16::from_le_bytes(*value.first_chunk::<2>()?);
+    let flags = u32::from_le_bytes(*value.get(4..)?.first_chunk::<4>()?);
     let names = value.get(..value.len().checked_sub(TRAILER_LEN)?)?;
     let mut at = HEADER_LEN;
     let mut next = || parse_name(names, &mut at);
@@ -108,6 +113,7 @@ fn parse_netlogon(value: &[u8]) -> Option<PingResponse> {
         site,
         client_site,
         next_closest_site,
+        is_writable: flags & WRITABLE != 0,
     })
 }
 

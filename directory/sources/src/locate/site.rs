@@ -13,13 +13,13 @@ use posthouse_directory::SourceSpec;
 use tokio::{
     net::UdpSocket,
     task::JoinSet,
-    time::{Instant, timeout},
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{
     Controller,
     ldap_ping::{self, PingResponse},
-    resolve,
+    resolve, srv,
 };
 
 /// The UDP port of the LDAP ping.
@@ -36,24 +36,28 @@ const MAX_DATAGRAM_BYTES: usize = 4_096;
 /// The maximum length of a site name, which is a DNS label (RFC 1035 §2.3.4).
 const MAX_SITE_NAME_LEN: usize = 63;
 
-/// The most recent result by domain, with its time.
+/// The most recent result by domain, with its expiry.
 type SiteCache = HashMap<String, (Instant, Vec<String>)>;
 
 static CACHE: LazyLock<Mutex<SiteCache>> = LazyLock::new(Mutex::default);
 
 /// Returns this node's site, followed by the next closest site. The list is empty if no domain
-/// controller reports them.
+/// controller has ever reported them.
 pub(super) async fn sites(spec: &SourceSpec, hosts: &[String]) -> Vec<String> {
     let domain = spec.directory_domain.to_lowercase();
-    if let Some((at, sites)) = CACHE.lock().get(&domain) {
-        let ttl = if sites.is_empty() { NEGATIVE_CACHE_TTL } else { CACHE_TTL };
-        if at.elapsed() < ttl {
-            return sites.clone();
-        }
+    let (expiry, known) = CACHE.lock().get(&domain).cloned().unzip();
+    if expiry.is_some_and(|expiry| expiry > Instant::now()) {
+        return known.unwrap_or_default();
     }
-    let response = timeout(PING_TIMEOUT, ping_first(&domain, hosts)).await.ok().flatten();
-    let sites = response.map(valid_site_names).unwrap_or_default();
-    CACHE.lock().insert(domain, (Instant::now(), sites.clone()));
+    let mut response = ping_first(&domain, hosts).await;
+    if response.is_none() {
+        // The domain's records omit read-only controllers. In a branch that is cut off, the only
+        // one that responds is usually the branch's name server.
+        response = ping_first(&domain, &srv::name_servers()).await;
+    }
+    let ttl = if response.is_some() { CACHE_TTL } else { NEGATIVE_CACHE_TTL };
+    let sites = response.map(valid_site_names).or(known).unwrap_or_default();
+    CACHE.lock().insert(domain, (Instant::now() + ttl, sites.clone()));
     sites
 }
 
@@ -80,7 +84,8 @@ async fn ping_first(domain: &str, hosts: &[String]) -> Option<PingResponse> {
             ping_one(&domain, address).await
         });
     }
-    while let Some(result) = pings.join_next().await {
+    let deadline = Instant::now() + PING_TIMEOUT;
+    while let Ok(Some(result)) = timeout_at(deadline, pings.join_next()).await {
         if let Ok(Some(response)) = result {
             return Some(response);
         }

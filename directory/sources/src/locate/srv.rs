@@ -28,6 +28,12 @@ pub(super) fn resolver() -> Result<TokioResolver, String> {
     builder.build().map_err(|e| e.to_string())
 }
 
+/// Returns the addresses of the configured name servers.
+pub(super) fn name_servers() -> Vec<String> {
+    let servers = read_system_conf().map(|(config, _)| config.name_servers).unwrap_or_default();
+    servers.iter().map(|server| server.ip.to_string()).collect()
+}
+
 /// Returns the targets of the SRV records for `name`, in the order in which they are tried.
 pub(super) async fn lookup_hosts(name: &str) -> Result<Vec<String>, String> {
     let response = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))

@@ -49,7 +49,7 @@ impl SyncerInner {
     pub(super) async fn sync_source(
         self: &Arc<Self>,
         spec: &SourceSpec,
-        password: &str,
+        password: &crate::BindPassword,
         state: &mut SyncState,
     ) -> Result<SourceStatus, SourceError> {
         let started = Instant::now();

@@ -25,7 +25,7 @@ impl SyncerInner {
         &self,
         spec: &SourceSpec,
         options: &EffectiveOptions,
-        password: &str,
+        password: &crate::BindPassword,
         reader: &mut SourceReader,
         missing: &[Vec<u8>],
     ) -> HashSet<Vec<u8>> {

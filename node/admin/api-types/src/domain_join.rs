@@ -17,11 +17,13 @@ pub struct DirectoryLocation {
     /// through SRV records.
     #[serde(default)]
     pub controllers: Vec<String>,
-    /// The TLS mode.
-    #[serde(default)]
-    pub tls: TlsName,
+    /// The protection of the connection. By default, a connected domain keeps its protection. A new
+    /// one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub tls: Option<TlsName>,
     /// The certificates to trust, in PEM format: either CA certificates or the controllers' own
-    /// certificates. If empty, the system's CAs are used.
+    /// certificates. If empty, a connected domain keeps its own, and a new one uses the system's CAs.
     #[serde(default)]
     pub ca: String,
 }
@@ -34,9 +36,11 @@ pub struct DirectoryProbeView {
     pub controllers: Vec<String>,
     /// The controller that was probed.
     pub controller: String,
+    /// The protection that a join would use.
+    pub tls: TlsName,
     /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
     pub clock_difference: Option<i64>,
-    /// Whether the controller's certificate is trusted. If not, nothing is sent to the controller.
+    /// Whether the controller's certificate is trusted, or none is needed. If not, nothing is sent to the controller.
     pub trusted: bool,
     /// The reason why the certificate is not trusted.
     pub distrust: String,
@@ -88,6 +92,13 @@ pub struct JoinInput {
     /// Whether an existing account with this name may be taken over. Its password is then reset.
     #[serde(default)]
     pub replace: bool,
+    /// The search base, as a distinguished name or relative to the domain. By default, a connected
+    /// domain keeps its base, and a new one is searched whole.
+    #[serde(default)]
+    pub base: Option<String>,
+    /// An LDAP filter that users must match. By default, a connected domain keeps its filter.
+    #[serde(default)]
+    pub user_filter: Option<String>,
 }
 
 impl JoinInput {

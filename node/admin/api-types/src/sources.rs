@@ -24,7 +24,7 @@ pub struct SourceReport {
     pub omissions: SourceOmissions,
 }
 
-/// The TLS mode of the connection to a source.
+/// The protection of the connection to a source.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TlsName {
@@ -33,6 +33,8 @@ pub enum TlsName {
     Ldaps,
     /// StartTLS on the LDAP port.
     StartTls,
+    /// Kerberos sealing on the LDAP port, for Active Directory without certificates.
+    Kerberos,
 }
 
 /// The kind of directory.

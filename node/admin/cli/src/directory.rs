@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, JoinInput, JoinedView,
-    KeysInput, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView, TlsName,
+    KeysInput, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView, SourcePreview,
+    TlsName,
 };
 use posthouse_net::percent;
 use serde_json::json;
@@ -38,6 +39,7 @@ pub enum DirectoryCommand {
     #[command(after_help = "\
 Examples:
   posthouse directory join --domain ad.example.test --user Administrator
+  posthouse directory join --domain ad.example.test --user Administrator --base OU=Staff --dry-run
   posthouse directory join --domain ad.example.test --user joiner --ou OU=Servers --name mail.example.test \\
       --password-file /root/password --trust 5A:1B:…")]
     Join(JoinArguments),
@@ -137,11 +139,19 @@ pub struct DirectoryConnection {
     /// are discovered through DNS.
     #[arg(long = "controller")]
     controllers: Vec<String>,
-    /// Use StartTLS on port 389 instead of LDAPS.
-    #[arg(long)]
+    /// Use LDAPS. By default, a connected domain keeps its protection. A new one uses LDAPS, or
+    /// Kerberos sealing if a domain controller has no certificate.
+    #[arg(long, group = "protection")]
+    ldaps: bool,
+    /// Use StartTLS on port 389.
+    #[arg(long, group = "protection")]
     start_tls: bool,
-    /// File with trusted CA certificates (PEM). Defaults to the system trust store.
-    #[arg(long)]
+    /// Use Kerberos sealing on port 389, which needs no certificate.
+    #[arg(long, group = "protection")]
+    kerberos: bool,
+    /// File with trusted CA certificates (PEM). Defaults to those of the connected domain, or else
+    /// to the system trust store.
+    #[arg(long, conflicts_with = "kerberos")]
     ca_file: Option<PathBuf>,
 }
 
@@ -153,7 +163,7 @@ pub struct JoinArguments {
     by: AdminCredentials,
     /// SHA-256 fingerprint of the certificate to trust, if no known CA issued it. By default, the
     /// fingerprint is shown for confirmation.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "kerberos")]
     trust: Option<String>,
     /// Name of the machine account.
     #[arg(long, default_value = "POSTHOUSE")]
@@ -167,6 +177,15 @@ pub struct JoinArguments {
     /// Take over an existing account of that name and reset its password.
     #[arg(long)]
     replace: bool,
+    /// Synchronise only this subtree, such as OU=Staff.
+    #[arg(long)]
+    base: Option<String>,
+    /// Synchronise only the users who match this LDAP filter, such as (mail=*).
+    #[arg(long)]
+    user_filter: Option<String>,
+    /// Check the join and show which accounts it would synchronise. Nothing is changed.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// The credentials of a directory administrator.
@@ -244,20 +263,35 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
 }
 
 async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
-    let JoinArguments { place, by, trust: fingerprint, computer, ou, names, replace } = arguments;
-    let mut place = place.to_location()?;
-    let probe = session.post_as::<DirectoryProbeView>("directories/look", &place).await?;
-    if !probe.trusted {
-        place.ca = trust(session, &probe, fingerprint.as_deref())?;
+    let mut place = arguments.place.to_location()?;
+    let probe = session.post_as::<DirectoryProbeView>("directories/discover", &place).await?;
+    let fingerprint = arguments.trust.as_deref();
+    if matches!(probe.tls, TlsName::Kerberos) && fingerprint.is_some() {
+        bail!(
+            "--trust needs TLS, but this domain would use Kerberos sealing: add --ldaps, or omit --trust"
+        );
     }
+    place.tls = Some(probe.tls);
+    if !probe.trusted {
+        place.ca = trust(session, &probe, fingerprint)?;
+    }
+    let JoinArguments { by, computer, ou, names, replace, base, user_filter, dry_run, .. } =
+        arguments;
+    let (by, mail_domain) = (by.to_input()?, None);
     let input =
-        JoinInput { place, by: by.to_input()?, mail_domain: None, computer, ou, names, replace };
+        JoinInput { place, by, mail_domain, computer, ou, names, replace, base, user_filter };
+    if dry_run {
+        return preview_join(session, &input).await;
+    }
     let joined = session.post_as::<JoinedView>("directories", &input).await?;
     if session.json {
         return session.print_object(&joined.json);
     }
     let MembershipView { domain, account, hosts, .. } = &joined.membership;
     say!("Joined {} as {}.", sanitized(domain), sanitized(account));
+    if matches!(probe.tls, TlsName::Kerberos) {
+        say!("The connection is encrypted by Kerberos sealing, and needs no certificate.");
+    }
     say!("A test sign-in as {} succeeded.", sanitized(&joined.proven));
     for host in hosts {
         say!("Kerberos tickets are accepted for {}.", sanitized(host));
@@ -274,6 +308,11 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
     }
     say!("Accounts are being synchronised; see posthouse source list");
     Ok(())
+}
+
+async fn preview_join(session: &CliSession, input: &JoinInput) -> Result<()> {
+    let preview = session.post_as::<SourcePreview>("directories/preview", input).await?;
+    session.print_object(&preview.json)
 }
 
 /// Returns the domain controller's certificate in PEM format, after the administrator has confirmed
@@ -390,7 +429,12 @@ impl DirectoryConnection {
             Some(path) => std::fs::read_to_string(path)
                 .with_context(|| format!("cannot read {}", path.display()))?,
         };
-        let tls = if self.start_tls { TlsName::StartTls } else { TlsName::Ldaps };
+        let flags = [
+            (self.ldaps, TlsName::Ldaps),
+            (self.start_tls, TlsName::StartTls),
+            (self.kerberos, TlsName::Kerberos),
+        ];
+        let tls = flags.into_iter().find_map(|(is_set, tls)| is_set.then_some(tls));
         Ok(DirectoryLocation {
             domain: self.domain.clone(),
             controllers: self.controllers.clone(),

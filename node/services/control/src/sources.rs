@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use posthouse_api_types::{SourceEntryPreview, SourcePreview, SourceReport};
-use posthouse_auth::Authenticator;
 use posthouse_cluster::{NodeId, env::BoxFuture};
 use posthouse_directory::{SourceId, SourceSpec};
 use posthouse_jobs::NodeState;
@@ -23,7 +22,7 @@ impl LocalSources {
     /// Starts synchronising the sources that the directory lists.
     pub fn start(parts: &NodeState) -> Arc<Self> {
         let auth = parts.auth.clone();
-        let unseal = move |spec: &SourceSpec| bind_password(&auth, spec);
+        let unseal = move |spec: &SourceSpec| auth.bind_password(spec);
         let options = SyncerOptions { node: NodeId(parts.node), unseal: Arc::new(unseal) };
         let syncer = Syncer::start(parts.directory.clone(), options);
         Arc::new(Self { parts: parts.clone(), syncer })
@@ -75,11 +74,6 @@ impl SourceControl for LocalSources {
         let syncer = self.syncer.clone();
         Box::pin(async move { Ok(to_source_report(syncer.confirm_removals(id).await?)) })
     }
-}
-
-/// Decrypts the password of a source's bind account.
-pub(crate) fn bind_password(auth: &Authenticator, spec: &SourceSpec) -> Option<String> {
-    String::from_utf8(auth.unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)?).ok()
 }
 
 fn to_source_report(status: SourceStatus) -> SourceReport {

@@ -133,7 +133,7 @@ async fn measure_initial_sync(fake: serde_json::Value, folder: &Path) -> Result<
     let changes =
         vec![Change::PutDomain(domain), Change::PutStore(store), Change::PutSource(Box::new(spec))];
     directory.change(actor(), Change::All(changes)).await?;
-    let unseal: posthouse_sources::Unseal = Arc::new(|_| Some(PASSWORD.to_owned()));
+    let unseal: posthouse_sources::Unseal = Arc::new(|_| Some(PASSWORD.into()));
     let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
     let (before, peak) = (anonymous_memory_mib()?, track_peak_memory());
     for what in ["first reading", "second reading"] {

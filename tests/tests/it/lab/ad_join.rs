@@ -22,6 +22,8 @@ use posthouse_tests::{
 use serde_json::{Value, json};
 use tokio::process::Command;
 
+use super::transports::{run_both, trust_answer};
+
 const HOST: &str = "mail.example.test";
 const CLIENT_HOST: &str = "post.example.test";
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -54,9 +56,10 @@ pub(super) fn join(
         user.0,
         "--password-file",
         &file,
-        "--ca-file",
-        &ca,
     ];
+    if lab.has_tls {
+        args.extend(["--ca-file", &ca]);
+    }
     args.extend(extra_args);
     node.command(args)
 }
@@ -221,7 +224,7 @@ fn check_only_bob_is_reported(node: &TestNode) -> Result<()> {
 
 #[test]
 fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let node = node(NodeOptions::default())?;
         // The join fails before it creates anything, because another account has the SPNs.
         let output = join(&node, &lab, administrator(&lab), &[])?;
@@ -430,7 +433,7 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
 
 #[test]
 fn join_reports_clock_skew_before_creating_anything() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         release_spns(&lab).await?;
         let node = node(NodeOptions {
             wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
@@ -450,13 +453,13 @@ fn join_reports_clock_skew_before_creating_anything() {
 
 #[test]
 fn answers_file_joins_node_to_domain() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let answers = |password: &str| {
             format!(
-                "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\n[directory.join]\nuser = 'Administrator'\npassword = '{password}'\n",
+                "[directory]\ndomain = '{}'\ncontrollers = ['{}']\n{}\n[directory.join]\nuser = 'Administrator'\npassword = '{password}'\n",
                 lab.dns_domain,
                 lab.dc_host,
-                lab.ca.display()
+                trust_answer(&lab)
             )
         };
         // Neither DNS nor the system configuration names a KDC, so the node must use the
@@ -592,7 +595,7 @@ fn enabled(user: &Value) -> bool {
 /// which the directory stores it.
 #[test]
 fn tickets_stay_valid_after_crash_during_key_rotation() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         release_spns(&lab).await?;
         let mut node = node(NodeOptions::default())?;
         join_as_administrator(&node, &lab, &[])?;

@@ -18,6 +18,8 @@ use posthouse_sources::{
 use posthouse_tests::lab::{self, AdLab, AdminOp};
 use serde_json::json;
 
+use super::transports::{FragmentingProxy, run_both};
+
 mod truncating_proxy {
     //! A proxy between a client and a controller that closes the connection after a given number of
     //! response bytes.
@@ -97,7 +99,7 @@ fn spec(lab: &AdLab, domain: DomainId) -> SourceSpec {
         domain,
         directory_domain: lab.dns_domain.clone(),
         controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
+        tls: if lab.has_tls { SourceTls::Ldaps } else { SourceTls::Kerberos },
         ca: std::fs::read_to_string(&lab.ca).unwrap(),
         bind_name: format!("posthouse-read@{}", lab.dns_domain),
         bind_secret: Vec::new(),
@@ -150,7 +152,7 @@ impl SyncFixture {
             )
             .await?;
         let password = reader_password(&lab);
-        let unseal: posthouse_sources::Unseal = Arc::new(move |_| Some(password.clone()));
+        let unseal: posthouse_sources::Unseal = Arc::new(move |_| Some(password.as_str().into()));
         let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
         Ok(Self { lab, directory, syncer, source, _node: node, _folder: folder })
     }
@@ -276,8 +278,9 @@ fn all_domain_accounts_are_mapped() {
 
 #[test]
 fn user_and_group_changes_sync_incrementally() {
-    lab::run(|lab| async move {
-        let fixture = SyncFixture::open(lab, |s| s.tls = SourceTls::StartTls).await?;
+    run_both(|lab| async move {
+        let tls = if lab.has_tls { SourceTls::StartTls } else { SourceTls::Kerberos };
+        let fixture = SyncFixture::open(lab, |s| s.tls = tls).await?;
         fixture.sync().await?;
         let bob = fixture.user("bob")?;
         let dave = fixture.user("dave")?;
@@ -375,7 +378,7 @@ async fn check_address_precedence(fixture: &SyncFixture) -> Result<()> {
 
 #[test]
 fn dirsync_reports_changes_and_rejected_cookie_forces_full_sync() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let mark = || fixture.spec().watermark.as_deref().and_then(Watermark::decode);
@@ -414,7 +417,7 @@ fn dirsync_reports_changes_and_rejected_cookie_forces_full_sync() {
 
 #[test]
 fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture
             .lab
@@ -483,7 +486,7 @@ fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
 
 #[test]
 fn deletions_in_quick_succession_are_both_detected() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let (heidi, carol) = (fixture.user("heidi")?.id, fixture.user("carol")?.id);
@@ -551,8 +554,27 @@ fn group_with_5000_members_syncs_completely() {
 }
 
 #[test]
+fn sealed_entries_arrive_complete_through_a_fragmenting_proxy() {
+    lab::run_without_tls(|lab| async move {
+        let proxy = FragmentingProxy::start(&lab).await?;
+        let controllers = vec![FragmentingProxy::ADDRESS.to_owned()];
+        let fixture = SyncFixture::open(lab, |s| s.controllers = controllers).await?;
+        fixture.sync().await?;
+        let before = fixture.enabled();
+        let mail_domain = Some(name("example.test"));
+        let users = AdminOp::AddMany { prefix: name("u"), count: 3_000, group: None, mail_domain };
+        fixture.admin(&[users]).await?;
+        assert_eq!(fixture.enabled(), before + 3_000);
+        let wire = proxy.ldap_responses.lock().unwrap().clone();
+        assert!(wire.len() > 1_000_000, "{}", wire.len());
+        assert!(!String::from_utf8_lossy(&wire).contains("@example.test"), "entries are readable");
+        Ok(())
+    });
+}
+
+#[test]
 fn controller_outage_disables_no_account_and_sync_catches_up() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let all = fixture.enabled();
@@ -644,7 +666,7 @@ fn truncated_response_changes_nothing() {
 
 #[test]
 fn enabled_source_syncs_automatically_and_after_correction() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |s| {
             s.enabled = true;
             s.base = "OU=Nowhere,DC=ad,DC=example,DC=test".into();
@@ -856,7 +878,7 @@ async fn copy(from: &Path, to: &Path) -> Result<()> {
 /// numbers than those already synced.
 #[test]
 fn controller_rollback_removes_no_mailbox() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let before = fixture.enabled();

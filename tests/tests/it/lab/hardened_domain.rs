@@ -4,12 +4,15 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::output_to_string,
     cluster::{TIMEOUT, wait},
-    lab::{self, AdLab, AdminOp},
+    lab::{AdLab, AdminOp},
     node::TestNode,
 };
 use serde_json::{Value, json};
 
-use super::ad_join::{administrator, join, release_spns};
+use super::{
+    ad_join::{administrator, join, release_spns},
+    transports::run_both,
+};
 
 const GROUP: &str = "Pre-Windows 2000 Compatible Access";
 
@@ -45,7 +48,7 @@ fn expect(node: &TestNode, lab: &AdLab, has_alert: bool, users: &[(&str, bool)])
 
 #[test]
 fn unreadable_account_state_is_reported_and_changes_no_access() {
-    lab::run(|lab| async move {
+    run_both(|lab| async move {
         release_spns(&lab).await?;
         lab.admin(&["stays", "left", "leaves"].map(add_user)).await?;
         lab.admin(&[AdminOp::Disable { name: "left".into() }]).await?;

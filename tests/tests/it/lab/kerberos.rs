@@ -225,10 +225,10 @@ const PASSWORD_CASES: &[(&str, &str, &str, &str)] = &[
     ("alice", "bob", "wrong_password", "wrong_password"),
     ("nobody", "bob", "unknown_user", "unknown_user"),
     ("disabled", "disabled", "disabled", "disabled"),
-    ("expired", "expired", "expired", "disabled"),
+    ("expired", "expired", "expired", "expired"),
     ("oldpass", "oldpass", "password_expired", "password_expired"),
     ("mustchange", "mustchange", "password_expired", "password_expired"),
-    ("locked", "locked", "locked_out", "disabled"),
+    ("locked", "locked", "locked_out", "locked_out"),
     ("smartcard", "smartcard", "wrong_password", "wrong_password"),
 ];
 

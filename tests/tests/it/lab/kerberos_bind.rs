@@ -46,7 +46,7 @@ fn computer_account_binds_with_kerberos_and_falls_back_to_a_simple_bind() {
         join_as_administrator(&node, &lab, &["--controller", &lab.dc2_host])?;
         wait_for_mapped_user(&node, "alice").await?;
         // Samba 4.17 refuses SASL over TLS by default.
-        expect_bind(&node, "simple bind because Kerberos failed: the domain controller did not")?;
+        expect_bind(&node, "simple bind because Kerberos failed: dc2")?;
 
         node.stop()?;
         allow_kerberos_binds(&lab).await?;

@@ -93,7 +93,7 @@ impl SyncFixture {
         ];
         directory.change(actor(), Change::All(changes)).await?;
         let password = lab.reader_password.clone();
-        let unseal: posthouse_sources::Unseal = Arc::new(move |_| Some(password.clone()));
+        let unseal: posthouse_sources::Unseal = Arc::new(move |_| Some(password.as_str().into()));
         let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
         let (od, corp) = ids;
         Ok(Self { lab, directory, syncer, od, corp, _node: node, _folder: folder })

@@ -96,7 +96,7 @@ async fn controller_of_a_local_domain_is_found_despite_a_public_dns_server() -> 
         watermark: None,
         problem: String::new(),
     };
-    let found = posthouse_sources::locate_controllers(&source, None).await;
-    assert_eq!(found, Ok(vec!["dc1.corp.local".to_owned()]));
+    let found = posthouse_sources::locate_controllers(&source).await?;
+    assert_eq!(Vec::from_iter(found.iter().map(ToString::to_string)), ["dc1.corp.local:636"]);
     Ok(())
 }

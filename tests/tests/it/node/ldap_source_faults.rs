@@ -82,7 +82,7 @@ impl SyncFixture {
             Change::PutSource(Box::new(spec)),
         ];
         directory.change(actor(), Change::All(changes)).await?;
-        let unseal: posthouse_sources::Unseal = Arc::new(|_| Some(PASSWORD.to_owned()));
+        let unseal: posthouse_sources::Unseal = Arc::new(|_| Some(PASSWORD.into()));
         let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
         Ok(Self { fake, directory, syncer, source, domain: id, _node: node, _folder: folder })
     }

@@ -25,6 +25,7 @@ fn ping_response_is_parsed() {
         site: site.clone(),
         client_site: site,
         next_closest_site: String::new(),
+        is_writable: true,
     };
     assert_eq!(parse_response(SAMBA_RESPONSE), Some(want));
     let names = b"\x01f\0\x01d\0\x01h\xc0\x1b\0\0\0\x06Berlin\0\0\x07Potsdam\0";
@@ -37,6 +38,7 @@ fn ping_response_is_parsed() {
         &response.next_closest_site,
     ];
     assert_eq!(parsed, ["d", "h.d", "Berlin", "", "Potsdam"]);
+    assert!(!response.is_writable);
 }
 
 #[test]

@@ -8,17 +8,21 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
     JoinInput, JoinedView, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView,
-    ShownCertificate, TlsName,
+    ShownCertificate, SourcePreview,
 };
 use posthouse_auth::membership::{
-    self, CheckStatus, DoctorFinding, MachineAccount, Membership, MembershipError, services,
+    CheckStatus, DoctorFinding, JoinRequest, MachineAccount, Membership, MembershipError, services,
 };
-use posthouse_directory::{DomainId, SourceId, SourceTls};
-use posthouse_sources::join::{self, DirectoryCredentials, JoinError, JoinTarget};
+use posthouse_directory::{DomainId, SourceId, SourceKind};
+use posthouse_sources::{
+    SourceOptions,
+    join::{self, DirectoryCredentials, JoinError, JoinTarget},
+};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
+use super::sources::{endpoint, sync_error};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -28,19 +32,32 @@ use crate::{
 /// The maximum size of a list of PEM certificates.
 const MAX_CA_BYTES: usize = 64 * 1024;
 
-fn join_target(location: &DirectoryLocation) -> Result<JoinTarget, Problem> {
+async fn join_target(
+    context: &HttpContext,
+    location: &DirectoryLocation,
+) -> Result<JoinTarget, Problem> {
     let domain = validate::line("domain", &location.domain)?;
     if domain.is_empty() {
         return Err(Problem::invalid("domain", "the Active Directory domain name is required"));
     }
-    Ok(JoinTarget {
-        controllers: validate::lines("controllers", &location.controllers)?,
-        tls: match location.tls {
-            TlsName::Ldaps => SourceTls::Ldaps,
-            TlsName::StartTls => SourceTls::StartTls,
-        },
-        ca: validate::bounded("ca", &location.ca, MAX_CA_BYTES, true)?,
-        ..membership::target(&domain)
+    let controllers = validate::lines("controllers", &location.controllers)?;
+    let tls = location.tls.map(|name| endpoint::protection(SourceKind::ActiveDirectory, name));
+    let ca = validate::bounded("ca", &location.ca, MAX_CA_BYTES, true)?;
+    Ok(open_membership(context).join_target(&domain, controllers, tls.transpose()?, ca).await)
+}
+
+async fn join_request(context: &HttpContext, input: JoinInput) -> Result<JoinRequest, Problem> {
+    let text = |field, value: Option<String>| value.map(|v| validate::text(field, &v)).transpose();
+    Ok(JoinRequest {
+        administrator: credentials(input.by)?,
+        mail_domain: input.mail_domain.map(DomainId),
+        computer: validate::line("computer", &input.computer)?,
+        ou: validate::line("ou", &input.ou)?,
+        names: hosts("names", &input.names)?,
+        replace: input.replace,
+        base: text("base", input.base)?,
+        user_filter: text("user_filter", input.user_filter)?,
+        target: join_target(context, &input.place).await?,
     })
 }
 
@@ -163,6 +180,8 @@ fn classify_join_error(error: &JoinError) -> (StatusCode, &'static str, Option<&
         JoinError::KeysExist(_) => (StatusCode::CONFLICT, "keys_exist"),
         JoinError::NoSpns(_) => (StatusCode::CONFLICT, "no_names"),
         JoinError::NoKeys(_) => (StatusCode::BAD_GATEWAY, "no_keys"),
+        JoinError::Scope(_) => (UNPROCESSABLE, "invalid"),
+        JoinError::AccountLeftBehind { .. } => (StatusCode::BAD_GATEWAY, "account_left_behind"),
         JoinError::Refused { .. } => (StatusCode::BAD_GATEWAY, "refused"),
     };
     (status, code, error.field())
@@ -183,12 +202,13 @@ async fn probe_directory(
     Input(location): Input<DirectoryLocation>,
 ) -> Result<Json<DirectoryProbeView>, Problem> {
     let now = context.env.clock.now();
-    let target = join_target(&location)?;
+    let target = join_target(&context, &location).await?;
     let probe = join::probe_domain(&target, now).await.map_err(|e| problem(e.into()))?;
     let trusts = open_membership(&context).trusts(&target.domain).await;
     Ok(Json(DirectoryProbeView {
         controllers: probe.controllers,
         controller: probe.controller,
+        tls: endpoint::tls_name(target.tls),
         clock_difference: probe.skew,
         trusted: probe.trusted,
         distrust: probe.certificate_error,
@@ -204,6 +224,20 @@ async fn probe_directory(
     }))
 }
 
+/// Checks that a directory can be joined, and reports which accounts would be synchronised. This
+/// operation changes nothing.
+#[operation(POST "/directories/preview", Full, without_quorum, tag = "directories")]
+async fn preview_directory_join(
+    State(context): State<Arc<HttpContext>>,
+    Input(input): Input<JoinInput>,
+) -> Result<Json<SourcePreview>, Problem> {
+    let request = join_request(&context, input).await?;
+    let source = open_membership(&context).preflight(&request).await.map_err(problem)?.source;
+    let options = SourceOptions::load(&context.directory, source.id).unwrap_or_default();
+    let password = request.administrator.password.to_string();
+    context.sources.preview(source, options, password).await.map(Json).map_err(sync_error)
+}
+
 /// Joins a directory. This creates the machine account, its service principal names and its keys,
 /// tests a sign-in, and adds a source that uses the account.
 #[operation(POST "/directories", Full, tag = "directories",
@@ -213,15 +247,7 @@ async fn join_directory(
     caller: Caller,
     Input(input): Input<JoinInput>,
 ) -> Result<(StatusCode, Json<JoinedView>), Problem> {
-    let request = membership::JoinRequest {
-        target: join_target(&input.place)?,
-        administrator: credentials(input.by)?,
-        mail_domain: input.mail_domain.map(DomainId),
-        computer: validate::line("computer", &input.computer)?,
-        ou: validate::line("ou", &input.ou)?,
-        names: hosts("names", &input.names)?,
-        replace: input.replace,
-    };
+    let request = join_request(&context, input).await?;
     let report = open_membership(&context).join(caller.actor, request).await.map_err(problem)?;
     let member = MachineAccount { source: report.source, machine: report.machine };
     Ok((

@@ -30,6 +30,7 @@ const TEXT_FIELDS: &[(&str, &[&str])] = &[
     ("AccountInput", &["description"]),
     ("DomainInput", &["description"]),
     ("FetchInput", &["url"]),
+    ("JoinInput", &["base", "user_filter"]),
     ("RelayInput", &["ca"]),
     ("SourceInput", &["base", "user_filter"]),
     ("UserChange", &["description"]),

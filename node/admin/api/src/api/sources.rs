@@ -1,6 +1,6 @@
 //! Sources: the external directories from which accounts are mapped.
 
-mod endpoint;
+pub(super) mod endpoint;
 pub(super) mod options;
 mod scim;
 
@@ -13,7 +13,7 @@ use posthouse_api_types::{
     KindName, MappingInput, SiteRulesView, SourcePreview, SourceReport, SourceView, TlsName,
 };
 use posthouse_directory::{
-    Change, DocumentSpace, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
+    Change, DocumentSpace, Domain, DomainId, SourceId, SourceKind, SourceSpec, new_id,
 };
 use posthouse_sources::{SourceOptions, Watermark};
 use serde::Deserialize;
@@ -117,10 +117,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
         domain: spec.domain.0,
         directory_domain: spec.directory_domain.clone(),
         controllers: spec.controllers.clone(),
-        tls: match spec.tls {
-            SourceTls::Ldaps => TlsName::Ldaps,
-            SourceTls::StartTls => TlsName::StartTls,
-        },
+        tls: endpoint::tls_name(spec.tls),
         ca: spec.ca.clone(),
         bind_name: spec.bind_name.clone(),
         has_password: !spec.bind_secret.is_empty(),
@@ -196,10 +193,7 @@ impl SourceInput {
             domain: mail_domain(context, self.domain)?.id,
             directory_domain: directory_domain.to_lowercase(),
             controllers: validate::lines("controllers", &self.controllers)?,
-            tls: match self.tls {
-                TlsName::Ldaps => SourceTls::Ldaps,
-                TlsName::StartTls => SourceTls::StartTls,
-            },
+            tls: endpoint::protection(kind, self.tls)?,
             ca: validate::bounded("ca", &self.ca, MAX_CA_BYTES, true)?,
             bind_name: validate::line("bind_name", &self.bind_name)?,
             bind_secret: Vec::new(),
@@ -230,8 +224,8 @@ impl SourceInput {
         match endpoint::changed_field(before, spec) {
             None => {}
             Some(field) if is_joined(context, before.id) => {
-                let text = "the domain, domain controllers, CAs and bind account of a joined \
-                    Active Directory domain are set by the join";
+                let text = "the domain, domain controllers, protection, CAs and bind account of a \
+                    joined Active Directory domain are set by the join";
                 let remedy = "Join again with the new values: posthouse directory join --replace.";
                 return Err(Problem::invalid(field, text).remedy(remedy));
             }

@@ -14,7 +14,6 @@ use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_sources::{ReportedState, StateQuery, StateReader};
 
 use super::Cluster;
-use crate::sources::bind_password;
 
 /// How often the job checks whether a read is needed.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -64,7 +63,7 @@ async fn check_source(
     reader: &mut StateReader,
     query: &StateQuery,
 ) -> Result<()> {
-    let password = bind_password(&parts.auth, spec).context("cannot decrypt the bind password")?;
+    let password = parts.auth.bind_password(spec).context("cannot decrypt the bind password")?;
     let states = reader.read(&parts.directory, spec, &password, query).await?;
     let actor = Actor::System(format!("sync of source {}", spec.name));
     let blocks = parts.auth.blocks();

@@ -1,9 +1,32 @@
-//! Detects changes to a source that would send its stored bind password somewhere else.
+//! The settings of a source that determine who receives its bind password.
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::SourceSpec;
+use posthouse_api_types::TlsName;
+use posthouse_directory::{SourceKind, SourceSpec, SourceTls};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
+
+use crate::Problem;
+
+pub(in crate::api) const fn tls_name(tls: SourceTls) -> TlsName {
+    match tls {
+        SourceTls::Ldaps => TlsName::Ldaps,
+        SourceTls::StartTls => TlsName::StartTls,
+        SourceTls::Kerberos => TlsName::Kerberos,
+    }
+}
+
+pub(in crate::api) fn protection(kind: SourceKind, name: TlsName) -> Result<SourceTls, Problem> {
+    match name {
+        TlsName::Ldaps => Ok(SourceTls::Ldaps),
+        TlsName::StartTls => Ok(SourceTls::StartTls),
+        TlsName::Kerberos if kind == SourceKind::ActiveDirectory => Ok(SourceTls::Kerberos),
+        TlsName::Kerberos => {
+            Err(Problem::invalid("tls", "Kerberos sealing needs Active Directory")
+                .remedy("Use LDAPS or StartTLS."))
+        }
+    }
+}
 
 /// Returns the first changed field among those that determine who receives the bind password.
 /// Differences in notation do not count.
@@ -12,9 +35,11 @@ pub(super) fn changed_field(before: &SourceSpec, after: &SourceSpec) -> Option<&
         spec.controllers.iter().map(|host| host.trim().to_ascii_lowercase()).collect()
     };
     let is_same_name = |a: &str, b: &str| a.trim().eq_ignore_ascii_case(b.trim());
+    let is_sealed = |spec: &SourceSpec| spec.tls == SourceTls::Kerberos;
     [
         ("directory_domain", is_same_name(&before.directory_domain, &after.directory_domain)),
         ("controllers", controllers(before) == controllers(after)),
+        ("tls", is_sealed(before) == is_sealed(after)),
         ("ca", is_same_trust(&before.ca, &after.ca)),
         ("bind_name", before.bind_name.trim() == after.bind_name.trim()),
     ]
