@@ -46,7 +46,7 @@ pub struct SourcePassword {
 impl SourcePassword {
     /// How long a domain controller accepts the previous password for binds and NTLM by default
     /// (`OldPasswordAllowedPeriod`).
-    const GRACE_PERIOD: Duration = Duration::from_hours(1);
+    pub const GRACE_PERIOD: Duration = Duration::from_hours(1);
 
     /// Returns the record after a read of the entry. If the server `may_lag`, an earlier time is
     /// not a change.

@@ -115,6 +115,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     if let Err(error) = vm_generation::check(&layout, &open.parts).await {
         tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
     }
+    vm_generation::require_quorum(&layout, &open.parts, &stop_serving).await;
     let mut certificate = CertificateSync::new(open.parts.clone(), layout.tls());
     if certificate.sync().await {
         let names = certificate.names();

@@ -98,8 +98,8 @@ impl Authenticator {
         inner.verifier_cache.store(&account, &new);
         let audit_entry =
             Change::Audit(format!("changed the password of {} in the directory", account.name));
-        let changes =
-            inner.next_epoch_change(account.id).into_iter().chain([audit_entry]).collect();
+        let recorded = [inner.record_own_password_change(account.id), audit_entry];
+        let changes = inner.next_epoch_change(account.id).into_iter().chain(recorded).collect();
         let ended = inner.directory.change(Actor::Account(account.id), Change::All(changes)).await;
         match ended {
             Ok(()) => Ok(self.advance_session_epoch(identity)),

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, Actor, ChangeError, PasswordSet, SourceAccess, SourceKind,
+    Account, AccountId, Actor, Change, ChangeError, PasswordSet, SourceAccess, SourceKind,
+    SourcePassword,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
@@ -30,6 +31,8 @@ use crate::{
 
 /// Why a user is refused whose entry cannot be found.
 const MISSING: &str = "it is missing from the directory, and its removal is not confirmed yet";
+/// The ephemeral space of the users who have changed their password here within the grace period.
+const OWN_CHANGE_SPACE: &str = "own-password-change";
 /// How far a domain controller's clock may be ahead, which is the limit of Kerberos.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(5);
 /// How long after a report every change counts as its remedy, because a reset is often followed by
@@ -68,6 +71,23 @@ impl AuthContext {
     /// Returns how often the user's password has changed in the source.
     pub(crate) fn password_changes(&self, account: AccountId) -> u64 {
         self.source_access(account).password.map_or(0, |password| password.changes)
+    }
+
+    /// Returns the change that starts the grace period before the sync reports the new password.
+    pub(crate) fn record_own_password_change(&self, account: AccountId) -> Change {
+        Change::PutEphemeral {
+            space: OWN_CHANGE_SPACE.to_owned(),
+            key: account.0.as_bytes().to_vec(),
+            value: Some(Vec::new()),
+            expires: self.now().after(SourcePassword::GRACE_PERIOD),
+            only_new: false,
+        }
+    }
+
+    fn has_new_password(&self, account: AccountId) -> bool {
+        let known = self.source_access(account).password;
+        known.is_some_and(|known| known.is_in_grace_period(self.now()))
+            || self.directory.ephemeral(OWN_CHANGE_SPACE, account.0.as_bytes()).is_some()
     }
 
     fn stolen_password(&self, account: AccountId) -> Option<StolenPassword> {
@@ -161,8 +181,7 @@ impl AuthState {
         account: &Account,
         password: &Password,
     ) -> Result<(), VerifyError> {
-        let known = self.source_access(account.id).password;
-        let has_grace_period = known.is_some_and(|known| known.is_in_grace_period(self.now()))
+        let has_grace_period = self.has_new_password(account.id)
             && account_source(self, account)
                 .is_some_and(|source| source.kind == SourceKind::ActiveDirectory);
         if !has_grace_period {

@@ -20,6 +20,8 @@ pub(crate) struct CommitTracker {
     awaited: Option<(LogId, Duration)>,
     /// The time of the last announcement.
     announced: Option<Duration>,
+    /// See [`Group::set_restored`].
+    is_restored: bool,
 }
 
 impl Group {
@@ -50,14 +52,21 @@ impl Group {
             > (entry.leader_id.term, entry.leader_id.node_id, entry.index)
     }
 
+    /// Marks the replica as stale because its machine was restored from a snapshot. The caller
+    /// clears the mark after a read barrier.
+    pub fn set_restored(&self, is_restored: bool) {
+        self.inner.commits.lock().is_restored = is_restored;
+    }
+
     /// Returns whether this replica is known to lack committed changes, other than those in flight.
     pub fn is_stale(&self) -> bool {
         let now = self.inner.env.clock.monotonic();
-        let awaited = self.inner.commits.lock().awaited;
+        let CommitTracker { awaited, is_restored, .. } = *self.inner.commits.lock();
         let is_late = awaited.is_some_and(|(entry, due)| now >= due && !self.has_applied(entry));
         let revert = self.refill_target().filter(|target| target.is_revert);
         let lost = revert.and_then(|target| target.position);
-        self.has_diverged()
+        is_restored
+            || self.has_diverged()
             || lost.is_some_and(|entry| !self.has_applied(entry))
             || (is_late && self.heard_commit_within(CONTACT_TIMEOUT))
     }

@@ -120,6 +120,10 @@ impl DataDirectory {
     pub fn vm_generation(&self) -> PathBuf {
         self.data.join("vm-generation")
     }
+    /// Returns the file that exists from a change of that ID until the node has reached a quorum.
+    pub fn restored_marker(&self) -> PathBuf {
+        self.data.join("vm-restored")
+    }
     /// Returns the stores whose removed replicas have left a directory behind. This function
     /// blocks.
     pub fn removed_stores(&self) -> std::io::Result<Vec<u64>> {

@@ -251,3 +251,27 @@ fn outbound_limit_holds_across_nodes_and_without_a_quorum() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn restored_node_admits_nobody_until_it_has_reached_a_quorum() -> Result<()> {
+    let mut cluster = TestCluster::start(3)?;
+    let file = cluster.node(3).scratch().join("vmgenid_guid");
+    let variable = ("POSTHOUSE_VM_GENERATION_FILE".into(), file.display().to_string());
+    cluster.node_mut(3).options_mut().environment.push(variable);
+    for number in [3, 2, 1] {
+        cluster.stop(number)?;
+    }
+    // The first ID is only recorded, and a further restart must not end the wait.
+    for (id, is_admitted) in [(1, true), (2, false), (2, false)] {
+        std::fs::write(&file, [&[0; 40][..], &[id; 16]].concat())?;
+        cluster.restart(3)?;
+        ensure!(web(cluster.node(3), "anna").is_ok() == is_admitted, "{}", cluster.logs());
+        cluster.stop(3)?;
+    }
+    for number in [3, 1, 2] {
+        cluster.restart(number)?;
+    }
+    wait(TIMEOUT, || web(cluster.node(3), "anna").map(drop))?;
+    ensure!(!cluster.node(3).data().join("vm-restored").exists());
+    Ok(())
+}

@@ -346,9 +346,6 @@ const PASSWORD_CHANGE_CASES: &[(&str, bool, &str, Option<&str>)] = &[
 #[test]
 fn users_change_valid_and_expired_passwords_at_the_controller() {
     lab::run(|lab| async move {
-        // With a password history, the controller would accept the previous password for an hour.
-        let attributes = serde_json::json!({ "pwdHistoryLength": "0" });
-        lab.admin(&[AdminOp::Modify { name: lab.base_dn.clone(), attributes }]).await?;
         let mut fixture = start_auth_fixture(&lab).await?;
         for name in ["bob", "mustchange", "oldpass"] {
             fixture.map_user(&lab, name).await?;

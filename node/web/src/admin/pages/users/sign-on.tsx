@@ -55,11 +55,15 @@ interface SignOnForm {
   mustChange?: boolean;
 }
 
+function isEnabledLocally(user: User): boolean {
+  return user.enabled_locally ?? user.enabled;
+}
+
 /** The fields of the Sign-on tab, which the page's Save button stores. */
 function useSignOnSection(user: User): { form: SignOnForm; set: (form: SignOnForm) => void; error: unknown } {
   const at = { id: user.id };
   const [form, set] = useState<SignOnForm>({ password: "" });
-  const { password, enabled = user.enabled_locally, mustChange = user.must_change_password } = form;
+  const { password, enabled = isEnabledLocally(user), mustChange = user.must_change_password } = form;
   const mustChangeEdited = user.has_password && mustChange !== user.must_change_password;
   const save = useMutation({
     // The password comes first, so that an account is not enabled with its old password if the new one is rejected.
@@ -71,10 +75,10 @@ function useSignOnSection(user: User): { form: SignOnForm; set: (form: SignOnFor
       } else if (mustChangeEdited) {
         await api("put", "/users/{id}/must-change-password", { at, body: { must_change: mustChange } });
       }
-      if (enabled !== user.enabled_locally) await api("put", "/users/{id}/state", { at, body: { enabled } });
+      if (enabled !== isEnabledLocally(user)) await api("put", "/users/{id}/state", { at, body: { enabled } });
     },
   });
-  useSection(password !== "" || mustChangeEdited || enabled !== user.enabled_locally, save.mutateAsync);
+  useSection(password !== "" || mustChangeEdited || enabled !== isEnabledLocally(user), save.mutateAsync);
   return { form, set, error: save.error };
 }
 
@@ -87,7 +91,7 @@ export function SignOn({ user }: { user: User }) {
   return (
     <Stack>
       <NoQuorumNotice />
-      <Switch label={user.mapped ? t("Account enabled in Posthouse") : t("Account enabled")} checked={form.enabled ?? user.enabled_locally} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
+      <Switch label={user.mapped ? t("Account enabled in Posthouse") : t("Account enabled")} checked={form.enabled ?? isEnabledLocally(user)} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
       {!user.enabled && <Text size="sm" c="dimmed">{t("Reason for disabling: {reason}", { reason: said(user.disabled_because) })}</Text>}
       <DirectoryState user={user} />
       <LeaverMail of={{ user: user.id }} />
