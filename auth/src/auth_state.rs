@@ -21,6 +21,7 @@ use crate::{
     error::escaped,
     explain::{self, Explanation},
     hourly_throttle::HourlyThrottle,
+    password_expiry::ExpiryCache,
     policy::{
         admission::Admission,
         lockout::{Lockout, LockoutSubject},
@@ -136,6 +137,7 @@ pub(crate) struct AuthState {
     /// Whether SCRAM works for every user, which decides whether it is advertised.
     pub(crate) scram: Arc<scram_availability::ScramAvailability>,
     pub(crate) oidc_metadata: MetadataCache,
+    pub(crate) expiries: ExpiryCache,
     /// The Active Directory domain that the cluster has joined.
     pub(crate) domain: Arc<ntlm::NtlmDomain>,
     queues: Vec<Semaphore>,
@@ -158,7 +160,8 @@ impl AuthState {
         tuning: AuthTuning,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, String> {
-        let (vault, folder) = (Vault::open(&options.folder)?, options.folder.clone());
+        let (vault, folder) =
+            (Vault::open(&options.folder, directory.clone())?, options.folder.clone());
         let blocks = Arc::new(Blocks::open(directory.clone(), &folder)?);
         let ctx =
             Arc::new(AuthContext { directory: directory.clone(), options, clock, vault, blocks });
@@ -192,6 +195,7 @@ impl AuthState {
             scram: Arc::new(scram_availability::ScramAvailability::new(ctx.clone())),
             oidc_metadata: MetadataCache::default(),
             domain: Arc::new(ntlm::NtlmDomain::new(directories.controllers.clone())),
+            expiries: ExpiryCache::default(),
             directories: Arc::new(directories),
             queues: (0..QUEUE_COUNT).map(|_| Semaphore::new(MAX_CONCURRENT_ATTEMPTS)).collect(),
             random: RandomState::new(),

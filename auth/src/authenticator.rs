@@ -103,8 +103,10 @@ impl Authenticator {
     /// Returns whether the mechanism can be used on this connection. A usable mechanism is not
     /// necessarily advertised; see [`Authenticator::offered_mechanisms`].
     fn is_available(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
+        // Kerberos needs TLS too, because no SASL security layer protects the session after it.
+        let is_exempt = matches!(spec.mechanism, Mechanism::Plain | Mechanism::Login);
         spec.services.contains(&origin.service)
-            && (origin.tls || !self.needs_tls(spec, origin))
+            && (origin.tls || (is_exempt && self.allows_plaintext_password(origin)))
             && match spec.mechanism {
                 Mechanism::ScramSha256 => self.inner.scram.is_offered(),
                 Mechanism::ScramSha256Plus => {
@@ -120,14 +122,6 @@ impl Authenticator {
                 }
                 _ => !spec.needs_keytab || self.inner.has_keytab(),
             }
-    }
-
-    fn needs_tls(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
-        match spec.mechanism {
-            Mechanism::Plain | Mechanism::Login => !self.allows_plaintext_password(origin),
-            // The Kerberos mechanisms work without TLS, unless a setting requires it.
-            _ => spec.needs_tls || self.inner.directory.flag(key::KERBEROS_TLS),
-        }
     }
 
     /// Returns whether the client is a device that may submit mail with a password but without TLS.
@@ -385,10 +379,20 @@ impl Authenticator {
         if self.secret(name).is_some() {
             return Ok(());
         }
+        self.put_first_ciphertext(actor, name, self.seal(name, secret)).await
+    }
+
+    /// Stores an encrypted secret that this node does not have, unless another node was faster.
+    pub(crate) async fn put_first_ciphertext(
+        &self,
+        actor: Actor,
+        name: &str,
+        ciphertext: Vec<u8>,
+    ) -> Result<(), ChangeError> {
         // The marker only has to outlast the time in which another node can be unaware of the secret.
         let marker =
             self.inner.use_marker("first-secret", name.as_bytes(), Duration::from_hours(1));
-        let put = Change::PutSecret { name: name.to_owned(), ciphertext: self.seal(name, secret) };
+        let put = Change::PutSecret { name: name.to_owned(), ciphertext };
         match self.inner.directory.change(actor, Change::All(vec![marker, put])).await {
             Err(ChangeError::Refused(ChangeRefusedError::Exists)) => Ok(()),
             result => result,
@@ -407,20 +411,27 @@ impl Authenticator {
         secret
     }
 
-    /// Returns the vault key for a joining node (see [`crate::seed_vault`]). All nodes share this
+    /// Returns the vault's root key for a joining node (see [`crate::seed_vault`]). All nodes share this
     /// key. It may leave a node only in the authenticated, encrypted response to a join request.
     pub fn vault_key(&self) -> Zeroizing<Vec<u8>> {
         self.inner.vault.key()
     }
 
     /// Returns the most recent login failures, newest first. If `name` is given, returns only the
-    /// failures of that account, under any of its names.
+    /// failures of that account, under any of its names. A name without a domain that the primary
+    /// domain does not have selects the users of all other domains who have it.
     pub fn failures(&self, name: Option<&str>, limit: usize) -> Vec<FailureRecord> {
         let directory = &self.inner.directory;
         let account_id =
             |name: &str| directory.login(name).or_else(|| directory.principal(name)).map(|a| a.id);
-        let account = name.and_then(account_id);
-        let same = |tried: &str| account.is_some() && account_id(tried) == account;
+        let accounts = name.map_or_else(Vec::new, |name| match account_id(name) {
+            Some(id) => vec![id],
+            None => self.inner.namesakes(name).iter().map(|(_, account)| account.id).collect(),
+        });
+        // Names are recorded in escaped form, which doubles the backslash of `DOMAIN\user`.
+        let same = |tried: &str| {
+            account_id(&tried.replace("\\\\", "\\")).is_some_and(|id| accounts.contains(&id))
+        };
         self.inner.failures.newest(name, limit, same)
     }
 

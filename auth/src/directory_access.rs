@@ -30,6 +30,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the user with this name in a domain, even if the matching mail address belongs to
     /// another account.
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
+    /// Returns the names of all domains, without their aliases.
+    fn domain_names(&self) -> Vec<String>;
     /// See [`Directory::set_local_block`].
     fn set_local_block(&self, id: AccountId, reason: Option<String>);
     /// See [`Directory::login_conflict`].
@@ -144,6 +146,10 @@ impl DirectoryAccess for Directory {
 
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         self.user_by_name(name, host)
+    }
+
+    fn domain_names(&self) -> Vec<String> {
+        self.domains().iter().map(|domain| domain.name.clone()).collect()
     }
 
     fn set_local_block(&self, id: AccountId, reason: Option<String>) {

@@ -69,6 +69,13 @@ pub(crate) fn reason(reason: &AuthError) -> Explanation {
     explanation
 }
 
+/// Explains that a domain controller does not know the name in an account's NTLM response.
+pub(crate) fn ntlm_name() -> Explanation {
+    let mut explanation = Explanation::default();
+    explanation.add(FailureCause::NtlmName);
+    explanation
+}
+
 /// Explains a failure from the error and the ticket's cleartext fields.
 pub(crate) fn ticket(
     reason: &AuthError,

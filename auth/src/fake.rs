@@ -237,6 +237,13 @@ impl DirectoryAccess for MemoryDirectory {
         self.accounts.lock().iter().find(|account| has_name(account)).cloned()
     }
 
+    fn domain_names(&self) -> Vec<String> {
+        let accounts = self.accounts.lock();
+        let names = accounts.iter().filter_map(|account| account.name.split_once('@'));
+        let names: std::collections::BTreeSet<_> = names.map(|(_, domain)| domain).collect();
+        names.into_iter().map(str::to_owned).collect()
+    }
+
     fn set_local_block(&self, id: AccountId, reason: Option<String>) {
         match reason {
             Some(reason) => self.local_blocks.lock().insert(id, reason),

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Document, DocumentKey, DocumentSpace, Rights,
+    Account, AccountId, AccountOrigin, AccountState, Actor, Change, ChangeError, Document,
+    DocumentKey, DocumentSpace, Rights,
 };
 
 use crate::{
-    AuthError, Identity, LoginOrigin, Mechanism, OidcLink, OidcProvider,
+    AuthError, Authenticator, Identity, LoginOrigin, Mechanism, OidcLink, OidcProvider,
     auth_state::AuthState,
     error::escaped,
     verify::oidc::{
@@ -100,6 +101,23 @@ impl AuthState {
             || self.directory.groups(account).into_iter().chain([account]).any(has_grant)
     }
 
+    /// Returns whether the token and the account both have a SID, and they differ.
+    fn has_other_sid(&self, account: &Account, claims: &Claims) -> bool {
+        let sids = self.directory.sid_of(account.id).zip(claims.windows_sid());
+        sids.is_some_and(|(own, claimed)| own.to_string() != claimed)
+    }
+
+    /// Returns whether a subject that is derived from a name still belongs to the linked account. A
+    /// directory user must still have that name. A local account can be linked to any name.
+    fn still_owns_name(&self, account: &Account, provider: &OidcProvider, claims: &Claims) -> bool {
+        let name = claims.login_name(&provider.login_claim).ok();
+        let owner = name.and_then(|name| self.directory.login(name));
+        match owner {
+            Some(owner) if owner.id == account.id => !self.has_other_sid(account, claims),
+            _ => account.origin == AccountOrigin::Local && account.state == AccountState::Enabled,
+        }
+    }
+
     /// Finds the account of a token's user. A name can be reassigned at the provider, so it selects
     /// only an account that has no link yet, and never a privileged one.
     pub(crate) fn match_account(
@@ -116,13 +134,20 @@ impl AuthState {
             [] => {}
             [id] => {
                 let account = self.directory.account(id).ok_or(AuthError::UnknownUser)?;
-                return Ok(AccountMatch { account, new_link: None });
+                if !provider.reuses_subjects() || self.still_owns_name(&account, provider, claims) {
+                    return Ok(AccountMatch { account, new_link: None });
+                }
             }
             _ => return Err(refused("its user is linked to several accounts".to_owned())),
         }
         let name = claims.login_name(&provider.login_claim)?;
         let (account, name) = (self.directory.login(name), escaped(name));
         let account = account.ok_or_else(|| refused(format!("no account has the name {name}")))?;
+        if self.has_other_sid(&account, claims) {
+            return Err(refused(format!(
+                "the account {name} belongs to a former user of that name"
+            )));
+        }
         if self.linked_subject(provider, account.id)?.is_some() {
             return Err(refused(format!("the account {name} is linked to another user")));
         }
@@ -147,11 +172,35 @@ impl AuthState {
         if let Some(link) = new_link {
             let (account, subject) = (&identity.account, escaped(&link.subject));
             let text = format!("linked {} to the identity provider's user {subject}", account.name);
-            let changes = Change::All(vec![Change::put(account.id, &link), Change::Audit(text)]);
+            let former = self.linked_accounts(&link).into_iter().map(Change::remove::<OidcLink>);
+            let new = [Change::put(account.id, &link), Change::Audit(text)];
+            let changes = Change::All(former.chain(new).collect());
             let stored = self.directory.change(Actor::Account(account.id), changes).await;
             stored.map_err(|error| AuthError::DirectoryDown(error.to_string()))?;
         }
         Ok(identity)
+    }
+}
+
+impl Authenticator {
+    /// Unlinks the disabled accounts if the provider gives their subjects to whoever gets their
+    /// names next. Otherwise, enabling such an account would open it to that person.
+    pub async fn unlink_disabled_accounts(&self) -> Result<(), ChangeError> {
+        let directory = &*self.inner.directory;
+        if !self.oidc_provider().is_some_and(|provider| provider.reuses_subjects()) {
+            return Ok(());
+        }
+        let linked = directory.get_all::<OidcLink>().into_iter();
+        let accounts = linked.filter_map(|(id, _)| directory.account(id));
+        for account in accounts.filter(|account| account.state != AccountState::Enabled) {
+            let text =
+                format!("unlinked the disabled user {} from the identity provider", account.name);
+            let changes = vec![Change::remove::<OidcLink>(account.id), Change::Audit(text)];
+            directory
+                .change(Actor::System("authentication".to_owned()), Change::All(changes))
+                .await?;
+        }
+        Ok(())
     }
 }
 

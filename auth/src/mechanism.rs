@@ -82,6 +82,11 @@ impl Service {
         }
     }
 
+    /// Returns whether this is IMAP, POP3 or SMTP submission.
+    pub(crate) const fn is_mail_protocol(self) -> bool {
+        matches!(self, Self::Imap | Self::Pop3 | Self::Submission)
+    }
+
     /// Returns the service with this keyword.
     pub fn from_keyword(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|service| service.keyword() == word)
@@ -197,8 +202,6 @@ pub struct MechanismSpec {
     pub name: &'static str,
     /// The services that offer the mechanism.
     pub services: &'static [Service],
-    /// Whether the mechanism requires TLS, for example because it transmits a password.
-    pub needs_tls: bool,
     /// Whether the mechanism requires a keytab.
     pub needs_keytab: bool,
 }
@@ -213,77 +216,66 @@ pub const MECHANISMS: &[MechanismSpec] = &[
         mechanism: Mechanism::External,
         name: "EXTERNAL",
         services: SASL,
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::Gssapi,
         name: "GSSAPI",
         services: SASL,
-        needs_tls: false,
         needs_keytab: true,
     },
     MechanismSpec {
         mechanism: Mechanism::GssSpnego,
         name: "GSS-SPNEGO",
         services: SASL,
-        needs_tls: false,
         needs_keytab: true,
     },
     MechanismSpec {
         mechanism: Mechanism::Negotiate,
         name: "Negotiate",
         services: HTTP,
-        needs_tls: true,
         needs_keytab: true,
     },
     MechanismSpec {
         mechanism: Mechanism::ScramSha256Plus,
         name: "SCRAM-SHA-256-PLUS",
         services: SASL,
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::ScramSha256,
         name: "SCRAM-SHA-256",
         services: SASL,
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::OauthBearer,
         name: "OAUTHBEARER",
         services: &[Service::Imap, Service::Pop3, Service::Submission],
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::XOauth2,
         name: "XOAUTH2",
         services: &[Service::Imap, Service::Pop3, Service::Submission],
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::Plain,
         name: "PLAIN",
         services: SASL,
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::Login,
         name: "LOGIN",
         services: &[Service::Imap, Service::Pop3, Service::Submission],
-        needs_tls: true,
         needs_keytab: false,
     },
     MechanismSpec {
         mechanism: Mechanism::Basic,
         name: "Basic",
         services: HTTP,
-        needs_tls: true,
         needs_keytab: false,
     },
     // NTLM comes last because it is the weakest. It is disabled unless a setting lists the client's
@@ -301,25 +293,22 @@ pub const MECHANISMS: &[MechanismSpec] = &[
             Service::ActiveSync,
             Service::Ews,
         ],
-        needs_tls: true,
         needs_keytab: false,
     },
 ];
 
 /// Returns the mechanism table as Markdown for the documentation.
 pub fn mechanisms_markdown() -> String {
-    let mut out =
-        String::from("| Mechanism | Offered by | TLS | Keytab |\n| --- | --- | --- | --- |\n");
-    let needed = |needed| if needed { "required" } else { "" };
+    let mut out = String::from("| Mechanism | Offered by | Keytab |\n| --- | --- | --- |\n");
     for spec in MECHANISMS {
         let services: Vec<_> = spec.services.iter().map(|service| service.title()).collect();
-        let tls = needed(spec.needs_tls);
         let keytab = match spec.mechanism {
             // These mechanisms can carry NTLM instead of Kerberos.
             Mechanism::GssSpnego | Mechanism::Negotiate => "required, except for NTLM",
-            _ => needed(spec.needs_keytab),
+            _ if spec.needs_keytab => "required",
+            _ => "",
         };
-        out += &format!("| {} | {} | {tls} | {keytab} |\n", spec.name, services.join(", "));
+        out += &format!("| {} | {} | {keytab} |\n", spec.name, services.join(", "));
     }
     out
 }
@@ -342,11 +331,8 @@ mod tests {
     }
 
     #[test]
-    fn plaintext_mechanisms_need_tls_and_names_are_unique() {
+    fn names_are_unique() {
         for (at, spec) in MECHANISMS.iter().enumerate() {
-            let sends_password =
-                matches!(spec.mechanism, Mechanism::Plain | Mechanism::Login | Mechanism::Basic);
-            assert!(spec.needs_tls || !sends_password, "{}", spec.name);
             assert!(MECHANISMS[..at].iter().all(|other| other.name != spec.name));
         }
     }

@@ -19,6 +19,7 @@ mod rotate;
 mod service_account;
 mod service_keys;
 mod trust;
+mod trusted_realm;
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -150,7 +151,7 @@ impl Membership {
         let this = self.clone();
         let made = tokio::task::spawn_blocking(move || {
             let mut file = current;
-            for machine in machines {
+            for machine in machines.into_iter().map(|it| this.without_revoked_keys(it)) {
                 let made = machine.keytab(&services(), &file, |key| this.decrypt_password(key));
                 file = made.ok_or(MembershipError::NoPassword)?;
             }

@@ -26,6 +26,7 @@ mod dynamic_group;
 mod entry;
 mod etrn;
 mod floating_address;
+mod forced_removal;
 mod former_address;
 mod guarded_time;
 mod http_proxy;
@@ -90,6 +91,7 @@ pub use entry::{
 };
 pub use etrn::EtrnServer;
 pub use floating_address::FloatingAddresses;
+pub use forced_removal::ForcedRemoval;
 pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddresses};
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;

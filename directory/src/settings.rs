@@ -253,10 +253,21 @@ const fn optional(alias: &[&'static str]) -> Option<&'static str> {
     }
 }
 
+/// The settings that no longer have an effect. The state machine still accepts them, because old
+/// log entries and nodes of the previous release set them.
+const RETIRED_SETTINGS: &[SettingSpec] = &[SettingSpec {
+    name: "auth.kerberos.require_tls",
+    alias: None,
+    kind: SettingType::Bool,
+    default: "false",
+    description: "",
+    level: 6,
+}];
+
 /// Finds the definition of a setting by its stored key. The state machine uses this function, so it
 /// must not accept aliases: a replica of an older release would reject the same command.
 pub fn spec(name: &str) -> Option<&'static SettingSpec> {
-    SETTINGS.iter().find(|spec| spec.name == name)
+    SETTINGS.iter().chain(RETIRED_SETTINGS).find(|spec| spec.name == name)
 }
 
 /// Finds the definition of a setting by a name that an administrator entered, which is either the
@@ -644,16 +655,16 @@ settings! {
     /// Accept Kerberos tickets that are encrypted with RC4. RC4 is weak, so enable this only for a
     /// directory that does not yet support stronger encryption.
     KERBEROS_RC4 = "auth.kerberos.rc4", SettingType::Bool, "false";
-    /// Accept Kerberos tickets only over TLS. Otherwise an attacker who can modify the traffic on
-    /// an unencrypted connection can take over a session that was authenticated with a ticket.
-    KERBEROS_TLS = "auth.kerberos.require_tls", SettingType::Bool, "false", since 6;
     /// Comma-separated networks from which webmail tries single sign-on automatically. Users
     /// elsewhere can start it with a button. The setup wizard enters the private networks.
     KERBEROS_AUTOMATIC_NETWORKS = "auth.kerberos.automatic_networks", SettingType::Networks { max: 4096 }, "\"0.0.0.0/0, ::/0\"", since 37;
     /// Comma-separated networks whose clients may sign in with NTLM. If empty, NTLM is disabled.
     NTLM_NETWORKS = "auth.ntlm.networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
-    /// Reject NTLM authentication that is not bound to the TLS connection (channel binding).
+    /// Reject NTLM authentication over HTTP and LDAP that is not bound to the TLS connection
+    /// (channel binding).
     NTLM_REQUIRE_BINDING = "auth.ntlm.require_channel_binding", SettingType::Bool, "true", since 5;
+    /// Require channel binding for NTLM in IMAP, POP3 and SMTP too. Few mail clients support it.
+    NTLM_MAIL_REQUIRE_BINDING = "auth.ntlm.mail_require_channel_binding", SettingType::Bool, "false", since 68;
     /// Store an encrypted NT hash whenever a local password is set or verified, so that local users
     /// can sign in with NTLM.
     NTLM_LOCAL_HASHES = "auth.ntlm.local_hashes", SettingType::Bool, "false", since 5;
@@ -871,6 +882,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn retired_settings_are_replayed_but_not_offered() {
+        for retired in RETIRED_SETTINGS {
+            assert!(spec(retired.name).is_some() && resolve_setting(retired.name).is_none());
+        }
+    }
 
     #[test]
     fn settings_table_in_guide_is_up_to_date() {

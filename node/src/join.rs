@@ -92,26 +92,9 @@ pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -
         .context("this machine has no host name: specify one with --host")?;
     let (site, addresses) = (arguments.site.unwrap_or_default(), arguments.addresses);
     let independent = arguments.independent;
-    let question = (!json && independent.is_none()).then(|| branch_question(&site)).flatten();
     let options = JoinOptions { code: arguments.code, host, site, addresses, independent };
     let joined = join_with_retry(&layout, &config, options).await?;
-    print_summary(&joined, &layout, json)?;
-    if let Some(question) = question {
-        println!("{question}");
-    }
-    Ok(())
-}
-
-/// Returns the question for a node that names a site. It is no prompt, because scripts run `join`.
-fn branch_question(site: &str) -> Option<String> {
-    (!site.is_empty()).then(|| {
-        format!(
-            "If {site} is a new branch office: must it work without its WAN link? Unless the \
-             invitation has answered this, run one of these commands once the node has started:\n  \
-             posthouse cluster set-branch {site} independent\n  \
-             posthouse cluster set-branch {site} dependent"
-        )
-    })
+    print_summary(&joined, &layout, json)
 }
 
 /// Joins a cluster on behalf of the set-up wizard or the answers file.

@@ -441,9 +441,8 @@ def signs_on(facts):
     check(retried(by_password, 120) == "OK", "alice has no mailbox")
     execute = lab_host(facts, "mail")
     run(*execute, "kinit", "alice", input=f"{password}\n".encode())
-    said = run(*execute, "/usr/lib/cyrus/bin/imtest", "-l", "0", "-p", "143", "-m", "GSSAPI", "-u", "alice", "-a", "alice", host,
-               input=b". LOGOUT\r\n").decode()
-    check("Authenticated." in said, f"no sign-on by ticket: {said}")
+    said = run(*execute, "curl", "-sS", "--insecure", "--login-options", "AUTH=GSSAPI", "-u", f"alice@{facts['realm']}:", f"imaps://{host}/").decode()
+    check("* LIST" in said, f"no sign-on by ticket: {said}")
     print("  alice signs on by password and by ticket", flush=True)
 
 

@@ -8,9 +8,16 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use tokio::{io::AsyncWriteExt, process::Command};
+use tokio::{
+    io::AsyncWriteExt,
+    net::{TcpListener, TcpStream},
+    process::Command,
+};
 
-use crate::{node::TestNode, wire::Smtp};
+use crate::{
+    node::TestNode,
+    wire::{Smtp, tls_config},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -18,6 +25,16 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub fn output_to_string(output: &Output) -> String {
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     format!("{out}{err}")
+}
+
+/// Makes `curl` sign in to IMAP at `host:port` with STARTTLS and the ticket of `principal`. The
+/// certificate is not verified, because tests use host names that only the keytab has.
+pub async fn curl_gssapi_login(curl: &mut Command, server: &str, principal: &str) -> Result<()> {
+    curl.args(["-sS", "--ssl-reqd", "--insecure", "--login-options", "AUTH=GSSAPI"]);
+    curl.args(["-u", &format!("{principal}:"), &format!("imap://{server}/")]);
+    let output_text = run_with_input(curl, "").await?;
+    ensure!(output_text.contains("* LIST"), "{output_text}");
+    Ok(())
 }
 
 /// Runs a program with `input` on its standard input and returns its output.
@@ -135,18 +152,34 @@ impl DirectoryUser<'_> {
         run_with_input(&mut curl, "").await
     }
 
-    /// Runs imtest or a related Cyrus test client. The connection is cleartext, because under TLS
-    /// these clients use the tls-unique channel binding, which TLS 1.3 lacks. `-l 0` disables the
-    /// SASL security layer, which Cyrus would use with GSS-SPNEGO without negotiating it.
-    async fn run_cyrus_client(&self, program: &str, port: &str, quit: &str) -> Result<()> {
+    /// Runs imtest or a related Cyrus test client against a port with implicit TLS. A tunnel adds the
+    /// TLS, because these clients would use the tls-unique channel binding, which TLS 1.3 lacks.
+    /// `-l 0` disables the SASL security layer, which Cyrus would use with GSS-SPNEGO without
+    /// negotiating it.
+    async fn run_cyrus_client(&self, program: &str, port: u16, quit: &str) -> Result<()> {
         for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
+            let entrance = TcpListener::bind((self.host, 0)).await?;
             let mut test = self.command(&format!("/usr/lib/cyrus/bin/{program}"));
-            test.args(["-l", "0", "-p", port, "-m", mechanism]);
-            test.args(["-u", self.name, "-a", self.name, self.host]);
-            let output_text = run_with_input(&mut test, quit).await?;
+            test.args(["-l", "0", "-p", &entrance.local_addr()?.port().to_string()]);
+            test.args(["-m", mechanism, "-u", self.name, "-a", self.name, self.host]);
+            let output_text = tokio::select! {
+                output = run_with_input(&mut test, quit) => output?,
+                Err(error) = self.tunnel(entrance, port) => return Err(error),
+            };
             let authenticated = output_text.contains("Authenticated.");
             ensure!(authenticated, "{program} {mechanism}: {output_text}\n{}", self.node.log());
         }
+        Ok(())
+    }
+
+    /// Forwards one cleartext connection to a TLS port of the node.
+    async fn tunnel(&self, entrance: TcpListener, port: u16) -> Result<()> {
+        let (mut client, _) = entrance.accept().await?;
+        let connector = tokio_rustls::TlsConnector::from(tls_config(&self.node.ca())?);
+        let socket = TcpStream::connect((self.host, port)).await?;
+        let mut server = connector.connect(self.host.to_owned().try_into()?, socket).await?;
+        // Either side may reset the connection after the logout.
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
         Ok(())
     }
 
@@ -167,7 +200,7 @@ impl DirectoryUser<'_> {
                 self.node.log()
             );
         }
-        self.run_cyrus_client("imtest", "143", ". LOGOUT\r\n").await?;
+        self.run_cyrus_client("imtest", 993, ". LOGOUT\r\n").await?;
         let local = self.node.scratch().join(name);
         std::fs::create_dir_all(&local)?;
         let config = format!(
@@ -190,7 +223,7 @@ impl DirectoryUser<'_> {
     pub async fn check_pop3(&self) -> Result<()> {
         let output_text = self.curl(&format!("pop3s://{}/1", self.host), None).await?;
         ensure!(output_text.contains("hello there"), "curl: {output_text}\n{}", self.node.log());
-        self.run_cyrus_client("pop3test", "110", "QUIT\r\n").await
+        self.run_cyrus_client("pop3test", 995, "QUIT\r\n").await
     }
 
     /// Submits mail with msmtp, authenticates with smtptest, and checks that a forged sender is
@@ -208,7 +241,7 @@ impl DirectoryUser<'_> {
         let mail = format!("From: {name}@example.test\nSubject: by ticket\n\nhello bob\n");
         let output_text = run_with_input(&mut msmtp, &mail).await?;
         ensure!(output_text.is_empty(), "msmtp: {output_text}");
-        self.run_cyrus_client("smtptest", "587", "QUIT\r\n").await?;
+        self.run_cyrus_client("smtptest", 465, "QUIT\r\n").await?;
         let mut msmtp = self.command("msmtp");
         msmtp.arg("-C").arg(config).args(["-f", "bob@example.test", "admin@example.test"]);
         let output_text =

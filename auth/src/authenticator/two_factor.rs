@@ -1,4 +1,4 @@
-//! The second step of a web login whose first step does not satisfy the two-factor policy.
+//! The second step of a web login whose account needs two factors.
 
 use std::time::Duration;
 

@@ -142,7 +142,7 @@ async fn enabling_totp_ends_other_sessions_and_consumes_code() {
     assert!(anna.auth.session(&other, web.address).is_none());
     let here = anna
         .auth
-        .create_session(&anna.auth.advance_session_epoch(this), web.address.into())
+        .create_session(&anna.auth.after_totp_enrolment(this), web.address.into())
         .await
         .unwrap();
     assert!(anna.auth.session(&here, web.address).is_some());

@@ -86,6 +86,34 @@ async fn no_mechanism_admits_a_single_factor() {
 }
 
 #[tokio::test]
+async fn enrolled_factor_applies_to_every_browser_login_without_a_policy() {
+    use Mechanism::{External, Gssapi, Negotiate, Ntlm, OpenId, Password};
+    let fixture = Fixture::new().await;
+    let (auth, anna) = (&fixture.auth, &fixture.anna);
+    let browser_logins = [Password, Negotiate, Ntlm, External, OpenId];
+    for mechanism in browser_logins {
+        assert!(fixture.gives_access(mechanism, Service::Http).await, "{mechanism:?}");
+    }
+    auth.begin_totp(actor(), anna, "anna").await.unwrap();
+    let code = auth.inner.current_code(anna.id, 0).unwrap();
+    auth.confirm_totp(actor(), anna.id, &code).await.unwrap().unwrap();
+    for mechanism in browser_logins {
+        assert!(!fixture.gives_access(mechanism, Service::Http).await, "{mechanism:?}");
+    }
+    for (mechanism, service) in
+        [(Gssapi, Service::Imap), (Negotiate, Service::Dav), (External, Service::Imap)]
+    {
+        assert!(fixture.gives_access(mechanism, service).await, "{mechanism:?} {service:?}");
+    }
+    let web = origin(Service::Http, true);
+    for (is_multi_factor, step) in [(false, Some(SecondStep::Code)), (true, None)] {
+        let login =
+            auth.inner.admission.admit_federated(anna.clone(), OpenId, &web, is_multi_factor);
+        assert_eq!(auth.missing_step(&login.unwrap()), step);
+    }
+}
+
+#[tokio::test]
 async fn open_sessions_end_with_the_grace_period_but_app_passwords_continue() {
     let fixture = Fixture::new().await;
     let (auth, address) = (&fixture.auth, IpAddr::from([192, 0, 2, 1]));
@@ -119,7 +147,6 @@ async fn ticket_is_completed_by_a_code_that_works_once() {
     auth.begin_totp(actor(), anna, "anna").await.unwrap();
     let code = |offset| auth.inner.current_code(anna.id, offset).unwrap();
     auth.confirm_totp(actor(), anna.id, &code(0)).await.unwrap().unwrap();
-    fixture.require(TwoFactorScope::Everyone, PAST, true).await;
 
     let identity = auth.inner.admission.admit(anna.clone(), Mechanism::Negotiate, &web).unwrap();
     assert_eq!(auth.missing_step(&identity), Some(SecondStep::Code));

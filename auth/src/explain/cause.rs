@@ -24,6 +24,7 @@ pub(crate) enum FailureCause {
     NtlmUnbound,
     NtlmAltered,
     NtlmStale,
+    NtlmName,
     NtlmByController,
     SmartcardOnly,
     TicketsOnly,
@@ -91,6 +92,7 @@ impl FailureCause {
         Self::NtlmUnbound,
         Self::NtlmAltered,
         Self::NtlmStale,
+        Self::NtlmName,
         Self::NtlmByController,
         Self::SmartcardOnly,
         Self::TicketsOnly,
@@ -159,8 +161,8 @@ impl FailureCause {
             ),
             Self::UnknownUser => (
                 "No user has this name.",
-                "Check the spelling. A name without a domain belongs to the primary domain. If \
-                 the user is new, check the last synchronisation of the directory connection.",
+                "Check the spelling. A name that exists in several domains, none of them the \
+                 primary one, needs its domain. If the user is new, check the last synchronisation of the directory connection.",
             ),
             Self::NotMapped => (
                 "The ticket is valid, but its principal does not match any user.",
@@ -234,9 +236,9 @@ impl FailureCause {
             Self::NtlmUnbound => (
                 "The client does not use NTLM channel binding, so a man in the middle could relay \
                  the authentication.",
-                "Update the client, or configure it to use Kerberos or a password. Setting \
-                 auth.ntlm.require_channel_binding to false admits the client, but allows relay \
-                 attacks.",
+                "Update the client, or configure it to use Kerberos or a password. Turning off \
+                 auth.ntlm.require_channel_binding, or auth.ntlm.mail_require_channel_binding for \
+                 a mail client, admits the client but allows relay attacks.",
             ),
             Self::NtlmAltered => (
                 "The NTLM exchange is inconsistent: it was altered, replayed, or intended for \
@@ -248,6 +250,13 @@ impl FailureCause {
                 "The timestamp in the NTLM response differs too much from this node's clock.",
                 "Synchronise the clocks of the client and this node with the same time server. If \
                  the response was delayed by several minutes, have the user sign in again.",
+            ),
+            Self::NtlmName => (
+                "The account exists in Posthouse, but the domain controller does not know the \
+                 name that the client sent. NTLM accepts an email address only if it is also the \
+                 UPN.",
+                "Enter the UPN or DOMAIN\\user in the client. If it is already entered, check \
+                 whether the user was renamed or deleted in the directory.",
             ),
             Self::NtlmByController => (
                 "The domain controller does not allow this user to sign in to this server with \
@@ -398,10 +407,10 @@ impl FailureCause {
                  allows RC4.",
             ),
             Self::Certificate => (
-                "The client certificate is missing or not trusted.",
+                "The client certificate is missing, revoked or not trusted.",
                 "Register the certificate for the user, or issue one that contains the user's UPN \
                  or email address from a CA in auth.certificates.trusted_cas. Check its validity \
-                 period.",
+                 period, and that the nodes can fetch a current revocation list from a URL in it.",
             ),
             Self::Token => (
                 "The identity provider's token was rejected, or matches no account.",

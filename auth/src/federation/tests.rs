@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use posthouse_directory::{AccountKind, Actor, Change, DocumentSpace, Rights};
+use posthouse_directory::{
+    Account, AccountKind, AccountState, Actor, Change, DocumentSpace, Rights, SourceId, new_id,
+};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use ring::{
     rand::SystemRandom,
@@ -14,7 +16,7 @@ use serde_json::{Value, json};
 use crate::{
     Authenticator, OidcProvider, Service, Step, TwoFactorPolicy, TwoFactorScope,
     directory_access::DirectoryAccess,
-    fake::{MemoryDirectory, authenticator, origin, user},
+    fake::{MemoryDirectory, authenticator, mapped, origin, sid, user},
 };
 
 const ISSUER: &str = "https://id.example.test/tenant-a/v2.0";
@@ -82,7 +84,7 @@ impl Fixture {
     fn claims(&self, changes: Value) -> Value {
         let expires = self.auth.inner.now().seconds() + 600;
         let mut claims = json!({
-            "iss": ISSUER, "aud": "posthouse", "exp": expires, "scp": "mail", "oid": "1", "upn": "anna",
+            "iss": self.provider.issuer, "aud": "posthouse", "exp": expires, "scp": "mail", "oid": "1", "upn": "anna",
         });
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         claims
@@ -230,4 +232,39 @@ async fn two_factor_policy_needs_a_second_factor_at_the_provider() {
     fixture.provider.enforces_mfa = true;
     fixture.save_provider().await;
     fixture.expect(json!({}), "anna").await;
+}
+
+#[tokio::test]
+async fn reused_name_at_ad_fs_never_opens_the_former_owners_account() {
+    let mut fixture = Fixture::new().await;
+    fixture.provider.issuer = "https://fs.example.test/adfs".into();
+    fixture.provider.subject_claim = "sub".into();
+    fixture.save_provider().await;
+    let (fake, source) = (&fixture.fake, SourceId(new_id()));
+    let carl = || json!({ "sub": "derived from carl", "upn": "carl" });
+    let first = mapped("carl", source, "carl@AD.TEST");
+    fake.put(first.clone());
+    fake.sids.lock().insert(first.id, sid(1));
+    fixture.expect(carl(), "carl").await;
+
+    // The name is reused, and Posthouse learns of it in three steps.
+    let mut with_sid = carl();
+    with_sid["primarysid"] = sid(2).to_string().into();
+    fixture.expect(with_sid, "belongs to a former user").await;
+    fake.put(Account { name: "carl.old".into(), ..first.clone() });
+    fixture.expect(carl(), "no account has the name carl").await;
+    fake.put(mapped("carl", source, "carl@AD.TEST"));
+    fixture.expect(carl(), "carl").await;
+    assert_eq!(fixture.auth.oidc_subject(first.id), None);
+
+    // A local account keeps its link to any name until it is disabled.
+    let root = (*fake.login("root").unwrap()).clone();
+    fixture.apply(Change::put(root.id, &fixture.provider.link("derived from dora"))).await;
+    let dora = || json!({ "sub": "derived from dora", "upn": "dora" });
+    fixture.auth.unlink_disabled_accounts().await.unwrap();
+    fixture.expect(dora(), "root").await;
+    fake.put(Account { state: AccountState::Disabled("left".into()), ..root.clone() });
+    fixture.auth.unlink_disabled_accounts().await.unwrap();
+    fake.put(root);
+    fixture.expect(dora(), "no account has the name dora").await;
 }

@@ -45,7 +45,8 @@ impl Membership {
                 self.check_each_controller(spec, &mut findings).await;
             }
             self.check_conflicts(spec, &mut findings);
-            if uses_ldap && self.machine_account(spec.id).is_none() {
+            let relies_on_trust = self.check_trust(spec, &mut findings).await;
+            if uses_ldap && !relies_on_trust && self.machine_account(spec.id).is_none() {
                 self.check_keys(spec, &mut findings).await;
             }
             if spec.kind == SourceKind::ActiveDirectory
@@ -53,6 +54,7 @@ impl Membership {
             {
                 match self.machine_account(spec.id) {
                     Some(member) => self.check_account(spec, member, &mut findings).await,
+                    None if relies_on_trust => {}
                     None => findings.add(
                         "account",
                         CheckStatus::Warning,

@@ -7,6 +7,7 @@ use posthouse_sources::join::{self, AccountSpec, DirectoryCredentials, JoinTarge
 use super::{
     MachineAccount, Membership, MembershipError, run_to_completion, service_list, services,
 };
+use crate::vault::Vault;
 
 /// The backoff after failed maintenance of a machine account.
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
@@ -26,6 +27,7 @@ impl Membership {
     /// known to a removed node, and updates the SPNs for the cluster's host names. A failure starts
     /// a backoff, because retrying a rejected password would lock the account.
     pub async fn maintain(&self) {
+        self.rotate_vault_key().await;
         for member in self.machine_accounts() {
             let (source, account) = (member.source, member.machine.account.clone());
             if !self.needs_maintenance(&member)
@@ -48,6 +50,32 @@ impl Membership {
             tracing::warn!(target: "warning", account, failures, error = error.explain(),
                 "machine account maintenance failed");
         }
+    }
+
+    /// Replaces the vault key if a removed node knows it. A failed write is repeated in the next
+    /// run.
+    async fn rotate_vault_key(&self) {
+        if !self.directory.supports_level(Vault::ROTATION_LEVEL) {
+            return;
+        }
+        if let Err(error) = self.auth.rotate_vault_key(self.directory.removed_nodes().len()).await {
+            tracing::warn!(target: "warning", %error, "cannot rotate the vault key");
+        }
+    }
+
+    /// Returns the account with only the keys whose tickets are still accepted. Those that a
+    /// forcibly removed node knows are dropped as soon as a rotation begins, even if no domain
+    /// controller can be reached.
+    pub(super) fn without_revoked_keys(&self, mut machine: join::Machine) -> join::Machine {
+        let is_revoked =
+            |key: &join::MachineKey| self.directory.has_forced_removal_since(key.removed_nodes);
+        machine.previous.retain(|key| !is_revoked(key));
+        if is_revoked(&machine.current)
+            && let Some(pending) = machine.pending.take()
+        {
+            machine.current = pending;
+        }
+        machine
     }
 
     fn needs_maintenance(&self, MachineAccount { machine, .. }: &MachineAccount) -> bool {
@@ -211,21 +239,39 @@ mod tests {
         let membership = Membership::new(auth, directory.clone());
         let change = async |change| directory.change(Actor::System("test".into()), change).await;
         for id in 1..=3 {
+            let level = posthouse_cluster::LEVEL;
             let host = format!("n{id}.example.test");
             let key = vec![id as u8; 32];
-            let node =
-                NodeInfo { id, host, key, state: MembershipState::Active, ..NodeInfo::default() };
+            let node = NodeInfo {
+                id,
+                host,
+                key,
+                level,
+                state: MembershipState::Active,
+                ..NodeInfo::default()
+            };
             change(Change::PutNode(node)).await.unwrap();
         }
+        change(Change::SetLevel(posthouse_cluster::LEVEL)).await.unwrap();
         let machine =
             || join::Machine { current: membership.new_key(2, "x"), ..Default::default() };
         let before = machine();
         assert!(!membership.is_rotation_due(&before));
-        change(Change::RemoveNode { id: 3, force: true }).await.unwrap();
+        change(Change::RemoveNode { id: 3, force: false }).await.unwrap();
         assert!(membership.is_rotation_due(&before));
+        let accepted = |machine: &join::Machine| {
+            let machine = membership.without_revoked_keys(machine.clone());
+            Vec::from_iter(machine.keys().map(|key| key.kvno))
+        };
+        let key = |kvno| membership.new_key(kvno, "x");
+        let previous = vec![before.current.clone()];
+        let mut rotated = join::Machine { current: key(3), previous, ..Default::default() };
+        assert_eq!(accepted(&rotated), [3, 2], "a planned removal keeps tickets valid");
         let after = machine();
         assert!(!membership.is_rotation_due(&after), "once is enough");
-        change(Change::RemoveNode { id: 2, force: false }).await.unwrap();
+        change(Change::RemoveNode { id: 2, force: true }).await.unwrap();
         assert!(membership.is_rotation_due(&after));
+        rotated.pending = Some(key(4));
+        assert_eq!(accepted(&rotated), [4]);
     }
 }

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::{
     AuthError, Identity, LoginOrigin, Service,
     context::AuthContext,
+    default_domain::is_own_short_name,
     directory_access::DirectoryAccess,
     error::escaped,
     grant::SessionGrant,
@@ -179,7 +180,8 @@ impl ProxyAuthorizer {
         // LDAP prefixes a user name with `u:` (RFC 4513 §5.2.1.8).
         let user = authzid.strip_prefix("u:").filter(|_| origin.service == Service::Ldap);
         let authzid = user.unwrap_or(authzid);
-        if authzid.is_empty() {
+        // Clients repeat the user's login name here, which may also exist in another domain.
+        if authzid.is_empty() || is_own_short_name(&identity.account, authzid) {
             return Ok(identity);
         }
         let ctx = &self.admission.ctx;

@@ -84,18 +84,23 @@ impl AuthContext {
         self.two_factor_deadline(account).is_some_and(|deadline| deadline <= self.now())
     }
 
-    /// Returns whether the policy forbids the use of `service` with a login. App passwords and
-    /// client certificates are sufficient, because they cannot be derived from the password.
+    /// Returns whether a login needs a second factor for `service`, because the policy requires one
+    /// or, in a browser, because the user has set one up. App passwords and client certificates are
+    /// sufficient for other clients, because they cannot be derived from the password.
     pub(crate) fn lacks_second_factor(&self, grant: &SessionGrant, service: Service) -> bool {
         let grant = grant.acting.as_deref().unwrap_or(grant);
+        let is_web = service == Service::Http;
         let is_sufficient = match grant.mechanism {
-            _ if grant.is_multi_factor || grant.credential.is_some() => true,
-            Mechanism::External => true,
+            _ if grant.is_multi_factor => true,
+            Mechanism::External => !is_web,
+            _ if grant.credential.is_some() => true,
             Mechanism::Gssapi | Mechanism::GssSpnego | Mechanism::Negotiate => {
-                service != Service::Http && self.two_factor_policy().allow_kerberos
+                !is_web && self.two_factor_policy().allow_kerberos
             }
             _ => false,
         };
-        !is_sufficient && self.is_two_factor_enforced(grant.account)
+        !is_sufficient
+            && (self.is_two_factor_enforced(grant.account)
+                || (is_web && self.totp_state(grant.account).enabled))
     }
 }

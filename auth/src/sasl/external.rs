@@ -34,6 +34,7 @@ async fn authenticate(
     let (account, id) =
         result.map_err(|_| CertificateLoginError { reason: AuthError::Busy, account: None })??;
     let failed = |reason| CertificateLoginError { reason, account: Some(account.clone()) };
+    inner.certificates.check_revocation(origin, &inner.kerberos_pool).await.map_err(failed)?;
     let (authenticated, external) = (account.clone(), Mechanism::External);
     let identity = inner
         .admission

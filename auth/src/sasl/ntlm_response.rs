@@ -16,6 +16,7 @@ use crate::{
     auth_state::{AuthState, LoginFailure},
     directory_access::DirectoryAccess,
     error::escaped,
+    explain,
     policy::lockout::LockoutSubject,
     verify::{
         ntlm::{
@@ -81,19 +82,32 @@ pub(crate) async fn verify(
     task.await.unwrap_or(Err(AuthError::Busy))
 }
 
+/// The service classes that mail clients name in a response, such as `imap`, `POP3` or `SMTPSVC`.
+const MAIL_TARGETS: &[&str] = &["imap", "pop", "smtp", "sieve"];
+
+/// Returns the requirements on a connection. Mail clients have their own, because few of them
+/// support channel binding.
+fn policy(inner: &AuthState, origin: &LoginOrigin) -> NtlmPolicy {
+    let (setting, unbound_targets) = match origin.service.is_mail_protocol() {
+        true => (key::NTLM_MAIL_REQUIRE_BINDING, MAIL_TARGETS),
+        false => (key::NTLM_REQUIRE_BINDING, &[][..]),
+    };
+    NtlmPolicy {
+        end_point: origin.channel_binding.clone(),
+        require_binding: inner.directory.flag(setting),
+        unbound_targets,
+        max_skew: Duration::from_secs(inner.directory.integer(key::NTLM_MAX_SKEW)),
+    }
+}
+
 async fn check(
     inner: &AuthState,
     pending: PendingChallenge,
     authenticate: &[u8],
     origin: &LoginOrigin,
 ) -> Result<NtlmLogin, LoginFailure> {
-    let policy = NtlmPolicy {
-        end_point: origin.channel_binding.clone(),
-        require_binding: inner.directory.flag(key::NTLM_REQUIRE_BINDING),
-        max_skew: Duration::from_secs(inner.directory.integer(key::NTLM_MAX_SKEW)),
-    };
     let response = pending
-        .parse_authenticate(authenticate, &policy, inner.now())
+        .parse_authenticate(authenticate, &policy(inner, origin), inner.now())
         .map_err(|refused| LoginFailure::new(refused.reason, &refused.user, None))?;
     let account = claimed(inner, &response);
     let name = name_for_log(&response, account.as_deref());
@@ -106,8 +120,14 @@ async fn check(
         None => None,
     };
     let Some(claimed) = account.clone() else { return Err(failed(AuthError::UnknownUser)) };
-    let (verified_account, base) =
-        verify_response(inner, claimed, &response, origin).await.map_err(failed)?;
+    let verified = verify_response(inner, claimed, &response, origin).await;
+    let (verified_account, base) = verified.map_err(|reason| match reason {
+        // The domain controller does not know a name under which the account was found here.
+        AuthError::UnknownUser => {
+            LoginFailure { explanation: Box::new(explain::ntlm_name()), ..failed(reason) }
+        }
+        _ => failed(reason),
+    })?;
     let session = response.finish(&base).map_err(failed)?;
     let identity =
         inner.admission.admit(verified_account, Mechanism::Ntlm, origin).map_err(failed)?;

@@ -42,7 +42,7 @@ async fn kerberos_is_offered_only_with_usable_keytab() {
     drop(auth);
 
     let (fake, auth, _folder) = with_keytab().await;
-    assert_eq!(auth.offered_mechanisms(&clear), ["GSSAPI", "GSS-SPNEGO"]);
+    assert!(auth.offered_mechanisms(&clear).is_empty());
     assert_eq!(auth.offered_mechanisms(&tls), ["GSSAPI", "GSS-SPNEGO", "PLAIN", "LOGIN"]);
     assert_eq!(
         auth.offered_mechanisms(&origin(Service::Ldap, true)),
@@ -203,22 +203,17 @@ async fn mutated_tokens_never_authenticate_or_crash() {
 }
 
 #[tokio::test]
-async fn kerberos_works_without_tls_unless_tls_is_required() {
+async fn kerberos_requires_tls() {
     let (fake, auth, _folder) = with_keytab().await;
-    for (required, tls, accepted) in
-        [(false, false, true), (false, true, true), (true, false, false), (true, true, true)]
-    {
-        fake.set(key::KERBEROS_TLS, required.into());
-        for service in [Service::Imap, Service::Pop3, Service::Submission, Service::Ldap] {
-            for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
-                let from = || origin(service, tls);
-                let case = format!("{mechanism}, {service:?}, required {required}, TLS {tls}");
-                assert_eq!(
-                    auth.offered_mechanisms(&from()).contains(&mechanism),
-                    accepted,
-                    "{case}"
-                );
-                assert_eq!(auth.start(mechanism, from()).is_ok(), accepted, "{case}");
+    // The exemption for devices that submit mail covers only passwords.
+    fake.texts.lock().insert(key::SMTP_PLAINTEXT_AUTH_NETWORKS, "192.0.2.0/24".to_owned());
+    for service in [Service::Imap, Service::Pop3, Service::Submission, Service::Ldap] {
+        for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
+            for tls in [false, true] {
+                let (from, case) = (origin(service, tls), (mechanism, service, tls));
+                assert_eq!(auth.offered_mechanisms(&from).contains(&mechanism), tls, "{case:?}");
+                let refusal = auth.start(mechanism, from).err().map(|error| error.label());
+                assert_eq!(refusal, (!tls).then_some("not_available"), "{case:?}");
             }
         }
     }

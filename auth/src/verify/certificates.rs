@@ -3,9 +3,10 @@
 //! The handshake proves only that the client holds the certificate's private key. It accepts any
 //! certificate, so that a client with an invalid one can still use another mechanism and the log
 //! can explain the problem. At login, a certificate is accepted if it is registered for a user, or
-//! if it was issued by a trusted CA and names a user.
+//! if it was issued by a trusted CA and names a user. Neither may have been revoked by a trusted CA.
 
 mod registry;
+mod revocation;
 #[cfg(test)]
 mod tests;
 mod trusted_cas;
@@ -22,8 +23,10 @@ pub use registry::{RegisteredCertificate, Registrar};
 pub use trusted_cas::TrustedCa;
 
 use crate::{
-    AuthError, CredentialId, LoginOrigin, ServerTls, context::AuthContext, tls::ClientAuth,
+    AuthError, CredentialId, LoginOrigin, ServerTls, blocking_pool::BlockingPool,
+    context::AuthContext, error::escaped, tls::ClientAuth,
 };
+use revocation::RevocationLists;
 use verify::CaVerifier;
 
 /// A node's state for client certificate authentication.
@@ -31,6 +34,7 @@ pub(crate) struct ClientCertificates {
     ctx: Arc<AuthContext>,
     cas: RwLock<ConfiguredCas>,
     registry: FingerprintCache,
+    revocation_lists: RevocationLists,
     /// The TLS configurations of the listeners.
     listeners: Mutex<Vec<ServerTls>>,
 }
@@ -67,7 +71,13 @@ impl ConfiguredCas {
 impl ClientCertificates {
     pub(crate) fn new(ctx: Arc<AuthContext>) -> Self {
         let (cas, registry) = (RwLock::default(), FingerprintCache::default());
-        Self { ctx, cas, registry, listeners: Mutex::default() }
+        Self {
+            ctx,
+            cas,
+            registry,
+            revocation_lists: RevocationLists::default(),
+            listeners: Mutex::default(),
+        }
     }
 
     /// Invalidates the fingerprint cache after a credential change.
@@ -122,6 +132,44 @@ impl ClientCertificates {
                 None,
             )),
         }
+    }
+
+    /// Checks a certificate of a trusted CA against the first usable revocation list that it names.
+    /// If it names some and none is usable, it is rejected.
+    pub(crate) async fn check_revocation(
+        &self,
+        origin: &LoginOrigin,
+        pool: &BlockingPool,
+    ) -> Result<(), AuthError> {
+        let cas = self.cas.read().verifier.clone();
+        let Some((cas, chain)) = cas.zip(origin.certificate.clone()) else { return Ok(()) };
+        let urls = chain.split().map(|(leaf, _)| verify::distribution_points(leaf));
+        let Some(urls) = urls.filter(|urls| !urls.is_empty()) else { return Ok(()) };
+        let (issued, now) = (Arc::new((cas, chain)), self.ctx.now());
+        // Users can register certificates that they made themselves. Their URLs are never fetched.
+        let shared = issued.clone();
+        let is_trusted = pool.run(move || shared.0.is_issuer_of(&shared.1, now)).await;
+        if !is_trusted.map_err(|_| AuthError::Busy)? {
+            return Ok(());
+        }
+        let mut problems = Vec::new();
+        for url in urls {
+            let is_revoked = match self.revocation_lists.get(&self.ctx, &url).await {
+                Ok(list) => {
+                    let shared = issued.clone();
+                    let check = pool.run(move || shared.0.is_revoked(&shared.1, &list, now));
+                    check.await.map_err(|_| AuthError::Busy)?
+                }
+                Err(error) => Err(error),
+            };
+            match is_revoked {
+                Ok(false) => return Ok(()),
+                Ok(true) => return Err(verify::certificate_error("its CA has revoked it")),
+                Err(error) => problems.push(format!("{}: {error}", escaped(&url))),
+            }
+        }
+        let text = format!("none of its revocation lists is usable ({})", problems.join("; "));
+        Err(verify::certificate_error(&text))
     }
 
     fn authenticate_by_ca(

@@ -58,6 +58,13 @@ impl OidcProvider {
         self.enabled && !self.mail_audience.is_empty() && !self.mail_scope.is_empty()
     }
 
+    /// Returns whether a user who is given a former user's name also gets the same subject. AD FS
+    /// derives `sub` from the Windows account name.
+    pub(crate) fn reuses_subjects(&self) -> bool {
+        self.subject_claim == "sub"
+            && self.issuer.trim_end_matches('/').to_ascii_lowercase().ends_with("/adfs")
+    }
+
     pub(crate) fn discovery_url(&self) -> String {
         format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'))
     }
@@ -157,6 +164,13 @@ impl Claims {
     /// Returns whether the provider reports several factors (RFC 8176).
     pub(crate) fn is_multi_factor(&self) -> bool {
         self.list("amr").contains(&"mfa")
+    }
+
+    /// Returns the Windows security identifier of the user, if the provider sends it. The claim
+    /// `sid` can also identify a session.
+    pub(crate) fn windows_sid(&self) -> Option<&str> {
+        let mut values = ["primarysid", "sid"].into_iter().filter_map(|claim| self.text(claim));
+        values.find(|value| value.starts_with("S-1-5-21-"))
     }
 
     /// Returns the login name in `claim`. Users can often enter any email address at a provider, so

@@ -44,7 +44,7 @@ impl AuthContext {
 
     /// Returns the value of an unexpired token from [`Self::seal_token`].
     pub(crate) fn open_token<T: DeserializeOwned>(&self, purpose: &str, token: &str) -> Option<T> {
-        let content = self.vault.unseal(purpose, &URL_SAFE_NO_PAD.decode(token).ok()?)?;
+        let content = self.vault.unseal_current(purpose, &URL_SAFE_NO_PAD.decode(token).ok()?)?;
         let (expires, value): (Timestamp, T) = serde_json::from_slice(&content).ok()?;
         (self.now() < expires).then_some(value)
     }

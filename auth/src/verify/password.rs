@@ -11,6 +11,7 @@ mod directories;
 mod entry;
 mod entry_cache;
 mod error;
+mod expiry_warnings;
 pub(crate) mod ldap;
 mod lookup;
 pub(crate) mod mapped;

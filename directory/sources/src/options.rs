@@ -16,7 +16,8 @@ use uuid::Uuid;
 
 pub use fields::{CLASSES, ClassRow, EntryClass, FIELDS, Field, FieldRow, mapping_markdown};
 pub(crate) use rules::{
-    EntryRule, expiry, format_generalized_time, parse_generalized_time, split_time_format,
+    EntryRule, expiry, filetime_to_millis, format_generalized_time, parse_generalized_time,
+    split_time_format,
 };
 
 use crate::SourceError;

@@ -257,6 +257,8 @@ document_spaces! {
     AccountStates: "account states", "account state", 68, Account;
     /// The [`crate::SyncOmissions`] of a source. Key: source.
     SyncOmissions: "sync omissions", "list of skipped directory entries", 68, Source;
+    /// The [`crate::ForcedRemoval`]. Key: the nil UUID.
+    ForcedRemoval: "forced removal", "record of a forced removal", 68, Nothing;
 }
 
 impl DocumentSpace {

@@ -7,8 +7,8 @@ use super::{
     rows,
 };
 use crate::{
-    AccountKind, AddressHistory, ChangeRefusedError, MembershipState, NodeInfo, NodeInfoV1,
-    StoreId, StoreInfo, claim::MIN_LEVEL_NAME_CLAIMS, name,
+    AccountKind, AddressHistory, ChangeRefusedError, DocumentSpace, ForcedRemoval, MembershipState,
+    NodeInfo, NodeInfoV1, StoreId, StoreInfo, claim::MIN_LEVEL_NAME_CLAIMS, name,
 };
 
 /// The maximum number of addresses of a node port.
@@ -313,6 +313,11 @@ impl CommandContext<'_> {
         node.state = MembershipState::Removed;
         node.removed = Some(self.at);
         self.write_node(&node)?;
+        if force && metadata::level(self.db)? >= DocumentSpace::ForcedRemoval.level() {
+            let nodes = rows::all::<NodeInfo>(self.db, "node")?;
+            let removed_nodes = nodes.iter().filter(|node| !node.is_member()).count();
+            self.save_document(ForcedRemoval::KEY, Some(&ForcedRemoval { removed_nodes }))?;
+        }
         self.audit(format!("permanently removed node {id} ({})", node.host));
         self.resize_independent_branch(&node.site)?;
         for (store, number) in lost {

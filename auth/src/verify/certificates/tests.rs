@@ -1,6 +1,9 @@
 //! Tests of CA-issued and registered client certificates.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::SeqCst},
+};
 
 use posthouse_directory::{AccountState, Actor, DocumentSpace, Rights, SourceId, key, new_id};
 use rcgen::{
@@ -8,9 +11,11 @@ use rcgen::{
     KeyUsagePurpose, OtherNameValue, SanType,
 };
 use rustls_pki_types::CertificateDer;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::{
     AuthError, Authenticator, ClientChain, LoginOrigin, Registrar, Service, Step, TlsSessionInfo,
+    directory_access::DirectoryAccess,
     fake::{MemoryDirectory, authenticator, mapped, origin, user},
 };
 
@@ -22,7 +27,7 @@ impl TestCa {
     fn new() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
@@ -30,6 +35,98 @@ impl TestCa {
         let key = KeyPair::generate().unwrap();
         params.signed_by(&key, &self.0).unwrap().der().clone()
     }
+}
+
+/// Returns a list that revokes the serial number 2 and expires at the start of `year`.
+fn revocation_list(ca: &TestCa, year: i32) -> Vec<u8> {
+    let this_update = rcgen::date_time_ymd(2000, 1, 1);
+    let revoked = rcgen::RevokedCertParams {
+        serial_number: 2.into(),
+        revocation_time: this_update,
+        reason_code: None,
+        invalidity_date: None,
+    };
+    let params = rcgen::CertificateRevocationListParams {
+        this_update,
+        next_update: rcgen::date_time_ymd(year, 1, 1),
+        crl_number: 1.into(),
+        issuing_distribution_point: None,
+        revoked_certs: vec![revoked],
+        key_identifier_method: rcgen::KeyIdMethod::Sha256,
+    };
+    params.signed_by(&ca.0).unwrap().der().to_vec()
+}
+
+/// A web server on the loopback interface that answers every request with `body`.
+#[derive(Default)]
+struct ListServer {
+    body: parking_lot::Mutex<Vec<u8>>,
+    requests: AtomicUsize,
+}
+
+impl ListServer {
+    /// Returns the server and its URL.
+    async fn start() -> (Arc<Self>, String) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/ca.crl", listener.local_addr().unwrap());
+        let server = Arc::new(Self::default());
+        let shared = server.clone();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let mut request = Vec::new();
+                while !request.ends_with(b"\r\n\r\n") {
+                    request.push(stream.read_u8().await.unwrap());
+                }
+                shared.requests.fetch_add(1, SeqCst);
+                let body = shared.body.lock().clone();
+                let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
+                stream.write_all(&[head.as_bytes(), &body].concat()).await.unwrap();
+            }
+        });
+        (server, url)
+    }
+}
+
+#[tokio::test]
+async fn certificate_needs_a_current_list_of_its_ca_that_does_not_revoke_it() {
+    let (fake, auth, _folder, ca) = setup().await;
+    let (server, url) = ListServer::start().await;
+    let issue = |ca: &TestCa, serial: u64| {
+        let mut params = params_with_names(vec![address("anna@example.test")]);
+        params.serial_number = Some(serial.into());
+        // The first URL is unusable, because no directory is connected.
+        let uris = vec!["ldap:///CN=ca,DC=ad?certificateRevocationList".to_owned(), url.clone()];
+        params.crl_distribution_points = vec![rcgen::CrlDistributionPoint { uris }];
+        ca.issue(params)
+    };
+    let (good, revoked) = (issue(&ca, 1), issue(&ca, 2));
+    let outcome =
+        async |certificate| login(&auth, certificate, "").await.unwrap_or_else(|it| it.to_string());
+    let (unusable, is_revoked) = ("none of its revocation lists is usable", "has revoked it");
+    for (what, list, for_good, for_revoked) in [
+        ("no list", b"<html>".to_vec(), unusable, unusable),
+        ("of another CA", revocation_list(&TestCa::new(), 3000), unusable, unusable),
+        ("expired", revocation_list(&ca, 2001), unusable, unusable),
+        ("current", revocation_list(&ca, 3000), "anna", is_revoked),
+        ("no list, after a current one", Vec::new(), "anna", is_revoked),
+    ] {
+        *server.body.lock() = list;
+        auth.inner.certificates.revocation_lists.expire();
+        let outcomes = (outcome(&good).await, outcome(&revoked).await);
+        assert!(outcomes.0.contains(for_good), "{what}: {outcomes:?}");
+        assert!(outcomes.1.contains(for_revoked), "{what}: {outcomes:?}");
+        assert_eq!(server.requests.swap(0, SeqCst), 1, "{what}");
+    }
+
+    let (anna, own) = (fake.login("anna").unwrap().id, issue(&TestCa::new(), 2));
+    for certificate in [&own, &revoked] {
+        auth.register_certificate(Actor::Account(anna), anna, certificate, "", ADMIN)
+            .await
+            .unwrap();
+    }
+    auth.inner.certificates.revocation_lists.expire();
+    assert_eq!((outcome(&own).await.as_str(), server.requests.load(SeqCst)), ("anna", 0));
+    assert!(outcome(&revoked).await.contains(is_revoked), "registration does not override the CA");
 }
 
 fn params_with_names(names: Vec<SanType>) -> CertificateParams {

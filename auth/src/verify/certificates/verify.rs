@@ -5,12 +5,12 @@ use std::sync::Arc;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountOrigin, name};
 use rustls::{
-    RootCertStore,
-    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
+    CertificateError, RootCertStore,
+    server::{ClientCertVerifierBuilder, WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use rustls_pki_types::{CertificateDer, UnixTime, pem::PemObject};
 use x509_parser::{
-    extensions::GeneralName,
+    extensions::{DistributionPointName, GeneralName, ParsedExtension},
     prelude::{FromDer, X509Certificate},
 };
 
@@ -25,6 +25,7 @@ const MAX_NAMES: usize = 32;
 /// Verifies client certificates against the trusted CAs.
 pub(crate) struct CaVerifier {
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
+    roots: Arc<RootCertStore>,
 }
 
 impl CaVerifier {
@@ -34,10 +35,35 @@ impl CaVerifier {
             let certificate = certificate.map_err(|error| format!("invalid PEM: {error}"))?;
             roots.add(certificate).map_err(|error| error.to_string())?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let built = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
-        let verifier = built.map_err(|error| error.to_string())?;
-        Ok(Self { verifier })
+        let roots = Arc::new(roots);
+        let verifier = builder(&roots).build().map_err(|error| error.to_string())?;
+        Ok(Self { verifier, roots })
+    }
+
+    /// Returns whether the chain leads to one of the CAs.
+    pub(super) fn is_issuer_of(&self, chain: &ClientChain, now: Timestamp) -> bool {
+        chain.split().is_some_and(|(leaf, intermediates)| {
+            self.verifier.verify_client_cert(leaf, intermediates, unix_time(now)).is_ok()
+        })
+    }
+
+    /// Returns whether a revocation list names the chain's certificate. It is an error if the list
+    /// is not signed by the certificate's issuer, does not cover the certificate, or has expired.
+    pub(super) fn is_revoked(
+        &self,
+        chain: &ClientChain,
+        list: &[u8],
+        now: Timestamp,
+    ) -> Result<bool, String> {
+        let (leaf, intermediates) = chain.split().ok_or("the certificate chain is empty")?;
+        let checking = builder(&self.roots).with_crls([list.to_vec().into()]);
+        let checking = checking.only_check_end_entity_revocation().enforce_revocation_expiration();
+        let verifier = checking.build().map_err(|error| error.to_string())?;
+        match verifier.verify_client_cert(leaf, intermediates, unix_time(now)) {
+            Ok(_) => Ok(false),
+            Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) => Ok(true),
+            Err(error) => Err(error.to_string()),
+        }
     }
 
     /// Verifies the chain, the validity period and the client authentication usage. A certificate
@@ -46,8 +72,7 @@ impl CaVerifier {
     pub(super) fn check(&self, chain: &ClientChain, now: Timestamp) -> Result<(), AuthError> {
         let (leaf, intermediates) =
             chain.split().ok_or_else(|| certificate_error("the certificate chain is empty"))?;
-        let now = UnixTime::since_unix_epoch(std::time::Duration::from_millis(now.0));
-        let checked = self.verifier.verify_client_cert(leaf, intermediates, now);
+        let checked = self.verifier.verify_client_cert(leaf, intermediates, unix_time(now));
         checked.map_err(|error| certificate_error(&error.to_string()))?;
         match parse(leaf)?.extended_key_usage() {
             Ok(Some(usage)) if usage.value.client_auth => Ok(()),
@@ -56,6 +81,35 @@ impl CaVerifier {
             )),
         }
     }
+}
+
+fn builder(roots: &Arc<RootCertStore>) -> ClientCertVerifierBuilder {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    WebPkiClientVerifier::builder_with_provider(roots.clone(), provider)
+}
+
+fn unix_time(at: Timestamp) -> UnixTime {
+    UnixTime::since_unix_epoch(std::time::Duration::from_millis(at.0))
+}
+
+/// Returns the URLs of a certificate's revocation lists (RFC 5280 §4.2.1.13).
+pub(super) fn distribution_points(leaf: &CertificateDer<'_>) -> Vec<String> {
+    let Ok(certificate) = parse(leaf) else { return Vec::new() };
+    let mut urls = Vec::new();
+    for extension in certificate.extensions() {
+        let ParsedExtension::CRLDistributionPoints(points) = extension.parsed_extension() else {
+            continue;
+        };
+        for point in points.iter() {
+            if let Some(DistributionPointName::FullName(names)) = &point.distribution_point {
+                urls.extend(names.iter().filter_map(|name| match name {
+                    GeneralName::URI(url) => Some((*url).to_owned()),
+                    _ => None,
+                }));
+            }
+        }
+    }
+    urls
 }
 
 /// Returns the account that the certificate's names identify. Several names may map to one account,

@@ -152,6 +152,12 @@ impl<'a> AvPairs<'a> {
             .is_some_and(|value| u32::from_le_bytes(*value) & FLAG_MIC != 0)
     }
 
+    /// Returns the service principal name that the client meant to authenticate to.
+    pub(crate) fn target_name(&self) -> Option<String> {
+        let units = self.get(TARGET_NAME)?.as_chunks::<2>().0.iter();
+        Some(String::from_utf16_lossy(&Vec::from_iter(units.map(|it| u16::from_le_bytes(*it)))))
+    }
+
     /// Returns the MD5 hash of the client's channel bindings. An all-zero value means that there
     /// are none.
     pub(crate) fn channel_bindings(&self) -> Option<&'a [u8]> {

@@ -26,6 +26,9 @@ pub(crate) struct NtlmPolicy {
     pub(crate) end_point: Option<Vec<u8>>,
     /// Whether a client without channel binding is rejected.
     pub(crate) require_binding: bool,
+    /// The beginnings of the service classes that a client without channel binding may name as its
+    /// target, in lower case. If there are none, it may name any.
+    pub(crate) unbound_targets: &'static [&'static str],
     /// The maximum clock skew of the timestamp in a response.
     pub(crate) max_skew: Duration,
 }
@@ -33,7 +36,12 @@ pub(crate) struct NtlmPolicy {
 impl NtlmPolicy {
     /// Returns a policy without requirements, for fuzzing.
     pub(crate) const fn lenient() -> Self {
-        Self { end_point: None, require_binding: false, max_skew: Duration::MAX }
+        Self {
+            end_point: None,
+            require_binding: false,
+            unbound_targets: &[],
+            max_skew: Duration::MAX,
+        }
     }
 }
 
@@ -183,8 +191,20 @@ fn check_binding(pairs: &AvPairs<'_>, policy: &NtlmPolicy) -> Result<(), AuthErr
         // connection does not terminate at this server.
         (Some(_), None) => Err(AuthError::ChannelBinding),
         (None, _) if policy.require_binding => Err(AuthError::Ntlm(NtlmError::NoChannelBinding)),
-        (None, _) => Ok(()),
+        (None, _) => check_target(pairs, policy.unbound_targets),
     }
+}
+
+/// Rejects a response that its client computed for another kind of service, such as a file server.
+/// Windows names the target in the signed part of the response, so a relay cannot change it.
+fn check_target(pairs: &AvPairs<'_>, allowed: &[&str]) -> Result<(), AuthError> {
+    let target = pairs.target_name().unwrap_or_default().to_lowercase();
+    let Some((class, _)) = target.split_once('/') else { return Ok(()) };
+    if allowed.is_empty() || allowed.iter().any(|start| class.starts_with(start)) {
+        return Ok(());
+    }
+    let text = format!("the response is for the service {}", crate::error::escaped(&target));
+    Err(AuthError::Ntlm(NtlmError::Altered(text)))
 }
 
 /// A response that matches its challenge but has not been verified against the password.

@@ -6,7 +6,9 @@ use posthouse_directory::{Account, AccountOrigin, SourceSpec};
 use posthouse_sources::SourceOptions;
 use tokio::sync::Semaphore;
 
-use super::{ControllerPool, EntryCache, verify_error::VerifyError};
+use super::{
+    ControllerPool, EntryCache, expiry_warnings::ExpiryWarnings, verify_error::VerifyError,
+};
 use crate::{blocking_pool::BlockingPool, context::AuthContext, verify::keytab::KeytabStore};
 
 pub(crate) struct ExternalDirectories {
@@ -14,6 +16,7 @@ pub(crate) struct ExternalDirectories {
     pub(crate) controllers: Arc<ControllerPool>,
     /// Cached information about directory entries.
     pub(super) entry_cache: EntryCache,
+    pub(crate) expiry_warnings: ExpiryWarnings,
     /// The keytab, for verifying passwords with Kerberos.
     pub(super) keytabs: Arc<KeytabStore>,
     /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
@@ -31,7 +34,8 @@ impl ExternalDirectories {
     ) -> Self {
         let (controllers, entry_cache, diagnosis_permit) =
             (Arc::default(), EntryCache::default(), Semaphore::new(1));
-        Self { ctx, controllers, entry_cache, keytabs, kdc_pool, diagnosis_permit }
+        let expiry_warnings = ExpiryWarnings::default();
+        Self { ctx, controllers, entry_cache, expiry_warnings, keytabs, kdc_pool, diagnosis_permit }
     }
 }
 

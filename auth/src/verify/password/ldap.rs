@@ -20,6 +20,13 @@ use super::{
 /// seconds that a login may take, to leave time for checking the cached verifier.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(4);
 
+/// What a successful bind has revealed.
+pub(super) struct Bound {
+    pub(super) own_entry: Option<SearchEntry>,
+    /// The time until the password expires, if the server has warned of it.
+    pub(super) expires_in: Option<Duration>,
+}
+
 /// Tries the controllers until one has checked the password, and then reads the user's own entry.
 /// Returns [`VerifyError::Unreachable`] if none received it before the deadline, and
 /// [`VerifyError::NoResponse`] if one did but did not respond.
@@ -29,7 +36,7 @@ pub(super) async fn bind(
     entry: &UserEntry,
     password: &str,
     deadline: Instant,
-) -> Result<Option<SearchEntry>, VerifyError> {
+) -> Result<Bound, VerifyError> {
     let attempt = |connection: UnboundConnection| async move {
         let Some(mut ldap) = connection.over_tls() else {
             return Attempt::Final(Err(VerifyError::misconfigured("a simple bind needs TLS")));
@@ -39,7 +46,10 @@ pub(super) async fn bind(
                 Attempt::Failed(VerifyError::Unreachable(format!("LDAP result code {}", result.rc)))
             }
             Ok(result) => Attempt::Final(match check_bind_result(source.kind, &result) {
-                Ok(()) => Ok(entry.read(&mut ldap).await),
+                Ok(()) => Ok(Bound {
+                    own_entry: entry.read(&mut ldap).await,
+                    expires_in: ppolicy::parse_warning(&result.ctrls),
+                }),
                 Err(reason) => Err(VerifyError::Rejected(reason)),
             }),
             Err(error) => Attempt::Failed(VerifyError::NoResponse(error.to_string())),

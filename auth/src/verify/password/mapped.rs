@@ -36,7 +36,8 @@ pub(crate) async fn verify(
     let entry = lookup::user_entry(directories, &source, account)?;
     let (pool, sent) = (&directories.controllers, password.as_sent());
     let refused = match ldap::bind(pool, &source, &entry, sent, deadline).await {
-        Ok(own_entry) => {
+        Ok(ldap::Bound { own_entry, expires_in }) => {
+            directories.expiry_warnings.record(&directories.ctx, account.id, expires_in);
             let seen = (&entry, own_entry.as_ref());
             return lookup::confirm_identity(directories, &source, account, seen, deadline).await;
         }

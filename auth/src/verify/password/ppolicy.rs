@@ -1,5 +1,7 @@
-//! The LDAP password policy control, in which a server reports why it rejected a password
-//! (draft-behera-ldap-password-policy §6). OpenLDAP gives the cause nowhere else.
+//! The LDAP password policy control, in which a server reports why it rejected a password or
+//! when it expires (draft-behera-ldap-password-policy §6). OpenLDAP gives the cause nowhere else.
+
+use std::time::Duration;
 
 use ldap3::controls::{Control, RawControl};
 
@@ -9,6 +11,9 @@ use crate::AuthError;
 const OID: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
 /// The tag of `error [1] ENUMERATED`.
 const ERROR_TAG: u8 = 0x81;
+/// The tags of `warning [0] CHOICE` and of its `timeBeforeExpiration [0] INTEGER`.
+const WARNING_TAG: u8 = 0xa0;
+const EXPIRATION_TAG: u8 = 0x80;
 
 /// Returns the request control. It is not critical, so servers that do not support it ignore it.
 pub(super) fn request() -> RawControl {
@@ -17,25 +22,36 @@ pub(super) fn request() -> RawControl {
 
 /// Returns the error reported in the response control, if any.
 pub(super) fn parse_response(controls: &[Control]) -> Option<AuthError> {
-    let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == OID)?;
-    match error(raw.val.as_deref()?)? {
+    let &[error] = field(controls, ERROR_TAG)? else { return None };
+    match error {
         0 | 2 => Some(AuthError::PasswordExpired),
         1 => Some(AuthError::LockedOut("in the directory".to_owned())),
         _ => None,
     }
 }
 
-/// Extracts `error` from `SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }`.
+/// Returns the time until the password expires, if the server warns of it.
+pub(super) fn parse_warning(controls: &[Control]) -> Option<Duration> {
+    let [EXPIRATION_TAG, length @ 1..=4, seconds @ ..] = field(controls, WARNING_TAG)? else {
+        return None;
+    };
+    let value = || seconds.iter().fold(0, |value, byte| (value << 8) | u64::from(*byte));
+    (seconds.len() == usize::from(*length)).then(|| Duration::from_secs(value()))
+}
+
+/// Extracts a field from `SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }`.
 /// All lengths are in short form.
-fn error(value: &[u8]) -> Option<u8> {
+fn field(controls: &[Control], wanted: u8) -> Option<&[u8]> {
+    let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == OID)?;
+    let value = raw.val.as_deref()?;
     let (&[0x30, length], mut rest) = value.split_first_chunk::<2>()? else { return None };
     if usize::from(length) != rest.len() {
         return None;
     }
     while let Some((&[tag, length], after)) = rest.split_first_chunk::<2>() {
         let (content, next) = after.split_at_checked(usize::from(length))?;
-        if tag == ERROR_TAG {
-            return content.first().copied().filter(|_| content.len() == 1);
+        if tag == wanted {
+            return Some(content);
         }
         rest = next;
     }
@@ -45,6 +61,22 @@ fn error(value: &[u8]) -> Option<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn warning_gives_the_seconds_until_the_expiry() {
+        for (value, want) in [
+            (&[0x30, 5, 0xa0, 3, 0x80, 1, 5][..], Some(5)),
+            (&[0x30, 7, 0xa0, 5, 0x80, 3, 1, 0x51, 0x80], Some(86_400)),
+            // This warning counts the remaining grace logins.
+            (&[0x30, 5, 0xa0, 3, 0x81, 1, 5], None),
+            (&[0x30, 5, 0xa0, 3, 0x80, 2, 5], None),
+            (&[0x30, 4, 0xa0, 2, 0x80, 0], None),
+            (&[0x30, 3, 0x81, 1, 0], None),
+        ] {
+            let raw = RawControl { ctype: OID.into(), crit: false, val: Some(value.to_vec()) };
+            assert_eq!(parse_warning(&[Control(None, raw)]), want.map(Duration::from_secs));
+        }
+    }
 
     #[test]
     fn policy_error_is_parsed_and_malformed_value_ignored() {

@@ -107,7 +107,7 @@ pub(crate) fn expiry(entry: &LdapEntry, rules: &[&str]) -> Option<Timestamp> {
 }
 
 /// Converts an accountExpires value. Both 0 and the maximum value mean never.
-fn filetime_to_millis(value: i64) -> Option<u64> {
+pub(crate) fn filetime_to_millis(value: i64) -> Option<u64> {
     if value == 0 || value == i64::MAX {
         return None;
     }

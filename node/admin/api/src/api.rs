@@ -63,6 +63,7 @@ mod oidc_login;
 mod oidc_provider;
 mod outlook;
 mod passkeys;
+mod password_expiry;
 mod performance;
 mod photos;
 mod procedures;

@@ -2,6 +2,7 @@
 //! the organisation's address book on an iPhone, iPad or Mac.
 
 mod exchange;
+mod kerberos;
 mod plist;
 mod sign;
 
@@ -11,7 +12,10 @@ use rustls_pki_types::CertificateDer;
 use uuid::Builder;
 
 use self::plist::Dict;
-pub use self::sign::{SignError, sign};
+pub use self::{
+    kerberos::KerberosProfile,
+    sign::{SignError, sign},
+};
 
 /// The media type that makes devices offer to install a profile, whether it is signed or not.
 pub const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
@@ -91,7 +95,8 @@ impl AppleProfile<'_> {
             .data("PayloadContent", ca)
     }
 
-    /// Returns the mail account. Its payload has no value that selects Kerberos.
+    /// Returns the mail account. Its payload has no value that selects Kerberos, and a device
+    /// rejects a profile with an unknown one.
     fn mail(&self) -> Dict {
         self.payload("com.apple.mail.managed", "mail", "Mail", "Sets up mail.")
             .text("EmailAccountDescription", self.address)
@@ -172,11 +177,15 @@ impl AppleProfile<'_> {
     /// Returns a deterministic UUID, so that a newer profile updates the accounts instead of adding
     /// duplicates.
     fn uuid(&self, part: &str) -> String {
-        let text = [self.domain, self.address, part].join("\n").to_lowercase();
-        let hash = digest(&SHA256, text.as_bytes());
-        let bytes = hash.as_ref().first_chunk().copied().unwrap_or_default();
-        Builder::from_custom_bytes(bytes).into_uuid().to_string().to_uppercase()
+        stable_uuid(&[self.domain, self.address, part])
     }
+}
+
+/// Returns the same UUID for the same names, regardless of their case.
+fn stable_uuid(names: &[&str]) -> String {
+    let hash = digest(&SHA256, names.join("\n").to_lowercase().as_bytes());
+    let bytes = hash.as_ref().first_chunk().copied().unwrap_or_default();
+    Builder::from_custom_bytes(bytes).into_uuid().to_string().to_uppercase()
 }
 
 #[cfg(test)]
@@ -296,6 +305,25 @@ mod tests {
         }
         let at = ("Configuration".to_owned(), "PayloadIdentifier".to_owned());
         assert_eq!(read(&plist)[&at], read(&PROFILE.plist())[&at]);
+    }
+
+    #[test]
+    fn kerberos_profile_selects_the_built_in_extension_for_the_servers_hosts() {
+        let hosts = ["mail.example.test".to_owned()];
+        let plist = KerberosProfile { realm: "AD.EXAMPLE.TEST", hosts: &hosts }.plist();
+        for (key, values) in [
+            ("PayloadType", &["Configuration", "com.apple.extensiblesso"][..]),
+            ("ExtensionIdentifier", &["com.apple.AppSSOKerberos.KerberosExtension"]),
+            ("TeamIdentifier", &["apple"]),
+            ("Type", &["Credential"]),
+            ("Realm", &["AD.EXAMPLE.TEST"]),
+            ("Hosts", &["mail.example.test"]),
+            ("AD.EXAMPLE.TEST", &["mail.example.test"]),
+        ] {
+            assert_eq!(all(&plist, key), values, "{key}");
+        }
+        let uuids = all(&plist, "PayloadUUID");
+        assert_ne!(uuids[0], uuids[1]);
     }
 
     #[test]

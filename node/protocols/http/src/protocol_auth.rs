@@ -58,14 +58,14 @@ impl ProtocolAuth {
     /// router, without an identity, because a lost phone must receive its wipe.
     async fn reject(
         &self,
-        token: &str,
+        (peer, token): (&Peer, &str),
         reason: &AuthError,
         mut request: Request,
         next: Next,
     ) -> Response {
         if self.service == Service::ActiveSync
             && request.method() == Method::POST
-            && let Some(user) = self.named_user(token)
+            && let Some(user) = self.named_user(peer, token)
         {
             request.extensions_mut().remove::<Identity>();
             request.extensions_mut().insert(user);
@@ -77,11 +77,13 @@ impl ProtocolAuth {
         self.rejection(reason)
     }
 
-    fn named_user(&self, token: &str) -> Option<UnverifiedUser> {
+    fn named_user(&self, peer: &Peer, token: &str) -> Option<UnverifiedUser> {
         let credentials = login::decode_credentials(token);
         let (name, _) = credentials.split_once(':')?;
         let login = without_domain(name, |name| self.directory.user_by_login(name).is_some());
-        Some(UnverifiedUser(self.directory.user_by_login(login.as_deref().unwrap_or(name))?.id))
+        let origin = peer.origin_for(self.service);
+        let login = self.auth.qualify_name(login.as_deref().unwrap_or(name), &origin);
+        Some(UnverifiedUser(self.directory.user_by_login(&login)?.id))
     }
 
     fn rejection(&self, reason: &AuthError) -> Response {
@@ -123,7 +125,7 @@ async fn authenticate(
         // The future is large, and boxing frees it before a long poll starts.
         match Box::pin(protocol.verify(&peer, &token)).await {
             Ok(identity) => request.extensions_mut().insert(identity),
-            Err(reason) => return protocol.reject(&token, &reason, request, next).await,
+            Err(reason) => return protocol.reject((&peer, &token), &reason, request, next).await,
         };
     }
     let Some(identity) = request.extensions().get::<Identity>() else {

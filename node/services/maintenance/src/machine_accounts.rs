@@ -29,6 +29,10 @@ pub(super) async fn run(parts: NodeState) {
         let is_leader = Leadership::Elected.is_held(&parts.directory, parts.node);
         if is_leader {
             membership.maintain().await;
+            if let Err(error) = parts.auth.unlink_disabled_accounts().await {
+                tracing::warn!(target: "warning", %error,
+                    "cannot unlink disabled users from the identity provider");
+            }
         }
         if since_check >= CHECK_INTERVAL {
             since_check = Duration::ZERO;

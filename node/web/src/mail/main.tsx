@@ -19,6 +19,7 @@ import { router } from "./routes";
 import { connect } from "./shell/connection";
 
 const ListLink = lazy(() => import("./list-link"));
+const PasswordReminder = lazy(() => import("./password-reminder"));
 const QuarantineLink = lazy(() => import("./quarantine-link"));
 const SignOn = lazy(() => import("./sign-on"));
 const TwoFactorReminder = lazy(() => import("./two-factor-reminder"));
@@ -34,6 +35,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
           {location.pathname === "/quarantine-link" ? <Suspense><QuarantineLink /></Suspense>
             : location.pathname === "/list-link" ? <Suspense><ListLink /></Suspense>
             : start.session ? <RouterProvider router={router} /> : <Suspense><SignOn /></Suspense>}
+          {start.session && <Suspense><PasswordReminder /></Suspense>}
           {start.session?.two_factor_due && <Suspense><TwoFactorReminder /></Suspense>}
         </QueryClientProvider>
       </MantineProvider>

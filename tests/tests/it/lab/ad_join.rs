@@ -12,11 +12,11 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
-    clients::{output_to_string, wait_for, wait_for_mapped_user},
+    clients::{curl_gssapi_login, output_to_string, wait_for, wait_for_mapped_user},
     cluster::TestCluster,
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
-    sasl::{Kerberos, KerberosOptions, SaslClient},
+    sasl::{Kerberos, KerberosOptions, SaslClient, TlsClientConfig, try_managesieve_login},
     wire::{Imap, LineStream},
 };
 use serde_json::{Value, json};
@@ -26,7 +26,6 @@ use super::transports::{run_both, trust_answer};
 
 const HOST: &str = "mail.example.test";
 const CLIENT_HOST: &str = "post.example.test";
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node(options: NodeOptions) -> Result<TestNode> {
     TestNode::with(NodeOptions { listen: Some("standard"), ..options })
@@ -84,48 +83,22 @@ async fn gssapi_login(ccache: &str) -> Result<()> {
 }
 
 async fn gssapi_login_at(host: &str, port: u16, ccache: &str) -> Result<()> {
-    use std::process::Stdio;
-    use tokio::io::AsyncWriteExt;
-    let mut imtest = Command::new("/usr/lib/cyrus/bin/imtest");
-    let port = port.to_string();
-    imtest.args(["-l", "0", "-p", &port, "-m", "GSSAPI", "-u", "alice", "-a", "alice", host]);
-    imtest.env("KRB5CCNAME", ccache).kill_on_drop(true);
-    imtest.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = imtest.spawn()?;
-    let mut stdin = child.stdin.take().context("no stdin")?;
-    stdin.write_all(b". LOGOUT\r\n").await?;
-    drop(stdin);
-    let output = tokio::time::timeout(TIMEOUT, child.wait_with_output()).await??;
-    ensure!(output_to_string(&output).contains("Authenticated."), "{}", output_to_string(&output));
-    Ok(())
+    let (mut curl, server) = (Command::new("curl"), format!("{host}:{port}"));
+    curl_gssapi_login(curl.env("KRB5CCNAME", ccache), &server, "alice@AD.EXAMPLE.TEST").await
 }
 
 /// Logs in to ManageSieve with a ticket for `service`.
 fn managesieve_login(node: &TestNode, service: &str, ccache: &str) -> Result<()> {
-    let mut client = Kerberos::new(&KerberosOptions {
+    let options = KerberosOptions {
         ccache: ccache.to_owned(),
         spnego: false,
         service: format!("{service}@{HOST}"),
         binding: None,
         sasl: Some(String::new()),
-    })?;
-    let literal = |token: Vec<u8>| {
-        let text = STANDARD.encode(token);
-        format!("{{{}+}}\r\n{text}\r\n", text.len())
     };
-    let mut lines = LineStream::plain(node.port("sieve"))?;
-    while !lines.line()?.starts_with("OK") {}
-    let token = client.initial_response()?.context("no token")?;
-    lines.send(format!("AUTHENTICATE \"GSSAPI\" {}", literal(token)).as_bytes())?;
-    loop {
-        let line = lines.line()?;
-        if line.starts_with("OK") {
-            return Ok(());
-        }
-        ensure!(line.starts_with('"'), "{service}: {line}");
-        let response = client.respond(&STANDARD.decode(line.trim_matches('"'))?)?;
-        lines.send(literal(response).as_bytes())?;
-    }
+    let tls = TlsClientConfig::new(&node.ca(), None)?;
+    try_managesieve_login(node, &tls, "GSSAPI", &|_| Ok(Box::new(Kerberos::new(&options)?)))?
+        .map_err(|reply| anyhow::anyhow!("{service}: {reply}"))
 }
 
 /// Obtains an IMAP service ticket in a separate credential cache. Returns the cache and the
@@ -759,7 +732,7 @@ fn removing_a_node_invalidates_its_domain_credentials() {
             "these are the keys of the account"
         );
 
-        // Removing a node rotates the machine password automatically, without affecting users.
+        // A forced removal rotates the machine password and revokes the keys that the node had.
         cluster.kill(3)?;
         cluster.node(1).json(["cluster", "remove", "3", "--force", "--yes"])?;
         let changed = async || {
@@ -768,13 +741,14 @@ fn removing_a_node_invalidates_its_domain_credentials() {
         };
         wait_for("another password", changed).await.with_context(|| cluster.logs())?;
         ensure!(!keys_authenticate_machine(&lab, &stolen).await?, "the domain takes the old keys");
-        gssapi_login_at(&host, at_first, &before).await.context("a ticket from before")?;
+        let revoked = gssapi_login_at(&host, at_first, &before).await.is_err();
+        ensure!(revoked, "a ticket for the removed node's keys is accepted");
+        ensure!(cluster.logs().contains("the vault key was rotated"), "{}", cluster.logs());
         for number in [1, 2] {
             gssapi_login_to_node(&lab, &cluster, number).await?;
         }
 
-        // The old keys could still be used to forge tickets for these nodes, until `--now` discards
-        // them.
+        // `--now` revokes the keys without a removal.
         let (between, _) = ticket_for(&lab, &host, "between").await?;
         cluster.node(2).json(["directory", "rotate-key", "--now"])?;
         for (ticket, what) in [(&before, "before"), (&between, "between")] {

@@ -7,7 +7,7 @@ use std::process::Output;
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    clients::{output_to_string, run_with_input, wait_for_mapped_user},
+    clients::{curl_gssapi_login, output_to_string, run_with_input, wait_for_mapped_user},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
     wire::Imap,
@@ -139,12 +139,8 @@ fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
 /// Logs in to IMAP with a Kerberos ticket.
 async fn gssapi_login(lab: &AdLab) -> Result<()> {
     let ccache = lab.kinit("alice").await?;
-    let mut imtest = lab.exec("mail", "/usr/lib/cyrus/bin/imtest");
-    imtest.args(["-l", "0", "-p", "143", "-m", "GSSAPI", "-u", "alice", "-a", "alice"]);
-    imtest.arg(&lab.mail_host).env("KRB5CCNAME", ccache);
-    let output_text = run_with_input(&mut imtest, ". LOGOUT\r\n").await?;
-    ensure!(output_text.contains("Authenticated."), "{output_text}");
-    Ok(())
+    let (mut curl, principal) = (lab.exec("mail", "curl"), format!("alice@{}", lab.realm));
+    curl_gssapi_login(curl.env("KRB5CCNAME", ccache), &lab.mail_host, &principal).await
 }
 
 /// Creates a keytab as `ktpass` does, with AES-256 keys and this salt.

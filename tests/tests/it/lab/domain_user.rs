@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
     auth_fixture::{GssClient, python},
-    clients::{DirectoryUser, run_with_input, wait_for, wait_for_mapped_user},
+    clients::{DirectoryUser, curl_gssapi_login, run_with_input, wait_for, wait_for_mapped_user},
     directory_checks::{SoftAssertions, imap_login, last_failure_code, recipients},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
@@ -112,10 +112,8 @@ fn clock_skew_is_reported_as_the_cause() {
         let node = node(&lab, options)?;
         wait_for_mapped_user(&node, "alice").await?;
         let ccache = lab.kinit("alice").await?;
-        let mut imtest = Command::new("/usr/lib/cyrus/bin/imtest");
-        imtest.env("KRB5CCNAME", ccache).args(["-m", "GSSAPI", "-u", "alice", "-a", "alice", HOST]);
-        let printed = run_with_input(&mut imtest, ". LOGOUT\r\n").await?;
-        ensure!(!printed.contains("Authenticated."), "{printed}");
+        let (mut curl, alice) = (Command::new("curl"), format!("alice@{}", lab.realm));
+        ensure!(curl_gssapi_login(curl.env("KRB5CCNAME", ccache), HOST, &alice).await.is_err());
         let explained = explanation(&node, "last").await?;
         ensure!(explained.to_lowercase().contains("clock"), "{explained}");
         Ok(())

@@ -194,6 +194,7 @@ impl MechanismFixture {
             ("auth.scram_plus", "true"),
             ("auth.ntlm.networks", "127.0.0.0/8"),
             ("auth.ntlm.local_hashes", "true"),
+            ("auth.ntlm.mail_require_channel_binding", "true"),
             ("auth.certificates.ask", "true"),
             ("auth.certificates.authorities", &trusted_cas),
             // This test causes many failed logins.

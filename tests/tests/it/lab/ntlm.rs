@@ -190,6 +190,7 @@ impl NtlmFixture {
         let (name, password) =
             ("smartcard".to_owned(), self.lab.account("smartcard").password.clone());
         self.lab.admin(&[AdminOp::SetPassword { name, password }]).await?;
+        self.set("auth.ntlm.mail_require_channel_binding", "true").await?;
         let mut public = std::collections::BTreeSet::new();
         for (account, password, extra_args, cause) in [
             ("alice", "Wrong-Pass-2026", &[][..], "password is incorrect"),
@@ -269,6 +270,8 @@ impl NtlmFixture {
         let curl = Curl { node: &self.node, ccache: "", options: &["--ntlm", "-u", &alice] };
         curl.check_dav("ntlm").await?;
         curl.check_jmap().await?;
+        self.set("auth.ntlm.require_channel_binding", "true").await?;
+        self.set("auth.ntlm.mail_require_channel_binding", "false").await?;
         let inbox = format!("imaps://{HOST}/INBOX");
         let submission = format!("smtps://{HOST}/");
         let printed = self.curl(&["--login-options", "AUTH=NTLM", &inbox], &alice).await?;
@@ -300,7 +303,11 @@ impl NtlmFixture {
             "{}",
             self.explain_last_failure()?
         );
-        self.set("auth.ntlm.require_channel_binding", "true").await
+        let by_address = alice.replace("EXAMPLE\\alice", "alice@example.test");
+        self.curl(&["--login-options", "AUTH=NTLM", &inbox], &by_address).await?;
+        let explained = self.explain_last_failure()?;
+        ensure!(explained.contains("only if it is also the UPN"), "{explained}");
+        Ok(())
     }
 
     /// Checks that a local user can log in once an NT hash is stored, and only while the setting is

@@ -250,7 +250,7 @@ async fn rejected_ticket_code(
     let output = python.env("KRB5CCNAME", ccache).env("KRB5_CONFIG", krb5_conf).output().await?;
     let output_text = output_to_string(&output);
     ensure!(!output.stdout.is_empty(), "no ticket: {output_text}");
-    let mut imap = LineStream::plain(node.port("imap"))?;
+    let mut imap = LineStream::tls(node.port("imaps"), &node.ca())?;
     imap.line()?;
     let token = output_text.lines().next().unwrap_or_default();
     imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;

@@ -49,7 +49,7 @@ impl TicketClient {
 /// Presents a token to a node over IMAP. Returns the failure reason that the administrator sees,
 /// and the response time.
 fn present_token(node: &TestNode, token: &str) -> Result<(String, Duration)> {
-    let mut imap = LineStream::plain(node.port("imap"))?;
+    let mut imap = LineStream::tls(node.port("imaps"), &node.ca())?;
     imap.line()?;
     let began = Instant::now();
     imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;

@@ -261,12 +261,15 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     ensure!(printed.contains(".dot of 0"), "curl: {printed}\n{}", node.log());
     for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
         let mut pop3test = client_command(&node, "/usr/lib/cyrus/bin/pop3test");
-        // As with imtest, the connection is cleartext and has no SASL security layer. See
-        // `DirectoryUser::run_cyrus_client` for the reasons.
+        // A valid ticket is refused without TLS.
         pop3test.env("KRB5CCNAME", ccache);
         pop3test.args(["-l", "0", "-m", mechanism, "-u", "alice", "-a", "alice", HOST]);
         let printed = text(&run(&mut pop3test, "QUIT\r\n")?);
-        ensure!(printed.contains("Authenticated."), "{mechanism}: {printed}\n{}", node.log());
+        ensure!(
+            printed.contains("Authentication failed"),
+            "{mechanism}: {printed}\n{}",
+            node.log()
+        );
     }
     let maildir = maildir(&node, "mail")?;
     let rc = format!(

@@ -32,6 +32,8 @@ pub(crate) struct TestClient {
     pub(crate) flags: NegotiateFlags,
     /// MsvAvChannelBindings.
     pub(crate) binding: Option<[u8; 16]>,
+    /// MsvAvTargetName.
+    pub(crate) target: Option<&'static str>,
     pub(crate) mic: MicMode,
     /// The FILETIME to send.
     pub(crate) time: Option<u64>,
@@ -77,6 +79,7 @@ impl TestClient {
             password: password.to_owned(),
             flags,
             binding: None,
+            target: None,
             mic: MicMode::Valid,
             time: None,
             negotiate,
@@ -87,7 +90,8 @@ impl TestClient {
     pub(crate) fn response(&self, parsed: &ParsedChallenge) -> (Vec<u8>, Key) {
         let announced = if self.mic == MicMode::Unannounced { 0u32 } else { 2 };
         let announced = announced.to_le_bytes();
-        let mut pairs: Vec<(u16, &[u8])> = Vec::new();
+        let target = self.target.map(super::super::text::utf16);
+        let mut pairs: Vec<(u16, &[u8])> = Vec::from_iter(target.as_deref().map(|it| (9, it)));
         if self.mic != MicMode::Unannounced {
             pairs.push((6, &announced));
         }

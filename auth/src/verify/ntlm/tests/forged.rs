@@ -50,6 +50,7 @@ async fn setup() -> (Arc<MemoryDirectory>, Authenticator, tempfile::TempDir) {
     let fake = MemoryDirectory::new();
     fake.set(key::NTLM_LOCAL_HASHES, 1);
     fake.set(key::NTLM_REQUIRE_BINDING, 1);
+    fake.set(key::NTLM_MAIL_REQUIRE_BINDING, 1);
     fake.set(key::NTLM_MAX_SKEW, 1800);
     fake.texts.lock().insert(key::NTLM_NETWORKS, "192.0.2.0/24".to_owned());
     let (auth, folder) = authenticator(fake.clone()).await;
@@ -99,7 +100,7 @@ pub(super) async fn login(auth: &Authenticator, client: &TestClient) -> Result<S
 
 #[tokio::test]
 async fn local_user_authenticates_with_all_client_variants() {
-    let (fake, auth, _folder) = setup().await;
+    let (_fake, auth, _folder) = setup().await;
     let without = |flags: NegotiateFlags| NegotiateFlags(anna().flags.0 & !flags.0);
     for (what, client) in [
         ("all of it", anna()),
@@ -118,9 +119,30 @@ async fn local_user_authenticates_with_all_client_variants() {
         TestClient { flags: without(NegotiateFlags::UNICODE), mic: MicMode::Unannounced, ..anna() };
     plain.negotiate[12..16].copy_from_slice(&0x0008_8206u32.to_le_bytes());
     assert_eq!(login(&auth, &plain).await.as_deref(), Ok("anna"));
-    fake.set(key::NTLM_REQUIRE_BINDING, 0);
-    let unbound = TestClient { binding: None, ..anna() };
-    assert_eq!(login(&auth, &unbound).await.as_deref(), Ok("anna"));
+}
+
+#[tokio::test]
+async fn channel_binding_is_required_separately_for_http_and_mail() {
+    let (fake, auth, _folder) = setup().await;
+    let (mail, http) = (key::NTLM_MAIL_REQUIRE_BINDING, key::NTLM_REQUIRE_BINDING);
+    for (off, service, target, expected) in [
+        (mail, Service::Imap, None, Ok(())),
+        (mail, Service::Imap, Some("mail.example.test"), Ok(())),
+        (mail, Service::Pop3, Some("POP3/mail.example.test"), Ok(())),
+        (mail, Service::Submission, Some("SMTPSVC/mail.example.test"), Ok(())),
+        (mail, Service::Imap, Some("cifs/files.example.test"), Err("ntlm_altered")),
+        (mail, Service::Imap, Some("HTTP/mail.example.test"), Err("ntlm_altered")),
+        (mail, Service::Ews, None, Err("no_channel_binding")),
+        (http, Service::Ews, Some("HTTP/mail.example.test"), Ok(())),
+        (http, Service::Imap, None, Err("no_channel_binding")),
+    ] {
+        [mail, http].into_iter().for_each(|name| fake.set(name, (name != off).into()));
+        let client = TestClient { binding: None, target, ..anna() };
+        let respond = |challenge: &[u8]| client.authenticate(challenge).message;
+        let result = exchange(&auth, tls_origin(service), &client, respond).await;
+        let result = result.map(drop).map_err(|error| error.label());
+        assert_eq!(result, expected, "{off} {service:?} {target:?}");
+    }
 }
 
 #[tokio::test]

@@ -10,9 +10,12 @@ use axum::{
 use posthouse_api_macros::operation;
 use posthouse_certificates::admin::internal_ca;
 use posthouse_directory::{Account, key};
-use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
+use posthouse_http::profile::{
+    AppleProfile, CONTENT_TYPE, KerberosProfile, Ports, SignError, sign,
+};
 use posthouse_mime::utc;
 
+use super::domain_join::open_membership;
 use crate::{Caller, HttpContext, Problem};
 
 /// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
@@ -59,6 +62,26 @@ async fn apple_ews_profile(
             .remedy("Ask your administrator to enable Exchange Web Services."));
     }
     signed_profile(&context, &caller, &headers, |profile| profile.ews_plist())
+}
+
+/// Returns an unsigned configuration profile for a device management server, with which Macs, iPhones
+/// and iPads use Kerberos for this cluster's web services. It has the realm of the first joined Active
+/// Directory domain. The status is 404 if none is joined.
+#[operation(GET "/keytab/apple-profile", Read, tag = "kerberos",
+    responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
+async fn apple_kerberos_profile(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Response, Problem> {
+    let joined = open_membership(&context).machine_accounts().into_iter().map(|it| it.machine);
+    let machine = joined.min_by_key(|machine| machine.joined).ok_or_else(|| {
+        Problem::not_found("machine account").remedy("Join an Active Directory domain first.")
+    })?;
+    let headers = [
+        (header::CONTENT_TYPE, CONTENT_TYPE),
+        (header::CONTENT_DISPOSITION, "attachment; filename=\"posthouse-kerberos.mobileconfig\""),
+    ];
+    let plist = KerberosProfile { realm: &machine.realm(), hosts: &machine.hosts }.plist();
+    Ok((headers, plist).into_response())
 }
 
 /// Returns the caller's account and its primary address.

@@ -7,14 +7,25 @@ const PROLOGUE: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <!DOCTYPE plist PUBLIC \"-//Apple//DTD PLIST 1.0//EN\" \"http://www.apple.com/DTDs/PropertyList-1.0.dtd\">\n\
     <plist version=\"1.0\">\n";
 
-/// A dictionary whose entries are already serialised. Keys are trusted constants, while values can
-/// be arbitrary text.
+/// A dictionary whose entries are already serialised.
 #[derive(Default)]
 pub(crate) struct Dict(String);
 
 impl Dict {
     pub(crate) fn text(self, key: &str, text: &str) -> Self {
         self.entry(key, &format!("<string>{}</string>", escape_xml(text)))
+    }
+
+    pub(crate) fn texts(self, key: &str, texts: &[String]) -> Self {
+        let string = |text: &String| format!("<string>{}</string>\n", escape_xml(text));
+        self.entry(
+            key,
+            &format!("<array>\n{}</array>", texts.iter().map(string).collect::<String>()),
+        )
+    }
+
+    pub(crate) fn dict(self, key: &str, dict: Self) -> Self {
+        self.entry(key, &dict.element())
     }
 
     pub(crate) fn number(self, key: &str, number: u16) -> Self {
@@ -40,7 +51,7 @@ impl Dict {
     }
 
     fn entry(mut self, key: &str, value: &str) -> Self {
-        self.0.push_str(&format!("<key>{key}</key>\n{value}\n"));
+        self.0.push_str(&format!("<key>{}</key>\n{value}\n", escape_xml(key)));
         self
     }
 

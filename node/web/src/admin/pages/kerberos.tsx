@@ -10,6 +10,7 @@ import { WithElements } from "../parts/with-elements";
 
 export function KerberosPage() {
   const keytab = useQuery({ queryKey: ["keytab"], queryFn: () => api("get", "/keytab") });
+  const members = useQuery({ queryKey: ["directories"], queryFn: () => api("get", "/directories") });
   const queries = useQueryClient();
   const rights = useRights();
   const host = useSession().data?.client_host ?? "mail.example.com";
@@ -38,6 +39,15 @@ export function KerberosPage() {
           )
         }
       </Loaded>
+      {!!members.data?.length && (
+        <Paper withBorder p="md">
+          <Stack gap="xs">
+            <Title order={2} size="h4">{t("Single sign-on for Apple devices")}</Title>
+            <Text>{t("This profile makes Macs, iPhones and iPads use Kerberos for the web services of this server. Distribute it with your device management (MDM); users cannot install it themselves.")}</Text>
+            <Group><Button component="a" href="/api/v1/keytab/apple-profile" variant="default">{t("Download the Kerberos profile")}</Button></Group>
+          </Stack>
+        </Paper>
+      )}
       <Paper withBorder p="md">
         <Stack gap="xs">
           <Title order={2} size="h4">{t("Creating a keytab")}</Title>

@@ -192,7 +192,6 @@ export const SECTIONS: Section[] = [
     "directory.machine_key_overlap_hours": [t("Grace period for the previous key"), t("Tickets issued for the previous key are accepted for this time after a rotation.")],
   } },
   { at: "/kerberos", title: t("Tickets"), settings: {
-    "auth.kerberos.require_tls": [t("Require TLS"), t("Without TLS, an attacker who can modify the traffic can take over a session that was authenticated with a ticket.")],
     "auth.kerberos.automatic_networks": [t("Networks with automatic single sign-on"), t("Webmail tries single sign-on automatically only from these networks. Users elsewhere can start it with a button.")],
     "auth.kerberos.rc4": [t("Allow RC4 encryption"), t("RC4 is weak. Allow it only for a directory that does not yet support stronger encryption.")],
     "clients.autoconfig_kerberos": [t("Kerberos in autoconfig"), t("Thunderbird uses the first method and does not fall back to the next. Put the password first if most computers are outside the domain.")],
@@ -200,7 +199,8 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/kerberos", title: t("NTLM (for clients without Kerberos)"), settings: {
     "auth.ntlm.networks": [t("Allowed networks"), t("If the list is empty, NTLM is disabled.")],
-    "auth.ntlm.require_channel_binding": [t("Require channel binding"), t("NTLM authentication is rejected unless it is bound to the TLS connection (Extended Protection).")],
+    "auth.ntlm.require_channel_binding": [t("Require channel binding for HTTP and LDAP"), t("NTLM authentication is rejected unless it is bound to the TLS connection (Extended Protection).")],
+    "auth.ntlm.mail_require_channel_binding": [t("Require channel binding for IMAP, POP3 and SMTP"), t("Few mail clients support this. Test yours before you turn it on.")],
     "auth.ntlm.local_hashes": [t("Allow NTLM for local users"), t("An encrypted NT hash is stored whenever a local password is set or verified.")],
     "auth.ntlm.max_skew_seconds": [t("Maximum clock skew"), ""],
   } },

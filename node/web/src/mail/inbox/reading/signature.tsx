@@ -12,7 +12,7 @@ function describe({ reason, signer }: SmimeSignature): string {
   const name = signer?.name && signer.name !== addresses ? `${plain(signer.name)} <${addresses}>` : addresses;
   const issuer = plain(signer?.issuer ?? "?");
   switch (reason) {
-    case null: return t("Signed by {name}. The certificate was issued by {issuer}.", { name, issuer });
+    case null: return `${t("Signed by {name}. The certificate was issued by {issuer}.", { name, issuer })} ${t("Whether it has been revoked was not checked.")}`;
     case "modified": return t("The signature is invalid: the message was changed after it was signed.");
     case "addressMismatch": return t("The signature does not match the sender's address. The certificate belongs to {name}.", { name: addresses || plain(signer?.name ?? "?") });
     case "untrusted": return t("The signature cannot be verified: the issuer of the certificate is not trusted.");
