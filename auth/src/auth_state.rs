@@ -128,9 +128,6 @@ pub(crate) struct AuthState {
     pub(crate) realms: RealmConfig,
     /// The pool for Kerberos library calls that are CPU-bound.
     pub(crate) kerberos_pool: BlockingPool,
-    /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
-    /// delay other logins.
-    pub(crate) kdc_pool: Arc<BlockingPool>,
     pub(crate) directories: Arc<ExternalDirectories>,
     pub(crate) replays: Arc<ReplayCache>,
     pub(crate) certificates: ClientCertificates,
@@ -170,7 +167,7 @@ impl AuthState {
         let admission = Arc::new(Admission::new(ctx.clone()));
         let keytabs = Arc::new(KeytabStore::new(directory.clone(), folder.clone()));
         let kdc_pool = Arc::new(BlockingPool::new(MAX_KDC_CALLS, MAX_KDC_QUEUED));
-        let directories = ExternalDirectories::new(ctx.clone(), keytabs.clone(), kdc_pool.clone());
+        let directories = ExternalDirectories::new(ctx.clone(), keytabs.clone(), kdc_pool);
         Ok(Self {
             lockout: Lockout::new(directory.clone()),
             connections: ConnectionRegistry::default(),
@@ -205,7 +202,6 @@ impl AuthState {
             auth_cache,
             admission,
             keytabs,
-            kdc_pool,
         })
     }
 

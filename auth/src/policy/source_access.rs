@@ -15,7 +15,7 @@ use posthouse_directory::{
     SourcePassword,
 };
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use crate::{
     AuthError, Authenticator, CredentialId, Mechanism, SessionEndReason,
@@ -23,10 +23,7 @@ use crate::{
     context::AuthContext,
     credential::{fixed, put_credential},
     grant::SessionGrant,
-    verify::{
-        kerberos::kpasswd,
-        password::{VerifyError, account_source, text::Password},
-    },
+    verify::password::{VerifyError, account_source, by_kerberos, text::Password},
 };
 
 /// Why a user is refused whose entry cannot be found.
@@ -203,9 +200,13 @@ impl AuthState {
         account: &Account,
         password: &Password,
     ) -> Option<Result<(), VerifyError>> {
-        let (principal, password) = (account.user()?.principals.first()?.clone(), password.clone());
-        let job = move || kpasswd::verify_old_password(&principal, password.as_sent());
-        timeout_at(Instant::now() + KDC_TIMEOUT, self.kdc_pool.run(job)).await.ok()?.ok()
+        let (source, principal) =
+            (account_source(self, account)?, account.user()?.principals.first()?);
+        let (pool, deadline) = (&self.directories.controllers, Instant::now() + KDC_TIMEOUT);
+        Some(
+            by_kerberos::check_password(pool, &source, principal, password.as_sent(), deadline)
+                .await,
+        )
     }
 }
 
