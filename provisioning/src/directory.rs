@@ -3,11 +3,12 @@
 //! replicated directory.
 
 use posthouse_auth::membership::{JoinReport, JoinRequest, Membership, services};
-use posthouse_directory::Actor;
+use posthouse_directory::{Actor, SourceTls};
 use posthouse_sources::join::{
     self, AccountSpec, CertificateInfo, DirectoryCredentials, DomainProbe, JoinError, JoinScope,
     JoinTarget, Preflight,
 };
+use posthouse_sources::{SourceError, SourceOptions, SyncPreview, preview};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -66,6 +67,10 @@ impl From<JoinError> for DirectoryJoinError {
 /// # Errors
 /// Returns the first problem found.
 pub async fn probe_directory(answers: &Answers) -> Result<(), DirectoryJoinError> {
+    check_directory(answers).await.map(drop)
+}
+
+async fn check_directory(answers: &Answers) -> Result<Option<PreparedJoin>, DirectoryJoinError> {
     let mut problems = answers.problems().into_iter();
     let invalid = problems.find(|problem| problem.field.starts_with("directory"));
     if let Some(InvalidAnswer { field, message }) = invalid {
@@ -74,10 +79,28 @@ pub async fn probe_directory(answers: &Answers) -> Result<(), DirectoryJoinError
     }
     match &answers.directory {
         Some(directory) if !directory.creates_machine_account() => {
-            trusted_target(directory, "").await.map(drop)
+            trusted_target(directory, "").await.map(|_| None)
         }
-        _ => prepare_join(answers).await.map(drop),
+        _ => prepare_join(answers).await,
     }
+}
+
+/// What a join would do.
+pub(crate) struct JoinPreview {
+    pub(crate) is_sealed: bool,
+    /// The accounts that would be synchronised, or why they cannot be shown. That does not prevent
+    /// the join: a large domain may merely take too long to read.
+    pub(crate) accounts: Result<SyncPreview, SourceError>,
+}
+
+/// Works like [`probe_directory`], and also reads the accounts if a join is requested.
+pub(crate) async fn preview_join(
+    answers: &Answers,
+) -> Result<Option<JoinPreview>, DirectoryJoinError> {
+    let Some(join) = check_directory(answers).await? else { return Ok(None) };
+    let (options, password) = (SourceOptions::default(), join.credentials.password.expose());
+    let accounts = preview(&join.checked.source, &options, &answers.domain, password).await;
+    Ok(Some(JoinPreview { is_sealed: join.target.tls == SourceTls::Kerberos, accounts }))
 }
 
 /// Returns the connection parameters of the directory. If no trusted CA issued its certificate, the

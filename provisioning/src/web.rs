@@ -21,8 +21,8 @@ use tokio::sync::watch;
 
 use crate::{
     ApplyError, ClusterJoiner, DirectoryJoinError, NodeOpener, PreflightChecker,
-    apply::source_spec_without_secret, apply_with_progress, join, parse_invite_code,
-    probe_directory,
+    apply::source_spec_without_secret, apply_with_progress, directory::preview_join, join,
+    parse_invite_code,
 };
 pub use restorer::{RestoreProgress, Restorer};
 use session::{LoginResult, SetupSession};
@@ -329,8 +329,8 @@ async fn probe_directory_join(
     Json(request): Json<ProbeRequest>,
 ) -> Result<Json<ProbeResponse>, SetupApiError> {
     authorise(&setup, &headers)?;
-    match probe_directory(&request.into_answers()).await {
-        Ok(()) => Ok(Json(ProbeResponse::ready())),
+    match preview_join(&request.into_answers()).await {
+        Ok(preview) => Ok(Json(ProbeResponse::ready(preview))),
         Err(DirectoryJoinError { certificate: Some(presented), .. }) => {
             Ok(Json(ProbeResponse::untrusted_certificate(*presented)))
         }

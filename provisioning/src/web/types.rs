@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Answers, CheckOutcome, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind, DirectoryTls,
-    JoinOutcome, Password, PreflightCheck, SetupOutcome, UserAnswers, hostname::HostnameSuggestion,
+    JoinOutcome, Password, PreflightCheck, SetupOutcome, UserAnswers, directory::JoinPreview,
+    hostname::HostnameSuggestion,
 };
 
 #[derive(Debug, Deserialize)]
@@ -166,6 +167,7 @@ impl ProbeRequest {
     pub(super) fn into_answers(self) -> Answers {
         Answers {
             host: self.host.trim().to_ascii_lowercase(),
+            domain: self.directory.mail_domain.trim().to_ascii_lowercase(),
             directory: Some(self.directory.into_answers()),
             ..Answers::default()
         }
@@ -181,23 +183,31 @@ struct CertificateResponse {
 }
 
 /// The result of checking whether a directory can be joined.
-#[derive(Debug, Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct ProbeResponse {
     ready: bool,
     certificate: Option<CertificateResponse>,
+    /// Whether the connection would use Kerberos sealing instead of TLS.
+    sealed: bool,
+    preview: Option<posthouse_api_types::SourcePreview>,
+    /// Why there is no preview.
+    preview_problem: Option<String>,
 }
 
 impl ProbeResponse {
-    pub(super) fn ready() -> Self {
-        Self { ready: true, certificate: None }
+    pub(super) fn ready(join: Option<JoinPreview>) -> Self {
+        let ready = Self { ready: true, ..Self::default() };
+        let Some(JoinPreview { is_sealed: sealed, accounts }) = join else { return ready };
+        match accounts {
+            Ok(preview) => Self { sealed, preview: Some(preview.into()), ..ready },
+            Err(error) => Self { sealed, preview_problem: Some(error.to_string()), ..ready },
+        }
     }
 
     pub(super) fn untrusted_certificate(presented: CertificateInfo) -> Self {
         let CertificateInfo { subject, issuer, fingerprint, .. } = presented;
-        Self {
-            ready: false,
-            certificate: Some(CertificateResponse { subject, issuer, fingerprint }),
-        }
+        let certificate = Some(CertificateResponse { subject, issuer, fingerprint });
+        Self { certificate, ..Self::default() }
     }
 }
 

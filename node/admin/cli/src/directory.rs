@@ -18,6 +18,7 @@ use super::{
     client::ApiResponse,
     output::{TableColumn, sanitized},
     prompt::{PasswordArguments, confirm},
+    source_preview::source_preview_lines,
     sources::source_id,
     time::format_utc,
 };
@@ -312,7 +313,7 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
 
 async fn preview_join(session: &CliSession, input: &JoinInput) -> Result<()> {
     let preview = session.post_as::<SourcePreview>("directories/preview", input).await?;
-    session.print_object(&preview.json)
+    session.print_success(&source_preview_lines(&preview).join("\n"), &preview.json)
 }
 
 /// Returns the domain controller's certificate in PEM format, after the administrator has confirmed

@@ -12,6 +12,8 @@ import { Editor } from "../../shared/parts/editor";
 import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { Preview } from "../parts/preview";
+import { type JoinProtection, JoinProtectionSelect } from "../parts/protection";
 import { WithElements } from "../parts/with-elements";
 
 type Membership = Schemas["MembershipView"];
@@ -145,38 +147,43 @@ function JoinEditor({ close }: { close: () => void }) {
   const [ou, setOu] = useState("");
   const [names, setNames] = useState("");
   const [mailDomain, setMailDomain] = useState<string | null>(null);
-  const [startTls, setStartTls] = useState(false);
+  const [tls, setTls] = useState<JoinProtection>("auto");
+  const [base, setBase] = useState("");
+  const [filter, setFilter] = useState("");
   const [replace, setReplace] = useState(false);
   // What the controller showed last, and the fingerprint that was agreed to: agreement is to one certificate only.
   const [shown, setShown] = useState<Schemas["ShownCertificate"] | null>(null);
   const [agreed, setAgreed] = useState<string | null>(null);
-  const place = () => ({ domain: domain.trim(), controllers: lines(controllers), tls: startTls ? ("start_tls" as const) : ("ldaps" as const), ca: "" });
+  const place = () => ({ domain: domain.trim(), controllers: lines(controllers), tls: tls === "auto" ? undefined : tls, ca: "" });
   const look = useMutation({ mutationFn: () => api("post", "/directories/look", { body: place() }) });
+  const body = (ca: string) => ({
+    ...place(),
+    ca,
+    user, password, computer, ou, names: lines(names), replace,
+    mail_domain: mailDomain ?? undefined,
+    base: base.trim() || undefined,
+    user_filter: filter.trim() || undefined,
+  });
+  const preview = useMutation({ mutationFn: (ca: string) => api("post", "/directories/preview", { body: body(ca) }) });
   const join = useMutation({
-    mutationFn: (ca: string) =>
-      api("post", "/directories", {
-        body: {
-          ...place(),
-          ca,
-          user, password, computer, ou, names: lines(names), replace,
-          mail_domain: mailDomain ?? undefined,
-        },
-      }),
+    mutationFn: (ca: string) => api("post", "/directories", { body: body(ca) }),
     onSuccess: async () => {
       setPassword("");
       await queries.invalidateQueries();
     },
   });
   // The certificate is looked at first: the password is never sent to somebody who is not trusted.
-  const go = async () => {
+  const go = async (run: (ca: string) => void) => {
+    join.reset();
+    preview.reset();
     const found = await look.mutateAsync();
     const certificate = found.trusted ? null : found.certificate ?? null;
     setShown(certificate);
-    if (found.trusted) join.mutate("");
-    else if (certificate && certificate.fingerprint === agreed) join.mutate(certificate.pem);
+    if (found.trusted) run("");
+    else if (certificate && certificate.fingerprint === agreed) run(certificate.pem);
     else setAgreed(null);
   };
-  const error = join.error ?? look.error;
+  const error = join.error ?? preview.error ?? look.error;
   if (join.data) {
     return (
       <Editor title={t("Joined|domain")} opened onClose={close} busy={false} error={null}>
@@ -189,8 +196,8 @@ function JoinEditor({ close }: { close: () => void }) {
     );
   }
   return (
-    <Editor title={t("Join Active Directory")} opened onClose={close} busy={look.isPending || join.isPending} error={null} save={t("Join|domain")}
-      onSave={() => void go().catch(() => undefined)}>
+    <Editor title={t("Join Active Directory")} opened onClose={close} busy={look.isPending || join.isPending || preview.isPending} error={null} save={t("Join|domain")}
+      onSave={() => void go(join.mutate).catch(() => undefined)}>
       <Stack>
         <TextInput label={t("Active Directory domain")} description={t("The DNS name, such as ad.example.com")} required autoCapitalize="none" spellCheck={false}
           value={domain} error={fieldError(error, "domain")} onChange={(e) => setDomain(e.currentTarget.value)} />
@@ -210,7 +217,11 @@ function JoinEditor({ close }: { close: () => void }) {
           error={fieldError(error, "ou")} onChange={(e) => setOu(e.currentTarget.value)} />
         <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} autoCapitalize="none"
           spellCheck={false} value={controllers} onChange={(e) => setControllers(e.currentTarget.value)} />
-        <Switch label={t("Use StartTLS on port 389 instead of LDAPS")} checked={startTls} onChange={(e) => setStartTls(e.currentTarget.checked)} />
+        <JoinProtectionSelect value={tls} set={setTls} />
+        <TextInput label={t("Search base")} description={t("For example, OU=Staff. Leave empty to synchronise the whole domain, or to keep the scope of a connected domain.")} spellCheck={false}
+          value={base} error={fieldError(error, "base")} onChange={(e) => setBase(e.currentTarget.value)} />
+        <TextInput label={t("User filter")} description={t("An LDAP filter. Leave empty to include all users.")} spellCheck={false} value={filter}
+          error={fieldError(error, "user_filter")} onChange={(e) => setFilter(e.currentTarget.value)} />
         <Switch label={t("Take over an existing computer account with this name")} checked={replace} onChange={(e) => setReplace(e.currentTarget.checked)} />
         {shown && (
           <Alert color="yellow" variant="light" title={t("The domain controller’s certificate was not issued by a trusted CA")}>
@@ -222,7 +233,9 @@ function JoinEditor({ close }: { close: () => void }) {
             </Stack>
           </Alert>
         )}
+        <Group><Button variant="default" loading={preview.isPending} onClick={() => void go(preview.mutate).catch(() => undefined)}>{t("Test and preview")}</Button></Group>
         <ProblemAlert error={error} />
+        {preview.data && <Preview preview={preview.data} canAddAliases />}
       </Stack>
     </Editor>
   );

@@ -3,6 +3,7 @@ import { PasswordInput, Select, Textarea, TextInput } from "@mantine/core";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { fieldError } from "../../shared/parts/feedback";
+import { protections } from "./protection";
 
 export type DirectoryKind = "active_directory" | "open_directory" | "ldap";
 
@@ -17,7 +18,7 @@ export interface DirectoryForm {
   kind: DirectoryKind;
   directory_domain: string;
   controllers: string;
-  tls: "ldaps" | "start_tls";
+  tls: "ldaps" | "start_tls" | "kerberos";
   ca: string;
   bind_name: string;
   bind_password: string;
@@ -63,7 +64,7 @@ export function DirectoryFields(props: {
   return (
     <>
       <Select label={t("Directory type")} allowDeselect={false} disabled={readOnly || props.known} value={form.kind} data={KINDS}
-        onChange={(kind) => set({ ...form, kind: (kind ?? "active_directory") as DirectoryKind })} />
+        onChange={(kind) => set({ ...form, kind: (kind ?? "active_directory") as DirectoryKind, tls: form.tls === "kerberos" ? "ldaps" : form.tls })} />
       <TextInput label={ldap ? t("Directory domain") : t("Active Directory domain")} description={t("The DNS name, such as ad.example.com")} required autoCapitalize="none" spellCheck={false}
         {...text("directory_domain")} />
       <TextInput label={t("Bind account")} description={ldap ? t("The distinguished name of an account with read access") : t("An account with read access, such as reader@ad.example.com")} required
@@ -72,7 +73,7 @@ export function DirectoryFields(props: {
       <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} autoCapitalize="none"
         spellCheck={false} {...text("controllers")} />
       <Select label={t("Connection security")} allowDeselect={false} disabled={readOnly} value={form.tls}
-        data={[{ value: "ldaps", label: t("LDAPS (port 636)") }, { value: "start_tls", label: t("StartTLS (port 389)") }]}
+        data={protections(!ldap)} error={fieldError(error, "tls")}
         onChange={(tls) => set({ ...form, tls: (tls ?? "ldaps") as DirectoryForm["tls"] })} />
       <Textarea label={t("CA certificate")} description={t("The CA that issued the domain controllers’ certificates, in PEM format. Leave empty to use the system’s trusted CAs.")}
         autosize minRows={2} maxRows={8} spellCheck={false} {...text("ca")} />

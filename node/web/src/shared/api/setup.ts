@@ -52,7 +52,7 @@ export interface SetupDirectory {
   directory_domain: string;
   /** host or host:port; empty: found by SRV records. */
   controllers: string[];
-  tls: "ldaps" | "start_tls";
+  tls: Schemas["TlsName"];
   /** PEM of the CA; empty: the system's. */
   ca: string;
   bind_name: string;
@@ -67,7 +67,9 @@ export interface SetupDirectory {
 export interface SetupDirectoryJoin {
   directory_domain: string;
   controllers: string[];
-  tls: "ldaps" | "start_tls";
+  tls: Schemas["TlsName"] | "auto";
+  base: string;
+  user_filter: string;
   join: {
     user: string;
     /** Used once and not kept. */
@@ -83,12 +85,15 @@ export interface SetupDirectoryJoin {
 }
 
 /** POST /api/v1/setup/directory-look → SetupLook. Nothing is made. 422 with cause, remedy and `field` (`directory.join.password`). */
-export interface SetupLookRequest { host: string; directory: SetupDirectoryJoin }
+export interface SetupLookRequest { host: string; directory: SetupDirectoryJoin & { mail_domain: string } }
 export interface SetupLook {
   /** It can be joined. */
   ready: boolean;
   /** If not: the controller's certificate from no known authority, to be agreed to by its fingerprint. No password was sent. */
   certificate: { subject: string; issuer: string; fingerprint: string } | null;
+  sealed: boolean;
+  preview: SetupPreview | null;
+  preview_problem: string | null;
 }
 
 /** POST /api/v1/setup/directory-test with SetupDirectory → SetupPreview. Nothing is written. 422 {message, remedy} if it fails. */

@@ -4,6 +4,7 @@ import { lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
 import type { Place } from "../../parts/place";
+import type { JoinProtection } from "../../parts/protection";
 import { passwordProblem } from "../../../shared/parts/password";
 
 /** What a node can become. */
@@ -52,13 +53,14 @@ export interface MembershipForm {
   ou: string;
   names: string;
   replace: boolean;
+  tls: JoinProtection;
   /** Fingerprint of the certificate that was agreed to. */
   trust: string;
   /** The answers with which it was found that it can be joined. */
   found: string;
 }
 
-const newMembership: MembershipForm = { user: "Administrator", password: "", computer: "", ou: "", names: "", replace: false, trust: "", found: "" };
+const newMembership: MembershipForm = { user: "Administrator", password: "", computer: "", ou: "", names: "", replace: false, tls: "auto", trust: "", found: "" };
 
 export function firstAnswers(state: SetupState): Answers {
   return {
@@ -154,10 +156,10 @@ export function toJoin(answers: Answers): SetupJoin {
 }
 
 export function toMembership({ directory, membership }: Answers): SetupDirectoryJoin {
-  const { directory_domain, controllers, tls } = directoryInput(directory);
-  const { user, password, computer, ou, names, replace, trust } = membership;
+  const { directory_domain, controllers, base, user_filter } = directoryInput(directory);
+  const { user, password, computer, ou, names, replace, tls, trust } = membership;
   return {
-    directory_domain, controllers, tls,
+    directory_domain, controllers, tls, base, user_filter,
     join: { user: user.trim(), password, computer: computer.trim(), ou: ou.trim(), names: lines(names), replace, trust },
   };
 }

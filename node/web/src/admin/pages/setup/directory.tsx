@@ -1,13 +1,14 @@
-import { Alert, Anchor, Button, Checkbox, Code, Collapse, Group, PasswordInput, Radio, Select, Stack, Switch, Text, Textarea, TextInput } from "@mantine/core";
+import { Alert, Anchor, Button, Checkbox, Code, Collapse, Group, PasswordInput, Radio, Stack, Switch, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupDirectory, SetupLook, SetupLookRequest, SetupPreview } from "../../../shared/api/setup";
-import { t } from "../../../shared/language";
+import { said, t } from "../../../shared/language";
 import { DirectoryFields, type DirectoryForm, directoryInput } from "../../parts/directory";
 import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { Preview } from "../../parts/preview";
+import { JoinProtectionSelect } from "../../parts/protection";
 import { type Answers, type MembershipForm, toMembership } from "./answers";
 import type { StepProps } from "./wizard";
 
@@ -34,7 +35,7 @@ function Join({ answers, set, error: refused }: StepProps) {
   const [more, setMore] = useState(false);
   const { directory, membership } = answers;
   const look = useMutation({
-    mutationFn: () => request<SetupLook>("post", "/setup/directory-look", { host: answers.host.trim(), directory: toMembership(answers) } satisfies SetupLookRequest),
+    mutationFn: () => request<SetupLook>("post", "/setup/directory-look", { host: answers.host.trim(), directory: { ...toMembership(answers), mail_domain: answers.mail_domain.trim() } } satisfies SetupLookRequest),
     onSuccess: (found) => {
       if (found.ready) set({ ...answers, membership: { ...membership, found: JSON.stringify(toMembership(answers)) } });
     },
@@ -53,14 +54,16 @@ function Join({ answers, set, error: refused }: StepProps) {
         onChange={(e) => by({ user: e.currentTarget.value })} error={fieldError(error, "directory.join.user")} />
       <PasswordInput label={t("Password")} description={t("Used once and not stored")} required autoComplete="off" value={membership.password}
         onChange={(e) => by({ password: e.currentTarget.value })} error={fieldError(error, "directory.join.password")} />
+      <TextInput label={t("Search base")} description={t("For example, OU=Staff. Leave empty to synchronise the whole domain.")} {...plain} value={directory.base}
+        onChange={(e) => place({ base: e.currentTarget.value })} error={fieldError(error, "directory.base")} />
+      <TextInput label={t("User filter")} description={t("An LDAP filter. Leave empty to include all users.")} {...plain} value={directory.user_filter}
+        onChange={(e) => place({ user_filter: e.currentTarget.value })} error={fieldError(error, "directory.user_filter")} />
       <div><Anchor component="button" type="button" size="sm" onClick={() => setMore(!more)} aria-expanded={more}>{t("Advanced options")}</Anchor></div>
       <Collapse expanded={more}>
         <Stack>
           <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} {...plain} value={directory.controllers}
             onChange={(e) => place({ controllers: e.currentTarget.value })} />
-          <Select label={t("Connection security")} allowDeselect={false} value={directory.tls}
-            data={[{ value: "ldaps", label: t("LDAPS (port 636)") }, { value: "start_tls", label: t("StartTLS (port 389)") }]}
-            onChange={(tls) => place({ tls: (tls ?? "ldaps") as DirectoryForm["tls"] })} />
+          <JoinProtectionSelect value={membership.tls} set={(tls) => by({ tls })} />
           <Textarea label={t("Additional host names")} description={t("Names that clients use in addition to this node’s host name, one per line")} autosize minRows={1} {...plain} value={membership.names}
             onChange={(e) => by({ names: e.currentTarget.value })} error={fieldError(error, "directory.join.names")} />
           <TextInput label={t("Computer account name")} placeholder="POSTHOUSE" {...plain} value={membership.computer} onChange={(e) => by({ computer: e.currentTarget.value })}
@@ -82,7 +85,9 @@ function Join({ answers, set, error: refused }: StepProps) {
       )}
       <Group><Button variant="default" onClick={() => look.mutate()} loading={look.isPending}>{t("Test connection")}</Button></Group>
       <ProblemAlert error={look.error} />
-      {ready && <Alert color="green" variant="light" role="status" title={t("Ready to join")}>{t("The node joins the Active Directory domain in the last step of the setup.")}</Alert>}
+      {ready && <Alert color="green" variant="light" role="status" title={t("Ready to join")}>{t("The node joins the Active Directory domain in the last step of the setup.")} {look.data?.sealed && t("Kerberos sealing encrypts the connection without a certificate.")}</Alert>}
+      {ready && look.data?.preview && <Preview preview={look.data.preview} />}
+      {ready && look.data?.preview_problem && <Alert color="yellow" variant="light" title={t("The accounts cannot be previewed")}>{said(look.data.preview_problem)}</Alert>}
     </>
   );
 }
