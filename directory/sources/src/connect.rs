@@ -156,3 +156,31 @@ fn tls_error(host: &str, error: LdapError) -> SourceError {
 fn inner_tls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref()?.downcast_ref()
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::join::JoinTarget;
+
+    async fn open(tls: SourceTls, ca: &str) -> Result<UnboundConnection, SourceError> {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = server.local_addr().unwrap().port();
+        let target =
+            JoinTarget { domain: "ad.test".into(), controllers: Vec::new(), tls, ca: ca.into() };
+        let controller = Controller { host: "127.0.0.1".into(), port };
+        UnboundConnection::open(&target.to_source_spec(""), &controller).await
+    }
+
+    #[tokio::test]
+    async fn invalid_ca_does_not_fall_back_to_system_roots() {
+        let ca = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+        assert_eq!(open(SourceTls::Ldaps, ca).await.err(), Some(SourceError::InvalidCa));
+    }
+
+    #[tokio::test]
+    async fn connection_without_tls_offers_no_client_for_a_simple_bind() {
+        assert!(open(SourceTls::Kerberos, "").await.unwrap().over_tls().is_none());
+    }
+}
