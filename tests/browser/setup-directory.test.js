@@ -1,7 +1,8 @@
 // A new domain joins an Active Directory in the set-up. Needs a node without settings in the network of a real directory.
 //
 // POSTHOUSE_SETUP_URL, POSTHOUSE_SETUP_CODE, POSTHOUSE_SETUP_ADDRESSES   as for setup.test.js
-// POSTHOUSE_AD_DOMAIN, POSTHOUSE_AD_PASSWORD   the directory and the password of its Administrator
+// POSTHOUSE_AD_DOMAIN, POSTHOUSE_AD_PASSWORD   the directory and the password of the administrator
+// POSTHOUSE_AD_USER, POSTHOUSE_AD_HAS_TLS   the administrator, and whether the controllers have certificates
 import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, loaded, need, open, servesAt, shot, signOn } from "./browser.js";
@@ -40,19 +41,25 @@ scenario("a new domain joins a directory by its name, an administrator and the p
   await step(page, "Directory");
   await page.getByRole("radio", { name: "Join Active Directory now" }).check();
   await page.getByLabel("Active Directory domain").fill(DOMAIN);
+  await page.getByRole("textbox", { name: "Administrator", exact: true }).fill(need("POSTHOUSE_AD_USER"));
   await page.getByLabel("Password", { exact: false }).first().fill("not the password");
   await next(page);
   await page.getByText("Test the connection before you continue.").waitFor();
   const look = page.getByRole("button", { name: "Test connection" });
-  await look.click();
-  await page.getByRole("checkbox", { name: /The fingerprints match/ }).check({ timeout: 60_000 });
-  await shot(page, "setup-directory-1-certificate");
+  const hasTls = need("POSTHOUSE_AD_HAS_TLS") === "true";
+  if (hasTls) {
+    await look.click();
+    await page.getByRole("checkbox", { name: /The fingerprints match/ }).check({ timeout: 60_000 });
+    await shot(page, "setup-directory-1-certificate");
+  }
   await look.click();
   await page.getByText(/rejected the name or password/).first().waitFor({ timeout: 60_000 });
   await shot(page, "setup-directory-2-refused");
   await page.getByLabel("Password", { exact: false }).first().fill(need("POSTHOUSE_AD_PASSWORD"));
   await look.click();
   await page.getByText("Ready to join", { exact: true }).waitFor({ timeout: 60_000 });
+  await expect(page.getByRole("status").filter({ hasText: "Kerberos sealing" })).toHaveCount(hasTls ? 0 : 1);
+  await page.getByText("alice@example.test").first().waitFor();
   await assertFits(page);
   await next(page);
 

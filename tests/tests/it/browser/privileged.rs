@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::wait_for_mapped_user,
     cluster::{ClusterOptions, TestCluster},
-    lab::{self, AdminOp},
+    lab::{self, AdLab, AdminOp, Controller, Site},
     node::{NodeOptions, TestNode},
 };
 use serde_json::json;
@@ -37,23 +37,36 @@ fn two_colleagues_use_webmail_by_keyboard_during_node_failure() -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
-    lab::run(|lab| async move {
-        // The lab's existing mail service account has the SPNs that the cluster needs.
-        let attributes = serde_json::json!({ "servicePrincipalName": null });
-        lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
-        let node = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
-        let mut command = scenarios("setup-directory.test.js");
-        command
-            .env("POSTHOUSE_SETUP_URL", address(&node)?)
-            .env("POSTHOUSE_SETUP_CODE", setup_code(&node)?)
-            .env("POSTHOUSE_SETUP_ADDRESSES", node.data().join("addresses.json"))
-            .env("POSTHOUSE_AD_DOMAIN", &lab.dns_domain)
-            .env("POSTHOUSE_AD_PASSWORD", &lab.admin_password);
-        run(&mut command, "joining a directory").with_context(|| node.log())?;
-        ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
-        Ok(())
-    });
+async fn join_in_the_browser(lab: &AdLab, user: &str, password: &str) -> Result<()> {
+    // The lab's existing mail service account has the SPNs that the cluster needs.
+    let attributes = serde_json::json!({ "servicePrincipalName": null });
+    lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
+    let node = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
+    let mut command = scenarios("setup-directory.test.js");
+    command
+        .env("POSTHOUSE_SETUP_URL", address(&node)?)
+        .env("POSTHOUSE_SETUP_CODE", setup_code(&node)?)
+        .env("POSTHOUSE_SETUP_ADDRESSES", node.data().join("addresses.json"))
+        .env("POSTHOUSE_AD_DOMAIN", &lab.dns_domain)
+        .env("POSTHOUSE_AD_HAS_TLS", lab.has_tls.to_string())
+        .env("POSTHOUSE_AD_USER", user)
+        .env("POSTHOUSE_AD_PASSWORD", password);
+    run(&mut command, "joining a directory").with_context(|| node.log())?;
+    ensure!(!node.log().contains(password), "the password is in the log");
     Ok(())
+}
+
+#[test]
+fn a_new_domain_joins_a_directory_in_the_browser() {
+    lab::run(
+        |lab| async move { join_in_the_browser(&lab, "Administrator", &lab.admin_password).await },
+    );
+}
+
+#[test]
+fn a_protected_administrator_joins_from_a_branch_without_certificates() {
+    lab::run_company(Site::Branch, &[Controller::Dc1, Controller::Rodc], |lab| async move {
+        let user = "protected-admin";
+        join_in_the_browser(&lab, user, &lab.account(user).password).await
+    });
 }
