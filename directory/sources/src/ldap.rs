@@ -4,6 +4,7 @@
 //! queried with an overlap. Deletions are detected by listing all keys. If a directory has no
 //! modifyTimestamp, every sync is a full sync.
 
+mod disabled_group;
 mod mapping;
 mod reader;
 

@@ -110,20 +110,22 @@ impl Watermark {
     }
 }
 
-/// Returns a hash of the settings whose change requires a full sync.
-pub(crate) fn config_hash(spec: &SourceSpec, options: &EffectiveOptions) -> u64 {
-    // FNV-1a gives the same result on every node and in every release.
-    struct Fnv(u64);
-    impl Hasher for Fnv {
-        fn finish(&self) -> u64 {
-            self.0
-        }
-        fn write(&mut self, bytes: &[u8]) {
-            for byte in bytes {
-                self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-            }
+/// FNV-1a gives the same result on every node and in every release.
+pub(crate) struct Fnv(pub(crate) u64);
+
+impl Hasher for Fnv {
+    fn finish(&self) -> u64 {
+        self.0
+    }
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
         }
     }
+}
+
+/// Returns a hash of the settings whose change requires a full sync.
+pub(crate) fn config_hash(spec: &SourceSpec, options: &EffectiveOptions) -> u64 {
     let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
     let domain = spec.domain.0.as_bytes();
     for part in [

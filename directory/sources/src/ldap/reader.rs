@@ -5,7 +5,10 @@ use std::collections::{BTreeSet, HashSet};
 use ldap3::Scope;
 use posthouse_directory::{Person, SourceKind, SourceSpec};
 
-use super::mapping;
+use super::{
+    disabled_group::{self, DisabledGroup},
+    mapping,
+};
 use crate::{
     SourceError, Watermark,
     ad::LdapEntry,
@@ -46,6 +49,7 @@ pub(crate) struct LdapReader {
     attributes: Vec<String>,
     paged: bool,
     config_hash: u64,
+    disabled_group: DisabledGroup,
     /// The newest modifyTimestamp seen, in milliseconds since the Unix epoch.
     newest: Option<u64>,
     /// Whether an entry without modifyTimestamp was seen.
@@ -72,6 +76,7 @@ impl LdapReader {
             attributes: requested_attributes(options),
             paged: false,
             config_hash: config_hash(spec, options),
+            disabled_group: DisabledGroup::default(),
             newest: None,
             missing_timestamp: false,
             known_keys: KeySet::new(),
@@ -91,7 +96,22 @@ impl LdapReader {
                 base => vec![base.to_owned()],
             };
         }
+        if spec.kind == SourceKind::OpenDirectory {
+            reader.read_disabled_group(&root).await?;
+        }
         Ok(reader)
+    }
+
+    /// Reads the group from the naming context of the search bases, which need not include it.
+    async fn read_disabled_group(&mut self, root: &LdapEntry) -> Result<(), SourceError> {
+        let has_base =
+            |suffix: &&str| self.bases.iter().any(|base| dn::is_in_subtree(base, suffix));
+        let suffix = root.texts("namingcontexts").find(has_base);
+        let Some(suffix) = suffix.or(self.bases.first().map(String::as_str)) else { return Ok(()) };
+        self.disabled_group = DisabledGroup::read(&mut self.connection, suffix).await?;
+        self.config_hash = self.disabled_group.extend_hash(self.config_hash);
+        self.attributes.push(disabled_group::GUID.to_owned());
+        Ok(())
     }
 
     pub(crate) fn bases(&self) -> &[String] {
@@ -229,7 +249,7 @@ impl LdapReader {
             };
             let (mut too_large, options) = (None, self.options.clone());
             let (mut newest, mut missing_timestamp) = (self.newest, self.missing_timestamp);
-            let known = &self.known_keys;
+            let (known, disabled) = (&self.known_keys, &self.disabled_group);
             let page = if self.paged { PAGE_SIZE } else { 0 };
             self.connection
                 .search(search, page, |entry| {
@@ -248,7 +268,8 @@ impl LdapReader {
                         return;
                     }
                     too_large = too_large.take().or_else(|| too_many_members(&entry, &options));
-                    entries.push(mapping::map_entry(&entry, class, &options, known));
+                    let mapped = mapping::map_entry(&entry, class, &options, known);
+                    entries.push(mapped.map(|mapped| disabled.complete(&entry, mapped)));
                 })
                 .await?;
             (self.newest, self.missing_timestamp) = (newest, missing_timestamp);
@@ -489,7 +510,8 @@ impl LdapReader {
         entry: &LdapEntry,
         class: EntryClass,
     ) -> Result<MappedEntry, crate::mapped::MappingError> {
-        mapping::map_entry(entry, class, &self.options, &self.known_keys)
+        let mapped = mapping::map_entry(entry, class, &self.options, &self.known_keys)?;
+        Ok(self.disabled_group.complete(entry, mapped))
     }
 }
 
