@@ -4,7 +4,7 @@
 use posthouse_directory::{Actor, SourceId, SourceKind};
 use posthouse_sources::{
     SourceOptions,
-    join::{self, DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, MAX_HOSTS},
+    join::{self, DirectoryCredentials, JoinError, KeytabWriter, MAX_HOSTS},
 };
 
 use super::{KEYTAB, Membership, MembershipError, run_to_completion, services};
@@ -73,9 +73,8 @@ impl Membership {
             return Ok(self.auth.keytab());
         }
         let folder = &self.auth.inner.options.folder;
-        let target = JoinTarget::from_source(&spec);
         let made =
-            join::create_keys(&target, &realm, administrator, &wanted, replace, folder).await?;
+            join::create_keys(&spec, &realm, administrator, &wanted, replace, folder).await?;
         let entries = Keytab::parse(&made.keytab).map_err(MembershipError::BadKeytab)?.entries;
         let is_created = |name: &String| entries.iter().any(|entry| is_for(entry, name));
         let missing = wanted.iter().find(|name| !is_created(name));

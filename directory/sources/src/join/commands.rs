@@ -33,13 +33,10 @@ pub fn keytab_commands(
         },
         KeytabCommands { title: "Samba domain controller", lines: samba(&user, &principals) },
         KeytabCommands {
-            title: "Open Directory master, or any MIT Kerberos KDC",
-            lines: mit(&principals),
-        },
-        KeytabCommands {
             title: "Open Directory master since macOS 10.7, or any Heimdal KDC",
             lines: heimdal(&principals),
         },
+        KeytabCommands { title: "MIT Kerberos KDC", lines: mit(&principals) },
     ]
 }
 

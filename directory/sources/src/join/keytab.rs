@@ -32,21 +32,20 @@ impl KeytabWriter {
     /// Copies the entries of another keytab, except those of this realm for whose name (such as
     /// `imap/mail.example.test`) `replaced` returns true.
     pub fn copy_except(&mut self, file: &[u8], replaced: impl Fn(&str) -> bool) {
-        let Some(mut rest) = file.strip_prefix(&VERSION_2) else { return };
-        while let Some((size, after)) = rest.split_first_chunk::<4>() {
-            let length = i32::from_be_bytes(*size);
-            let Some((record, after)) = after.split_at_checked(length.unsigned_abs() as usize)
-            else {
-                return;
-            };
-            rest = after;
-            let other = parse_principal(record).is_some_and(|(name, realm)| {
+        for record in records(file) {
+            let other = parse_principal(record).is_some_and(|(name, realm, _)| {
                 !realm.eq_ignore_ascii_case(&self.realm) || !replaced(&name)
             });
-            if length > 0 && other {
-                self.bytes.extend_from_slice(size);
-                self.bytes.extend_from_slice(record);
+            if other {
+                self.push(record);
             }
+        }
+    }
+
+    /// Copies the keys of another keytab of this realm, and gives them this version.
+    pub(super) fn copy_with_kvno(&mut self, file: &[u8], kvno: u32) {
+        for (name, created, key) in records(file).filter_map(parse_entry) {
+            self.add(&name, kvno, created, &key);
         }
     }
 
@@ -67,8 +66,12 @@ impl KeytabWriter {
         record.extend_from_slice(&key.etype.to_be_bytes());
         write_counted(&mut record, &key.bytes);
         record.extend_from_slice(&kvno.to_be_bytes());
+        self.push(&record);
+    }
+
+    fn push(&mut self, record: &[u8]) {
         self.bytes.extend_from_slice(&(record.len() as i32).to_be_bytes());
-        self.bytes.extend_from_slice(&record);
+        self.bytes.extend_from_slice(record);
     }
 
     /// Returns the contents of the file.
@@ -82,8 +85,37 @@ fn write_counted(record: &mut Vec<u8>, bytes: &[u8]) {
     record.extend_from_slice(bytes);
 }
 
-/// Returns the principal name and the realm of a keytab entry.
-fn parse_principal(record: &[u8]) -> Option<(String, String)> {
+/// Returns the complete entries of a keytab. A negative length marks a deleted one.
+fn records(file: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut rest = file.strip_prefix(&VERSION_2).unwrap_or_default();
+    std::iter::from_fn(move || {
+        loop {
+            let (size, after) = rest.split_first_chunk::<4>()?;
+            let length = i32::from_be_bytes(*size);
+            let (record, after) = after.split_at_checked(length.unsigned_abs() as usize)?;
+            rest = after;
+            if length > 0 {
+                return Some(record);
+            }
+        }
+    })
+}
+
+/// Returns the principal name, the time of creation and the key of a keytab entry.
+fn parse_entry(record: &[u8]) -> Option<(String, Timestamp, KerberosKey)> {
+    let (name, _realm, rest) = parse_principal(record)?;
+    let (_name_type, rest) = rest.split_first_chunk::<4>()?;
+    let (seconds, rest) = rest.split_first_chunk::<4>()?;
+    let (_kvno, rest) = rest.split_first()?;
+    let (etype, rest) = rest.split_first_chunk::<2>()?;
+    let (length, rest) = rest.split_first_chunk::<2>()?;
+    let bytes = Zeroizing::new(rest.get(..usize::from(u16::from_be_bytes(*length)))?.to_vec());
+    let created = Timestamp(u64::from(u32::from_be_bytes(*seconds)) * 1_000);
+    Some((name, created, KerberosKey { etype: u16::from_be_bytes(*etype), bytes }))
+}
+
+/// Returns the principal name, the realm and the remainder of a keytab entry.
+fn parse_principal(record: &[u8]) -> Option<(String, String, &[u8])> {
     let (components, mut rest) = record.split_first_chunk::<2>()?;
     let mut next = || {
         let (length, after) = rest.split_first_chunk::<2>()?;
@@ -93,7 +125,7 @@ fn parse_principal(record: &[u8]) -> Option<(String, String)> {
     };
     let realm = next()?;
     let name: Option<Vec<_>> = (0..u16::from_be_bytes(*components)).map(|_| next()).collect();
-    Some((name?.join("/"), realm))
+    Some((name?.join("/"), realm, rest))
 }
 
 #[cfg(test)]
@@ -117,6 +149,29 @@ mod tests {
         assert_eq!(*writer.finish(), both, "no such name was replaced");
         for cut in 0..both.len() {
             KeytabWriter::new("X").copy_other_realms(&both[..cut]);
+        }
+    }
+
+    #[test]
+    fn copied_keys_get_the_new_version_and_damaged_ones_cause_no_panic() {
+        let keys = derive_keys("p", "s");
+        let write = |kvno| {
+            let mut writer = KeytabWriter::new("R");
+            keys.iter().for_each(|key| writer.add("imap/a", kvno, Timestamp(7_000), key));
+            writer.finish().to_vec()
+        };
+        let copy = |file: &[u8]| {
+            let mut writer = KeytabWriter::new("R");
+            writer.copy_with_kvno(file, 300);
+            writer.finish().to_vec()
+        };
+        let (old, new) = (write(1), write(300));
+        assert_eq!(copy(&old), new);
+        for at in 0..old.len() {
+            assert!(new.starts_with(&copy(&old[..at])), "cut at {at}");
+            for byte in [0, 0x80, 0xff] {
+                copy(&[&old[..at], &[byte], &old[at + 1..]].concat());
+            }
         }
     }
 
