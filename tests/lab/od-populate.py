@@ -45,19 +45,20 @@ od = suffix(OD, "Open Directory") + reader(OD)
 for name in ("cn=users", "cn=groups", "cn=resources", "cn=people"):
     od += unit(name, OD)
 passwords = {}
+guids = {}
 
 
-def od_user(number, uid, cn, *more, disabled=False):
+def od_user(number, uid, cn, *more):
     password = f"{uid.capitalize()}-Pass-2026"
     passwords[uid] = password
-    before = ";DisabledUser;" if disabled else ""
+    guids[uid] = guid(number)
     words = cn.split()
     return entry(
         f"uid={uid},cn=users,{OD}", ("objectClass", "inetOrgPerson"), ("objectClass", "posixAccount"), ("objectClass", "apple-user"),
         ("uid", uid), ("cn", cn), ("givenName", words[0]), ("sn", words[-1]), ("uidNumber", str(1000 + number)), ("gidNumber", "20"),
-        ("homeDirectory", f"/Users/{uid}"), ("apple-generateduid", guid(number)), ("userPassword", password),
-        ("authAuthority", f"{before};ApplePasswordServer;0x{number:032x},1024 35 1 root@od1.od.example.test:10.78.0.10"),
-        ("authAuthority", f"{before};Kerberosv5;0x{number:032x};{uid}@OD.EXAMPLE.TEST;OD.EXAMPLE.TEST;1024 35 1"), *more)
+        ("homeDirectory", f"/Users/{uid}"), ("apple-generateduid", guid(number)), ("modifyTimestamp", "20240101000000Z"),
+        ("authAuthority", f";ApplePasswordServer;0x{number:032x},1024 35 1 root@od1.od.example.test:10.78.0.10"),
+        ("authAuthority", f";Kerberosv5;0x{number:032x};{uid}@OD.EXAMPLE.TEST;OD.EXAMPLE.TEST;1024 35 1"), *more)
 
 
 od += od_user(1, "anna", "Anna Berg", ("uid", "anna.berg"), ("mail", "Anna.Berg@od.test"), ("mail", "anna@elsewhere.test"),
@@ -66,7 +67,7 @@ od += od_user(1, "anna", "Anna Berg", ("uid", "anna.berg"), ("mail", "Anna.Berg@
 od += od_user(2, "ben", "Ben Clark")
 od += od_user(3, "carla", "Carla Diaz", ("mail", "carla@od.test"))
 od += od_user(4, "juergen", "Jürgen Müßig")
-od += od_user(5, "gone", "Gone Gray", disabled=True)
+od += od_user(5, "gone", "Gone Gray")
 od += od_user(6, "alice", "Alice of OD")
 od += entry(f"uid=root,cn=users,{OD}", ("objectClass", "inetOrgPerson"), ("objectClass", "posixAccount"), ("objectClass", "apple-user"),
             ("uid", "root"), ("cn", "System Administrator"), ("sn", "Administrator"), ("uidNumber", "0"), ("gidNumber", "0"),
@@ -85,6 +86,7 @@ od += od_group(1, "staff", ("mail", "staff@od.test"), ("memberUid", "anna"), ("a
                ("apple-group-nestedgroup", guid(102)))
 od += od_group(2, "editors", ("memberUid", "ben"), ("apple-group-memberguid", guid(3)), ("apple-group-nestedgroup", guid(103)))
 od += od_group(3, "ring", ("apple-group-nestedgroup", guid(102)), ("memberUid", "juergen"))
+od += od_group(4, "com.apple.access_disabled", ("memberUid", "gone"), ("apple-group-memberguid", guid(5)))
 od += entry(f"cn=Pine,cn=resources,{OD}", ("objectClass", "apple-resource"), ("cn", "Pine"), ("apple-generateduid", guid(201)),
             ("apple-resource-type", "ConferenceRoom"), ("apple-resource-capacity", "12"), ("mail", "pine@od.test"),
             ("physicalDeliveryOfficeName", "2nd floor"))
@@ -134,9 +136,11 @@ directory = lambda name, base: {
 }
 info = {
     "folder": folder, "host": "od1.od.example.test", "host2": "od2.od.example.test", "ip": "10.78.0.10",
+    "corp_kdc_host": "kdc.corp.example.test",
     "mail_host": "mail.example.test", "mail_ip": "10.78.0.20", "reader_password": READER, "admin_password": "Admin-Pass-2026",
     "ca": f"{folder}/tls/ca.pem", "other_ca": f"{folder}/tls/other-ca.pem",
     "krb5_conf": f"{folder}/etc-mail/krb5.conf", "od": directory("od", OD), "corp": directory("corp", CORP), "passwords": passwords,
+    "guids": guids,
 }
 with open(f"{folder}/lab.json.new", "w") as out:
     json.dump(info, out, indent=1)

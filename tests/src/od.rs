@@ -1,5 +1,6 @@
 //! A lab that simulates Open Directory: slapd with two directories (Open Directory and a generic
-//! one) and an MIT KDC with a realm for each, in their own namespaces. `tests/lab/od-up` starts it.
+//! one), Heimdal for the first and an MIT KDC for the second, in their own namespaces.
+//! `tests/lab/od-up` starts it.
 
 use std::{
     collections::BTreeMap,
@@ -39,13 +40,15 @@ pub struct OdInfo {
     pub host2: String,
     /// The IP address of the directory server.
     pub ip: String,
+    /// A name of the directory server at the address of the generic directory's KDC.
+    pub corp_kdc_host: String,
     /// The host name of the server under test. No service principals exist for it initially.
     pub mail_host: String,
     /// The IP address of `mail_host`.
     pub mail_ip: String,
     /// The password of the read-only bind accounts.
     pub reader_password: String,
-    /// The password of the administrators, including `diradmin` in the Open Directory realm.
+    /// The password of the administrators, including `diradmin` in both realms.
     pub admin_password: String,
     /// The directory's CA certificate (PEM).
     pub ca: PathBuf,
@@ -59,6 +62,8 @@ pub struct OdInfo {
     pub corp: OdDirectory,
     /// The passwords by `uid` (Open Directory) or `uid@corp`.
     pub passwords: BTreeMap<String, String>,
+    /// The `apple-generateduid` of each Open Directory user, by `uid`.
+    pub guids: BTreeMap<String, String>,
 }
 
 /// A running lab. Dropping it stops all its processes and removes its working directory.
@@ -98,15 +103,47 @@ impl OdLab {
         Ok(())
     }
 
-    /// Runs a shell command as root on the Open Directory KDC, in the directory `folder`.
+    /// Runs a shell command as root on the KDCs, in the directory `folder`. `kadmin -l` administers
+    /// Open Directory's realm, and `kadmin.local` the other one.
     pub async fn on_kdc(&self, line: &str, folder: &Path) -> Result<()> {
         let mut shell = self.exec("sh");
-        shell.args(["-c", line]).current_dir(folder);
+        shell.args(["-c", line]).current_dir(folder).env("PATH", self.path_with("bin"));
         let output = shell.env("KRB5_KDC_PROFILE", self.folder.join("kdc.conf")).output().await?;
         if !output.status.success() {
             bail!("{line}: {}", crate::clients::output_to_string(&output));
         }
         Ok(())
+    }
+
+    /// Returns a value for `PATH` with which a node finds Heimdal's `kadmin`, as on the appliance.
+    pub fn appliance_path(&self) -> String {
+        self.path_with("heimdal/client")
+    }
+
+    fn path_with(&self, folder: &str) -> String {
+        let inherited = std::env::var("PATH").unwrap_or_default();
+        format!("{}:{inherited}", self.folder.join(folder).display())
+    }
+
+    /// Disables or enables an Open Directory user as Apple's server does: the group
+    /// `com.apple.access_disabled` changes, and the user's entry does not.
+    pub async fn set_disabled(&self, uid: &str, is_disabled: bool) -> Result<()> {
+        let (change, sign) = if is_disabled { ("add", '+') } else { ("delete", '-') };
+        let (base, guid) = (&self.od.base, &self.guids[uid]);
+        let ldif = format!(
+            "dn: cn=com.apple.access_disabled,cn=groups,{base}\nchangetype: modify\n\
+             {change}: apple-group-memberguid\napple-group-memberguid: {guid}\n-\n\
+             {change}: memberUid\nmemberUid: {uid}\n"
+        );
+        self.modify(&self.od, &ldif).await?;
+        let command = format!("kadmin -l modify --attributes={sign}disallow-all-tix {uid}");
+        self.on_kdc(&command, &self.folder).await
+    }
+
+    /// Returns the number of simple binds of this user that Open Directory has refused.
+    pub fn refused_binds(&self, uid: &str) -> Result<usize> {
+        let log = std::fs::read_to_string(self.folder.join("log/bind.log"))?;
+        Ok(log.lines().filter(|line| line.strip_prefix("refused ") == Some(uid)).count())
     }
 
     /// Obtains a ticket and returns the value for `KRB5CCNAME`.

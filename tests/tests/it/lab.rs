@@ -21,6 +21,7 @@ mod kerberos_bind;
 mod leavers;
 mod mechanisms;
 mod ntlm;
+mod od_passwords;
 mod od_sources;
 mod od_user;
 mod outlook_rollout;

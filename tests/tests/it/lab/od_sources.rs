@@ -305,6 +305,54 @@ fn changes_sync_by_timestamp_and_deletions_by_key_listing() {
 }
 
 #[test]
+fn members_of_the_disabled_group_are_disabled_in_every_scope() {
+    od::run(|lab| async move {
+        let fixture = SyncFixture::open(lab).await?;
+        let (lab, base) = (&fixture.lab, &fixture.lab.od.base);
+        let is_enabled = async |uid: &str| {
+            fixture.sync(fixture.od).await?;
+            anyhow::Ok(
+                fixture.user(&format!("{uid}@od.example.test"))?.state == AccountState::Enabled,
+            )
+        };
+        let all = SourceOptions::default;
+        let chosen = ["ben", "carla"].map(|uid| lab.guids[uid].clone()).to_vec();
+        let key =
+            [("key".to_owned(), vec!["entryUUID".to_owned(), "apple-generateduid".to_owned()])];
+        for options in [
+            all(),
+            SourceOptions { bases: vec![format!("cn=users,{base}")], ..all() },
+            SourceOptions { filters: [("groups".to_owned(), String::new())].into(), ..all() },
+            SourceOptions { attributes: key.into(), ..all() },
+            SourceOptions { mode: SelectionMode::Chosen, chosen, ..all() },
+        ] {
+            fixture.options(fixture.od, &options).await?;
+            ensure!(is_enabled("ben").await?, "{options:?}");
+            for is_disabled in [true, false] {
+                lab.set_disabled("ben", is_disabled).await?;
+                ensure!(is_enabled("ben").await? != is_disabled, "{is_disabled}: {options:?}");
+                ensure!(is_enabled("carla").await?, "{options:?}");
+            }
+        }
+
+        // The groups `ring` and `editors` contain each other. The latter lists Carla by GUID, and
+        // Ben only by name.
+        let ldif = format!(
+            "dn: cn=com.apple.access_disabled,cn=groups,{base}\nchangetype: modify\n\
+             add: apple-group-nestedgroup\n\
+             apple-group-nestedgroup: 6D7C0F26-8A2C-4F4D-9E02-000000000067\n"
+        );
+        lab.modify(&lab.od, &ldif).await?;
+        ensure!(!is_enabled("carla").await? && is_enabled("ben").await?);
+        let (spec, password) = (fixture.spec(fixture.od), &lab.reader_password);
+        let shown = preview_entry(&spec, &all(), "od.test", password, "carla").await?;
+        let shown = shown.and_then(|shown| shown.account).context("no preview")?;
+        ensure!(shown.disabled, "{shown:?}");
+        Ok(())
+    });
+}
+
+#[test]
 fn attribute_mapping_is_previewed_and_then_applied() {
     od::run(|lab| async move {
         let fixture = SyncFixture::open(lab).await?;
@@ -427,7 +475,7 @@ fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
         // policy.
         let (anna, old) = ("anna@od.example.test", "Anna-Pass-2026");
         let text = refused(renew(anna, old, "short-1").await);
-        ensure!(text.contains("at least 10 characters"), "{text}");
+        ensure!(text.contains("Password too short"), "{text}");
         assert_eq!(renew(anna, old, NEW).await?, "anna");
         fixture.lab.kinit("anna@OD.EXAMPLE.TEST", NEW).await?;
         ensure!(fixture.lab.kinit("anna@OD.EXAMPLE.TEST", old).await.is_err(), "the old one works");

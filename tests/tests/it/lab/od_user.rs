@@ -15,7 +15,7 @@ use posthouse_auth::Service;
 use posthouse_tests::{
     clients::{DirectoryUser, output_to_string, wait_for_mapped_user},
     node::{NodeOptions, TestNode},
-    od::{self, OdLab},
+    od::{self, OdDirectory, OdLab},
     sasl::{self, Kerberos, KerberosOptions, SaslClient, TlsChannel, TlsClientConfig},
     wire::{Imap, LineStream},
 };
@@ -36,21 +36,35 @@ async fn join(lab: &OdLab) -> Result<TestNode> {
 
 /// Sets up a node with the lab's directory. The directory's own LDAP server runs on the same host
 /// at another address.
-fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
+pub(super) fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
+    set_up_with(lab, "open_directory", &lab.od, &lab.host, join)
+}
+
+fn set_up_with(
+    lab: &OdLab,
+    kind: &str,
+    directory: &OdDirectory,
+    host: &str,
+    join: &str,
+) -> Result<TestNode> {
     let extra_answers = format!(
-        "[directory]\nkind = 'open_directory'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
+        "[directory]\nkind = '{kind}'\nbase = '{}'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
          bind_password = '{}'\n{join}",
-        lab.od.domain,
-        lab.host,
+        directory.base,
+        directory.domain,
+        host,
         lab.ca.display(),
-        lab.od.reader,
+        directory.reader,
         lab.reader_password
     );
     // Neither DNS nor the system configuration names a KDC, so the node must derive it from its
     // source.
     let nothing = lab.folder.join("no-realms.conf");
     std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
-    let environment = vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())];
+    let environment = vec![
+        ("KRB5_CONFIG".to_owned(), nothing.display().to_string()),
+        ("PATH".to_owned(), lab.appliance_path()),
+    ];
     let node_toml = format!("[listen]\nldap = ['{0}:389']\nldaps = ['{0}:636']\n", lab.mail_ip);
     TestNode::with(NodeOptions {
         extra_answers,
@@ -61,20 +75,6 @@ fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
     })
 }
 
-/// Runs the commands that are printed for an administrator who does not want to enter the password.
-/// They write the keytab to the node's scratch directory.
-async fn run_commands(lab: &OdLab, node: &TestNode) -> Result<()> {
-    let printed = node.json(["directory", "commands", "--domain", &lab.od.domain])?;
-    let ours =
-        printed.as_array().into_iter().flatten().find(|part| {
-            part["title"].as_str().is_some_and(|title| title.contains("MIT Kerberos"))
-        });
-    for line in ours.context("no commands")?["lines"].as_array().context("no lines")? {
-        lab.on_kdc(line.as_str().context("no line")?, node.scratch()).await?;
-    }
-    Ok(())
-}
-
 fn put_keytab(node: &TestNode, file: &str) -> Result<()> {
     let put =
         node.command(["auth", "put-keytab", &node.scratch().join(file).display().to_string()])?;
@@ -82,80 +82,128 @@ fn put_keytab(node: &TestNode, file: &str) -> Result<()> {
     Ok(())
 }
 
+/// One of the lab's realms, and the directory connection through which a node uses it.
+struct Realm<'a> {
+    kind: &'static str,
+    directory: &'a OdDirectory,
+    host: &'a str,
+    /// A part of the title of the printed commands.
+    software: &'static str,
+    /// The name and password of a user without privileges.
+    user: (&'static str, &'a str),
+    /// The version of the keys that the printed commands create.
+    first_version: u32,
+}
+
+/// Runs the commands that are printed for an administrator who does not want to enter the password.
+/// They write the keytab to the node's scratch directory.
+async fn run_commands(lab: &OdLab, node: &TestNode, realm: &Realm<'_>) -> Result<()> {
+    let printed = node.json(["directory", "commands", "--domain", &realm.directory.domain])?;
+    let is_ours = |part: &&serde_json::Value| part["title"].to_string().contains(realm.software);
+    let ours = printed.as_array().into_iter().flatten().find(is_ours);
+    for line in ours.context("no commands")?["lines"].as_array().context("no lines")? {
+        lab.on_kdc(line.as_str().context("no line")?, node.scratch()).await?;
+    }
+    Ok(())
+}
+
 #[test]
-fn administrator_creates_keys_from_the_node_or_on_the_kdc() {
+fn administrator_creates_keys_in_open_directory() {
     od::run(|lab| async move {
-        let node = set_up(&lab, "")?;
-        let keys = |user: &str, password: &str, extra_args: &[&str]| -> Result<Output> {
-            let file = node.scratch().join("password");
-            std::fs::write(&file, format!("{password}\n"))?;
-            let file = file.display().to_string();
-            let args =
-                ["directory", "keys", &lab.od.domain, "--user", user, "--password-file", &file];
-            node.command([&args[..], extra_args].concat())
-        };
-        let expect_failure = |user: &str, password: &str, expected_parts: &[&str]| -> Result<()> {
-            let output_text = keys(user, password, &[])?;
-            ensure!(!output_text.status.success(), "{user} makes keys");
-            let output_text = output_to_string(&output_text);
-            ensure!(
-                expected_parts.iter().all(|part| output_text.contains(part)),
-                "{user}: {output_text}"
-            );
-            Ok(())
-        };
-        let (admin, right) = ("diradmin", lab.admin_password.as_str());
-        expect_failure(admin, "wrong", &["rejected the name or password of diradmin"])?;
-        expect_failure("nobody", "wrong", &["rejected the name or password of nobody"])?;
-        expect_failure(
-            "carla",
-            &lab.passwords["carla"],
-            &["Operation requires", "directory commands"],
-        )?;
-        run_commands(&lab, &node).await?;
-        expect_failure(
-            admin,
-            right,
-            &["keys already exist for imap/mail.example.test", "--replace"],
-        )?;
+        let (directory, host, user) = (&lab.od, &*lab.host, ("carla", &*lab.passwords["carla"]));
+        let (kind, software) = ("open_directory", "Heimdal");
+        check_keys(&lab, &Realm { kind, directory, host, software, user, first_version: 1 }).await
+    });
+}
 
-        // A keytab that lacks services is reported before users are affected.
-        let old = "old.example.test";
-        for query in
-            [format!("addprinc -randkey pop/{old}"), format!("ktadd -k old.keytab pop/{old}")]
-        {
-            lab.on_kdc(&format!("kadmin.local -q '{query}'"), node.scratch()).await?;
-        }
-        put_keytab(&node, "old.keytab")?;
-        node.command(["auth", "doctor"])?;
-        let status = node.json(["status"])?["problems"].to_string();
-        ensure!(status.contains(&format!("no keys in OD.EXAMPLE.TEST for imap/{old}")), "{status}");
+#[test]
+fn administrator_creates_keys_for_another_directory_with_either_kdc() {
+    for software in ["MIT", "Heimdal"] {
+        od::run(move |lab| async move {
+            let (directory, host, user, first_version) = match software {
+                "MIT" => (&lab.corp, &lab.corp_kdc_host, ("john", &*lab.passwords["john@corp"]), 2),
+                _ => (&lab.od, &lab.host, ("carla", &*lab.passwords["carla"]), 1),
+            };
+            let realm = Realm { kind: "ldap", directory, host, software, user, first_version };
+            check_keys(&lab, &realm).await
+        });
+    }
+}
 
-        // With the complete keytab, only keys for a new name are created, and the existing keys are
-        // unchanged.
-        put_keytab(&node, "posthouse.keytab")?;
-        let entries = || node.json(["auth", "keytab"]);
-        let before = entries()?;
-        for (extra_args, grows) in [(&[][..], false), (&["--name", "mx.example.test"], true)] {
-            let made = keys(admin, right, extra_args)?;
-            ensure!(made.status.success(), "{}", output_to_string(&made));
-            let after = entries()?;
-            let of =
-                |all: &serde_json::Value| all["entries"].as_array().cloned().unwrap_or_default();
-            ensure!(of(&before).iter().all(|entry| of(&after).contains(entry)), "{after}");
-            ensure!((of(&after).len() > of(&before).len()) == grows, "{after}");
-        }
-        let replaced = keys(admin, right, &["--replace"])?;
-        ensure!(replaced.status.success(), "{}", output_to_string(&replaced));
-        let after = entries()?.to_string();
-        ensure!(after.contains("imap/mail.example.test@OD.EXAMPLE.TEST key version 3"), "{after}");
-        ensure!(!after.contains("mail.example.test@OD.EXAMPLE.TEST key version 2"), "{after}");
+/// Creates keys both from the node and on the KDC.
+async fn check_keys(lab: &OdLab, realm: &Realm<'_>) -> Result<()> {
+    let node = set_up_with(lab, realm.kind, realm.directory, realm.host, "")?;
+    let (domain, realm_name) = (&realm.directory.domain, &realm.directory.realm);
+    let keys = |user: &str, password: &str, extra_args: &[&str]| -> Result<Output> {
+        let file = node.scratch().join("password");
+        std::fs::write(&file, format!("{password}\n"))?;
+        let file = file.display().to_string();
+        let args = ["directory", "keys", domain, "--user", user, "--password-file", &file];
+        node.command([&args[..], extra_args].concat())
+    };
+    let expect_failure = |user: &str, password: &str, expected_parts: &[&str]| -> Result<()> {
+        let output_text = keys(user, password, &[])?;
+        ensure!(!output_text.status.success(), "{user} makes keys");
+        let output_text = output_to_string(&output_text);
         ensure!(
-            after.contains("imap/mx.example.test@"),
-            "a key that nobody replaced is gone: {after}"
+            expected_parts.iter().all(|part| output_text.contains(part)),
+            "{user}: {output_text}"
         );
         Ok(())
-    });
+    };
+    let (admin, right) = ("diradmin", lab.admin_password.as_str());
+    expect_failure(admin, "wrong", &["rejected the name or password of diradmin"])?;
+    expect_failure("nobody", "wrong", &["rejected the name or password of nobody"])?;
+    expect_failure(realm.user.0, realm.user.1, &["Operation requires", "directory commands"])?;
+    run_commands(lab, &node, realm).await?;
+    expect_failure(admin, right, &["keys already exist for imap/mail.example.test", "--replace"])?;
+
+    // A keytab that lacks services is reported before users are affected.
+    let old = "old.example.test";
+    let export = match realm.software {
+        "MIT" => format!(
+            "kadmin.local addprinc -randkey pop/{old} && kadmin.local ktadd -k old.keytab pop/{old}"
+        ),
+        _ => format!(
+            "kadmin -l add -r --use-defaults pop/{old} && kadmin -l ext -k old.keytab pop/{old}"
+        ),
+    };
+    lab.on_kdc(&export, node.scratch()).await?;
+    put_keytab(&node, "old.keytab")?;
+    node.command(["auth", "doctor"])?;
+    let status = node.json(["status"])?["problems"].to_string();
+    ensure!(status.contains(&format!("no keys in {realm_name} for imap/{old}")), "{status}");
+
+    // With the complete keytab, only keys for a new name are created, and the existing keys are
+    // unchanged.
+    put_keytab(&node, "posthouse.keytab")?;
+    let entries = || node.json(["auth", "keytab"]);
+    let before = entries()?;
+    for (extra_args, grows) in [(&[][..], false), (&["--name", "mx.example.test"], true)] {
+        let made = keys(admin, right, extra_args)?;
+        ensure!(made.status.success(), "{}", output_to_string(&made));
+        let after = entries()?;
+        let of = |all: &serde_json::Value| all["entries"].as_array().cloned().unwrap_or_default();
+        ensure!(of(&before).iter().all(|entry| of(&after).contains(entry)), "{after}");
+        ensure!((of(&after).len() > of(&before).len()) == grows, "{after}");
+    }
+    let replaced = keys(admin, right, &["--replace"])?;
+    ensure!(replaced.status.success(), "{}", output_to_string(&replaced));
+    let after = entries()?.to_string();
+    let (service, old) = (format!("imap/mail.example.test@{realm_name}"), realm.first_version);
+    ensure!(after.contains(&format!("{service} key version {}", old + 1)), "{after}");
+    ensure!(
+        !after.contains(&format!("mail.example.test@{realm_name} key version {old}")),
+        "{after}"
+    );
+    ensure!(after.contains("imap/mx.example.test@"), "a key that nobody replaced is gone: {after}");
+
+    // The KDC issues tickets for that same version.
+    let ccache = lab.kinit(&format!("{}@{realm_name}", realm.user.0), realm.user.1).await?;
+    let kvno = lab.exec("kvno").arg(&service).env("KRB5CCNAME", ccache).output().await?;
+    let printed = output_to_string(&kvno);
+    ensure!(printed.contains(&format!("kvno = {}", old + 1)), "{printed}");
+    Ok(())
 }
 
 fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> DirectoryUser<'a> {
@@ -205,13 +253,7 @@ fn user_disabled_in_open_directory_loses_sessions_within_a_minute() {
         let (status, output_text) = carla.api_request(&jar, "GET", "/session", "").await?;
         ensure!(status == "200", "{status} {output_text}");
 
-        // As on macOS Server, the DisabledUser tag precedes every authentication method.
-        let disabled = "replace: authAuthority\n\
-             authAuthority: ;DisabledUser;;ApplePasswordServer;0x3,1024 35 1 root@od1.od.example.test:10.78.0.10\n\
-             authAuthority: ;DisabledUser;;Kerberosv5;0x3;carla@OD.EXAMPLE.TEST;OD.EXAMPLE.TEST;1024 35 1\n";
-        let ldif =
-            format!("dn: uid=carla,cn=users,{}\nchangetype: modify\n{disabled}\n", lab.od.base);
-        lab.modify(&lab.od, &ldif).await?;
+        lab.set_disabled("carla", true).await?;
         let began = Instant::now();
         let waiting = open.into_iter().map(|(service, mut channel)| {
             tokio::task::spawn_blocking(move || {
@@ -267,26 +309,23 @@ fn last_failure_code(node: &TestNode) -> Result<String> {
 }
 
 #[test]
-fn mit_kdc_and_cross_realm_failures_are_explained() {
+fn kdc_and_cross_realm_failures_are_explained() {
     od::run(|lab| async move {
         let node = join(&lab).await?;
         let scratch = node.scratch().to_owned();
-        let kdc = async |realm: &str, query: &str| {
-            let line = format!("kadmin.local -r {realm} -q '{query}'");
-            lab.on_kdc(&line, &scratch).await
-        };
+        let kdc = async |command: &str| lab.on_kdc(command, &scratch).await;
         let (od, corp) = (lab.od.realm.as_str(), lab.corp.realm.as_str());
 
         // One realm trusts the other, whose users are not mapped.
-        for realm in [od, corp] {
-            kdc(realm, &format!("addprinc -pw Trust-Pass-2026 krbtgt/{od}@{corp}")).await?;
+        for add in ["kadmin -l add --use-defaults -p", "kadmin.local addprinc -pw"] {
+            kdc(&format!("{add} Trust-Pass-2026 krbtgt/{od}@{corp}")).await?;
         }
         let john = lab.kinit(&format!("john@{corp}"), &lab.passwords["john@corp"]).await?;
         let code = rejected_ticket_code(&lab, &node, &john, &lab.krb5_conf).await?;
         assert_eq!(code, "not-mapped", "somebody of a trusted realm");
 
         // The client maps the host to the other realm.
-        kdc(corp, &format!("addprinc -randkey imap/{}", lab.mail_host)).await?;
+        kdc(&format!("kadmin.local addprinc -randkey imap/{}", lab.mail_host)).await?;
         let wrong = scratch.join("krb5.conf");
         let ours = format!("{} = {od}", lab.mail_host);
         let conf = std::fs::read_to_string(&lab.krb5_conf)?;
@@ -301,7 +340,8 @@ fn mit_kdc_and_cross_realm_failures_are_explained() {
         let service = format!("imap/{}", lab.mail_host);
         let got = kvno.arg(&service).env("KRB5CCNAME", &before).output().await?;
         ensure!(got.status.success(), "{}", output_to_string(&got));
-        kdc(od, &format!("ktadd -k new.keytab {service}")).await?;
+        kdc(&format!("kadmin -l cpw --random-key {service}")).await?;
+        kdc(&format!("kadmin -l ext_keytab -k new.keytab {service}")).await?;
         let old = scratch.join("before");
         std::fs::copy(before.trim_start_matches("FILE:"), &old)?;
         let after = lab.kinit(&format!("carla@{od}"), password).await?;
@@ -314,11 +354,11 @@ fn mit_kdc_and_cross_realm_failures_are_explained() {
         // The KDC verifies these passwords.
         node.json(["setting", "set", "auth.password_by_kerberos", "true"])?;
         for (query, name, code) in [
-            ("modprinc -expire \"2 days ago\" carla", "carla", "expired"),
-            ("modprinc +needchange juergen", "juergen", "password-expired"),
-            ("modprinc -allow_tix alice", "alice", "disabled"),
+            ("--expiration-time=2020-01-01", "carla", "expired"),
+            ("--pw-expiration-time=2020-01-01", "juergen", "password-expired"),
+            ("--attributes=+disallow-all-tix", "alice", "disabled"),
         ] {
-            kdc(od, query).await?;
+            kdc(&format!("kadmin -l modify {query} {name}")).await?;
             wait_for_mapped_user(&node, name).await?;
             let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca())?);
             imap.0.line()?;
@@ -372,7 +412,7 @@ mod exclusive {
             let (status, output_text) =
                 carla.api_request(&jar, "PUT", "/session/password", &short).await?;
             ensure!(
-                status == "422" && output_text.contains("at least 10 characters"),
+                status == "422" && output_text.contains("Password too short"),
                 "{status} {output_text}"
             );
             let good = change(&password, "Changed-Pass-2027");
