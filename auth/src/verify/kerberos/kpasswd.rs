@@ -230,7 +230,12 @@ unsafe fn result_message(context: *mut c_void, text: &Data) -> Option<String> {
     // SAFETY: the caller upholds the contract above. The message is NUL-terminated and owned by
     // this function, which copies it and frees it once.
     let words = unsafe {
-        if krb5_chpw_message(context, text, &mut message) != 0 || message.is_null() {
+        // Heimdal ends its text with a NUL, for which the library would discard it. Active
+        // Directory's binary format begins with one.
+        let has_terminator =
+            text.length > 1 && *text.data != 0 && *text.data.add(text.length as usize - 1) == 0;
+        let text = Data { length: text.length - c_uint::from(has_terminator), ..*text };
+        if krb5_chpw_message(context, &text, &mut message) != 0 || message.is_null() {
             return None;
         }
         let words = CStr::from_ptr(message).to_string_lossy().into_owned();
