@@ -378,7 +378,7 @@ impl LdapReader {
         };
         let others: Vec<String> = self.bases.iter().filter(outside).cloned().collect();
         bases.extend(others);
-        let requested = requested_attributes(&options);
+        let requested = self.attributes.clone();
         let requested: Vec<&str> = requested.iter().map(String::as_str).collect();
         let mut existing = FoundEntries::new();
         self.known_keys.extend(keys.iter().map(|key| key.to_vec()));
@@ -394,7 +394,9 @@ impl LdapReader {
                 let search = SearchParams { base, scope, filter, attributes, controls: &[] };
                 let add = |entry: LdapEntry| {
                     let key = mapping::entry_key(&entry, &options, &self.known_keys);
-                    existing.extend(key.map(|key| (key, EntryAccess::new(&entry, &options))));
+                    let mut access = EntryAccess::new(&entry, &options);
+                    self.disabled_group.apply(&entry, &mut access.is_disabled, &mut access.changed);
+                    existing.extend(key.map(|key| (key, access)));
                 };
                 let page = if self.paged { PAGE_SIZE } else { 0 };
                 self.connection.search(search, page, add).await?;
