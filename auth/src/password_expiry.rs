@@ -3,6 +3,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, AccountOrigin};
@@ -83,7 +84,7 @@ impl AuthState {
         if let Some(answer) = known.filter(is_fresh) {
             return expiry(answer.times);
         }
-        let read = timeout(TIMEOUT, self.read_times(account)).await;
+        let read = timeout(TIMEOUT, self.read_times(account).boxed()).await;
         let read = read.unwrap_or_else(|_| Err("it timed out".to_owned()));
         let has_failed = read.is_err();
         let times = read.unwrap_or_else(|error| {

@@ -2,6 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use posthouse_directory::SourceKind;
 use posthouse_net::{fetch, percent};
@@ -35,7 +36,8 @@ impl RevocationLists {
         {
             return known.clone();
         }
-        let fetched = tokio::time::timeout(TIMEOUT, download(ctx, url)).await;
+        // The future is boxed, because it would otherwise enlarge that of every connection.
+        let fetched = tokio::time::timeout(TIMEOUT, download(ctx, url).boxed()).await;
         let fetched = fetched.unwrap_or_else(|_| Err("the request timed out".to_owned()));
         let max_age = if fetched.is_ok() { MAX_AGE } else { RETRY_DELAY };
         let result = fetched.or_else(|error| {
