@@ -304,6 +304,9 @@ fn required_level(account: &Account) -> u32 {
 }
 
 fn level_of_contents(account: &Account) -> u32 {
+    if account.person().is_some_and(|person| !person.details.is_empty()) {
+        return crate::PersonDetails::LEVEL;
+    }
     // Shared and linked mailboxes need level 8, because older releases would treat them as accounts
     // that were disabled locally.
     if account.state != AccountState::Enabled && account.state.is_in_use() {

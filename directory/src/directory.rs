@@ -1,5 +1,6 @@
 //! [`Directory`], the handle through which other crates read and change the directory.
 
+mod address_book;
 mod audit;
 mod bayes;
 mod client_names;

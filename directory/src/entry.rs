@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountState, DomainId, PersonView, ResourceKind, Rights,
-    SourceId, StoreId, leaver,
+    Account, AccountId, AccountKind, AccountState, DomainId, NumberKind, PersonDetails, PersonView,
+    ResourceKind, Rights, SourceId, StoreId, leaver,
 };
 
 /// A packed account with its fully qualified addresses. It is cheap to clone.
@@ -27,6 +27,8 @@ struct PackedAccount {
     addresses: String,
     account: Account,
     nickname: String,
+    /// The encoded [`PersonDetails`], or nothing. They are separate so that a view can skip them.
+    details: Vec<u8>,
 }
 
 impl AccountEntry {
@@ -49,7 +51,10 @@ impl AccountEntry {
             | AccountKind::Resource(_) => Vec::new(),
         };
         let nickname = nickname.to_owned();
-        let packed = PackedAccount { addresses: addresses.join("\n"), account, nickname };
+        let details = account.person_mut().map(|person| &mut *person.details);
+        let details = details.filter(|details| !details.is_empty()).map(std::mem::take);
+        let details = details.and_then(|one| postcard::to_allocvec(&one).ok()).unwrap_or_default();
+        let packed = PackedAccount { addresses: addresses.join("\n"), account, nickname, details };
         // Serialisation fails only for sequences of unknown length, and an account has none.
         let mut bytes = postcard::to_allocvec(&packed).unwrap_or_default();
         members.iter().for_each(|member| bytes.extend_from_slice(member.0.as_bytes()));
@@ -83,7 +88,11 @@ impl AccountEntry {
     /// Unpacks a copy of the full account. The result is never `None` for an entry packed by this
     /// module.
     pub fn account(&self) -> Option<Account> {
-        let (PackedAccount { mut account, .. }, rest) = postcard::take_from_bytes(&self.0).ok()?;
+        let (PackedAccount { mut account, details, .. }, rest) =
+            postcard::take_from_bytes(&self.0).ok()?;
+        if let Some(person) = account.person_mut().filter(|_| !details.is_empty()) {
+            person.details = postcard::from_bytes(&details).ok()?;
+        }
         if let AccountKind::Group(group) = &mut account.kind {
             group.members = decode_ids(rest).collect();
         }
@@ -122,6 +131,7 @@ pub struct AccountView<'a> {
     pub changed: Timestamp,
     /// An additional short name for searches. It is usually empty.
     pub nickname: &'a str,
+    packed_details: &'a [u8],
     /// The packed ids of a group's members.
     #[serde(skip)]
     members: &'a [u8],
@@ -282,6 +292,29 @@ impl<'a> AccountView<'a> {
         }
     }
 
+    /// Returns whether [`Self::details`] has any value.
+    pub fn has_details(&self) -> bool {
+        !self.packed_details.is_empty()
+    }
+
+    /// Decodes the further details of a user or contact.
+    pub fn details(&self) -> PersonDetails<&'a str> {
+        let details = self.has_details().then(|| postcard::from_bytes(self.packed_details));
+        details.and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns all telephone numbers. The main number of each kind precedes the further ones.
+    pub fn numbers(&self) -> impl Iterator<Item = (NumberKind, &'a str)> + use<'a> {
+        let person = self.person();
+        let main = [
+            (NumberKind::Business, person.phone),
+            (NumberKind::Mobile, person.mobile),
+            (NumberKind::Fax, person.fax),
+            (NumberKind::Home, person.home_phone),
+        ];
+        main.into_iter().chain(self.details().numbers).filter(|(_, number)| !number.is_empty())
+    }
+
     /// Returns the members of a group. Other kinds have none.
     pub fn members(&self) -> impl ExactSizeIterator<Item = AccountId> + use<'a> {
         decode_ids(self.members)
@@ -338,6 +371,11 @@ mod tests {
             home_phone: "+49 30 4".into(),
             postal_address: "A street 1\nBerlin".into(),
             photo: None,
+            details: Box::new(PersonDetails {
+                numbers: vec![(NumberKind::Extension, "214".into())],
+                attributes: vec![("employeeID".into(), "7".into())],
+                ..PersonDetails::default()
+            }),
         }
     }
 

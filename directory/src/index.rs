@@ -9,6 +9,7 @@ mod mailing_lists;
 mod names;
 mod new_account;
 mod pattern;
+mod people;
 mod resolver;
 mod send_as;
 mod sender_restrictions;
@@ -113,6 +114,7 @@ pub(crate) struct Index {
     full_admins: BTreeSet<AccountId>,
     by_name: BTreeSet<ByName>,
     search_index: TrigramIndex,
+    pub(crate) people: people::PeopleSummary,
     pub(crate) configuration: DirectoryConfig,
     pub(crate) moves: BTreeMap<u128, MailboxMove>,
     /// The number of mailboxes in each store.
@@ -280,6 +282,7 @@ impl Index {
         let host = self.domain(view.domain).map_or("", |domain| domain.name.as_str());
         let text = trigram::text(&view, host);
         self.search_index.put(id, &text);
+        self.people.add(&view);
         self.by_name.insert(ByName(entry.clone()));
         self.entries.insert(id, entry);
         local_addresses
@@ -289,6 +292,7 @@ impl Index {
     fn unlink(&mut self, id: AccountId) -> Vec<(DomainId, String)> {
         let Some(entry) = self.entries.remove(&id) else { return Vec::new() };
         self.search_index.remove(id);
+        self.people.remove(&entry.view());
         let Some(account) = &entry.account() else { return Vec::new() };
         for address in search_addresses(account, entry.view().addresses()) {
             self.by_search_address.remove(address.as_str(), id);

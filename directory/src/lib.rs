@@ -110,7 +110,9 @@ pub use mailing_list::{
 pub use message_removal::{MessageRemoval, RemovalProgress, RemovedMessage};
 pub use networks::{NetworkGroup, network_group_names, parse_networks};
 pub use notice_translation::NoticeTranslation;
-pub use person::{Person, PersonView};
+pub use person::{
+    AddressParts, CertificateDigest, Certificates, NumberKind, Person, PersonDetails, PersonView,
+};
 pub use publication::Publication;
 pub use quarantine_summary::QuarantineSummaryMark;
 pub use relay::{Relay, RelayDkim, RelayOAuth, RelayTls};

@@ -7,6 +7,7 @@ mod administrators;
 mod audit;
 mod backup;
 mod bayes;
+pub(crate) mod certificates;
 mod config;
 mod context;
 mod documents;

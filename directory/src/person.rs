@@ -1,6 +1,11 @@
 //! The personal details in the address book, and their encoding in rows and commands.
 
+mod account;
+mod details;
+
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+pub use details::{AddressParts, CertificateDigest, Certificates, NumberKind, PersonDetails};
 
 /// The details that the address book shows for a person in addition to the name and addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,11 +30,50 @@ pub struct Person {
     /// `None` keeps the current photo and an empty value removes it. It is always `None` in
     /// accounts that are read; see [`crate::Directory::photo`].
     pub photo: Option<Vec<u8>>,
+    /// Requires [`PersonDetails::LEVEL`] unless it is empty.
+    pub details: Box<PersonDetails>,
 }
 
 impl Person {
     /// The maximum size of a photo, in bytes.
     pub const MAX_PHOTO: usize = 100 * 1024;
+
+    /// Adds a number. The first one of a kind becomes that kind's main number.
+    pub fn add_number(&mut self, kind: NumberKind, number: String) {
+        match self.main_number(kind) {
+            Some(main) if main.is_empty() => *main = number,
+            _ => self.add_further_number(kind, number),
+        }
+    }
+
+    /// Adds a number to the details, unless it is known or they are full.
+    pub fn add_further_number(&mut self, kind: NumberKind, number: String) {
+        let is_main = self.main_number(kind).is_some_and(|main| *main == number);
+        let (further, new) = (&mut self.details.numbers, (kind, number));
+        let has_room = further.len() < PersonDetails::MAX_VALUES;
+        if has_room && !(is_main || new.1.is_empty() || further.contains(&new)) {
+            further.push(new);
+        }
+    }
+
+    fn main_number(&mut self, kind: NumberKind) -> Option<&mut String> {
+        match kind {
+            NumberKind::Business => Some(&mut self.phone),
+            NumberKind::Mobile => Some(&mut self.mobile),
+            NumberKind::Fax => Some(&mut self.fax),
+            NumberKind::Home => Some(&mut self.home_phone),
+            NumberKind::Extension => None,
+        }
+    }
+
+    /// Takes over the details of an earlier version, which an administrator cannot edit. The parts
+    /// of an address that has changed no longer apply.
+    pub fn keep_details_of(&mut self, earlier: &Self) {
+        self.details.clone_from(&earlier.details);
+        if self.postal_address != earlier.postal_address {
+            self.details.address = AddressParts::default();
+        }
+    }
 
     /// Returns whether any field is set that releases before level 6 cannot decode.
     pub(crate) fn has_level_6_fields(&self) -> bool {
@@ -37,7 +81,7 @@ impl Person {
     }
 }
 
-/// A borrowed [`Person`].
+/// A borrowed [`Person`]. [`crate::AccountView::details`] returns its details.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "EncodedPerson<'a>")]
 #[expect(missing_docs, reason = "the same fields as those of Person")]
@@ -84,15 +128,22 @@ enum PersonExtension<'a> {
         fax: &'a str,
         home_phone: &'a str,
     },
+    Detailed {
+        photo: Option<&'a [u8]>,
+        fax: &'a str,
+        home_phone: &'a str,
+        details: Box<PersonDetails>,
+    },
 }
 
 impl<'a> PersonExtension<'a> {
     /// Returns the photo, the fax number and the home telephone number.
-    fn parts(self) -> (Option<&'a [u8]>, &'a str, &'a str) {
-        match self {
+    fn parts(&self) -> (Option<&'a [u8]>, &'a str, &'a str) {
+        match *self {
             Self::Empty => (None, "", ""),
             Self::Photo(photo) => (Some(photo), "", ""),
-            Self::Extended { photo, fax, home_phone } => (photo, fax, home_phone),
+            Self::Extended { photo, fax, home_phone }
+            | Self::Detailed { photo, fax, home_phone, .. } => (photo, fax, home_phone),
         }
     }
 }
@@ -120,6 +171,12 @@ impl Serialize for Person {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let photo = self.photo.as_deref();
         let extension = match photo {
+            _ if !self.details.is_empty() => PersonExtension::Detailed {
+                photo,
+                fax: &self.fax,
+                home_phone: &self.home_phone,
+                details: self.details.clone(),
+            },
             _ if self.has_level_6_fields() => {
                 PersonExtension::Extended { photo, fax: &self.fax, home_phone: &self.home_phone }
             }
@@ -159,6 +216,10 @@ impl<'de> Deserialize<'de> for Person {
             home_phone: home_phone.to_owned(),
             postal_address: encoded.postal_address.to_owned(),
             photo: photo.map(<[u8]>::to_vec),
+            details: match encoded.extension {
+                PersonExtension::Detailed { details, .. } => details,
+                _ => Box::default(),
+            },
         })
     }
 }
@@ -204,6 +265,20 @@ mod tests {
             assert_eq!(bytes, postcard::to_allocvec(&legacy).unwrap());
             assert_eq!(postcard::from_bytes::<Person>(&bytes).unwrap(), person);
         }
+    }
+
+    #[test]
+    fn details_round_trip_with_the_contents_of_certificates() {
+        let (mut person, _) = person(Some(vec![0xff, 0xd8]));
+        for number in ["+49 30 1", "+49 30 2", "", "+49 30 2"] {
+            person.add_number(NumberKind::Business, number.into());
+        }
+        assert_eq!(person.details.numbers, [(NumberKind::Business, "+49 30 2".to_owned())]);
+        person.details.certificates = Certificates::new([vec![1], vec![2]]);
+        let mut read: Person =
+            postcard::from_bytes(&postcard::to_allocvec(&person).unwrap()).unwrap();
+        assert_eq!(read.details.certificates.take_contents(), [[1], [2]]);
+        assert_eq!(read, person);
     }
 
     #[test]

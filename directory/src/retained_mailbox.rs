@@ -55,6 +55,8 @@ struct NamedPerson {
     postal_address: String,
     #[serde(skip)]
     photo: Option<Vec<u8>>,
+    #[serde(skip)]
+    details: Box<crate::PersonDetails>,
 }
 
 impl Document for RetainedMailbox {

@@ -813,6 +813,9 @@ settings! {
     /// Language by which the global address list is sorted, such as `de` or `de-u-co-phonebk`. If
     /// empty, a language-neutral order is used.
     LDAP_SORT_LANGUAGE = "ldap.sort_language", SettingType::Text { max: 35 }, "\"\"", since 5;
+    /// Country calling code of telephone numbers that are written without one, such as 49. With 0,
+    /// it is the most common country of the users, or else that of the primary domain.
+    COUNTRY_CODE = "address_book.country_code", integer(0, 999), "0", since 68;
     /// Days after which the password of a machine account in a directory is rotated. 0 disables
     /// rotation.
     MACHINE_PASSWORD_DAYS = "directory.machine_password_days", integer(0, 3_650), "30", since 5;

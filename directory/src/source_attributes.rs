@@ -42,6 +42,9 @@ pub struct SourceAttributes {
     /// The value of the attribute that the source's mapping reads for [`crate::SiteRules`].
     #[serde(skip_serializing_if = "is_default")]
     pub site_attribute: String,
+    /// The person's manager, for the address book.
+    #[serde(skip_serializing_if = "is_default")]
+    pub manager: Option<AccountId>,
 }
 
 impl Document for SourceAttributes {
@@ -171,6 +174,7 @@ mod tests {
             access: SourceAccess::default(),
             outranked: vec!["boss@b.test".into()],
             site_attribute: String::new(),
+            manager: None,
         };
         let text = format!(
             r#"{{"hidden":true,"nickname":"chief","writers":{{"inside":true,"only":[],"never":["{uuid}"]}},"forward":{{"to":{{"account":"{uuid}"}},"copy":true}},"delegates":["{uuid}"],"sid":"S-1-5-18","outranked":["boss@b.test"]}}"#

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use posthouse_directory::{Person, ResourceInfo, ResourceKind, name::smtp_address};
 
+pub(crate) use crate::address_book::person;
 use crate::{
     ad::LdapEntry,
     mapped::{AddressKind, MappedEntry, MappedKind, MappingError},
@@ -67,6 +68,7 @@ fn truncate_person(person: &mut Person) {
     for text in text_fields(person) {
         truncate_text(text);
     }
+    person.details.texts_mut().for_each(truncate_text);
 }
 
 fn text_fields(person: &mut Person) -> [&mut String; 11] {
@@ -152,34 +154,6 @@ pub(crate) fn proxy_addresses(
         *strongest = (*strongest).max(kind);
     }
     found
-}
-
-/// Returns the address book fields, without the photo.
-pub(crate) fn person(entry: &LdapEntry, options: &EffectiveOptions) -> Person {
-    let field = |field| field_text(entry, options, field).to_owned();
-    Person {
-        given_name: field(Field::GivenName),
-        surname: field(Field::Surname),
-        title: field(Field::Title),
-        department: field(Field::Department),
-        company: field(Field::Company),
-        office: field(Field::Office),
-        phone: field(Field::Phone),
-        mobile: field(Field::Mobile),
-        fax: field(Field::Fax),
-        home_phone: field(Field::HomePhone),
-        postal_address: postal_address(&field),
-        photo: None,
-    }
-}
-
-/// Formats street, postal code with city, state and country, each on its own line.
-fn postal_address(field: &dyn Fn(Field) -> String) -> String {
-    let town = format!("{} {}", field(Field::PostalCode), field(Field::City));
-    let lines =
-        [field(Field::Street), town.trim().to_owned(), field(Field::State), field(Field::Country)];
-    let lines: Vec<_> = lines.into_iter().filter(|line| !line.is_empty()).collect();
-    lines.join("\n").replace('\r', "")
 }
 
 /// Returns the details of a room or equipment resource.

@@ -10,6 +10,7 @@
 //! written.
 
 pub mod ad;
+mod address_book;
 mod attributes;
 mod bind;
 mod bind_password;

@@ -39,6 +39,8 @@ pub struct MailAttributes {
     pub max_send_size: Option<u64>,
     /// The value of [`Field::SiteAttribute`].
     pub site_attribute: String,
+    /// The value of [`Field::Manager`].
+    pub manager: Option<MemberRef>,
     pub purpose: Purpose,
     /// The SID by which the groups of other forests list this group.
     pub group_sid: Option<Sid>,
@@ -125,6 +127,9 @@ impl MailAttributes {
         let shared = attributes::matches_rule(entry, options, Field::Shared);
         let delegates = attributes::field_values(entry, options, Field::Delegates);
         Self {
+            manager: attributes::field_values(entry, options, Field::Manager)
+                .into_iter()
+                .find_map(&member),
             hidden: attributes::matches_rule(entry, options, Field::Hidden),
             mailbox: if shared { MailboxType::Shared } else { MailboxType::User },
             delegates: delegates.into_iter().filter_map(member).take(MAX_LIST_ENTRIES).collect(),
@@ -227,7 +232,7 @@ impl MailAttributes {
             &self.blocked_senders,
             &self.delegates,
         ];
-        let mut all = lists.into_iter().flatten().chain(forward);
+        let mut all = lists.into_iter().flatten().chain(forward).chain(&self.manager);
         all.any(|member| !matches!(member, MemberRef::Key(_)))
     }
 }

@@ -10,7 +10,9 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use posthouse_directory::{Directory, Document, DocumentSpace, SourceId, SourceKind};
+use posthouse_directory::{
+    Directory, Document, DocumentSpace, PersonDetails, SourceId, SourceKind,
+};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -169,6 +171,9 @@ fn validate_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), Opti
         return Err(OptionsError::TooMany(format!("{MAX_ATTRIBUTES} attributes for {}", row.name)));
     }
     for text in attributes {
+        if row.field.is_disclosed() && crate::address_book::is_secret_attribute(text) {
+            return Err(OptionsError::Secret { field: row.name, name: text.clone() });
+        }
         let (is_valid, expected) = match row.field {
             field if field.is_rule() => (
                 EntryRule::parse(text).is_some(),
@@ -223,7 +228,7 @@ pub struct EffectiveOptions {
 }
 
 /// The cluster levels that introduced fields, newest first.
-const LEVELS: [u32; 2] = [fields::MIN_LEVEL_MAIL_ATTRIBUTES, 6];
+const LEVELS: [u32; 3] = [PersonDetails::LEVEL, fields::MIN_LEVEL_MAIL_ATTRIBUTES, 6];
 
 impl EffectiveOptions {
     /// Applies the administrator's overrides to the defaults for `kind`.
@@ -259,6 +264,11 @@ impl EffectiveOptions {
     /// stored.
     pub(crate) fn supports_mail_attributes(&self) -> bool {
         self.level >= fields::MIN_LEVEL_MAIL_ATTRIBUTES
+    }
+
+    /// Returns whether the cluster level allows [`PersonDetails`] to be stored.
+    pub(crate) fn supports_person_details(&self) -> bool {
+        self.level >= PersonDetails::LEVEL
     }
 
     /// Returns all attributes in the mapping table, except photos.

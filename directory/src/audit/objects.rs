@@ -72,7 +72,8 @@ pub(crate) fn compare_setting(spec: &SettingSpec, [old, new]: [Option<&str>; 2])
 }
 
 impl Audited for Account {
-    const HIDDEN: &'static [&'static str] = &["password", "home telephone", "postal address"];
+    const HIDDEN: &'static [&'static str] =
+        &["password", "home telephone", "postal address", "further details"];
 
     fn id(&self) -> Uuid {
         self.id.0
@@ -158,6 +159,7 @@ fn person_fields(person: &Person) -> Fields {
         ("fax", json!(person.fax)),
         ("home telephone", json!(person.home_phone)),
         ("postal address", json!(person.postal_address)),
+        ("further details", json!(Some(&person.details).filter(|details| !details.is_empty()))),
     ]
 }
 

@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use memchr::memmem;
+use posthouse_telephone::number_key;
 
 use crate::{
     AccountId, AccountKindView, AccountView,
@@ -120,11 +121,10 @@ pub(crate) fn text(account: &AccountView<'_>, host: &str) -> String {
     }
     let person = account.person();
     fields.extend([normalise(person.given_name), normalise(person.surname)]);
-    for number in [person.phone, person.mobile, person.fax, person.home_phone] {
-        let stripped = normalise_phone(number);
-        let plain = normalise(number);
-        fields.extend((plain != stripped).then_some(plain));
-        fields.push(stripped);
+    for (_, number) in account.numbers() {
+        let mut forms = vec![normalise(number), normalise_phone(number), number_key(number)];
+        forms.dedup();
+        fields.append(&mut forms);
     }
     fields.retain(|field| !field.is_empty());
     fields.join("\n")

@@ -194,6 +194,7 @@ impl CommandContext<'_> {
     ) -> CommandResult<()> {
         self.update_claims(&account)?;
         self.put_photo(&mut account)?;
+        super::certificates::store(self.db, before, &mut account)?;
         self.save_account(before, account)
     }
 
@@ -228,7 +229,7 @@ impl CommandContext<'_> {
 
     fn put_photo(&mut self, account: &mut Account) -> CommandResult<()> {
         let id = account.id.0;
-        let Some(person) = validate::person_mut(account) else { return Ok(()) };
+        let Some(person) = account.person_mut() else { return Ok(()) };
         match person.photo.take() {
             None => {}
             Some(jpeg) if jpeg.is_empty() => {

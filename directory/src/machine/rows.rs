@@ -216,6 +216,7 @@ pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> 
         "delete from member where grp = ?",
         "delete from member where member = ?",
         "delete from photo where account = ?",
+        "delete from certificate where account = ?",
         "delete from kept where account = ?",
         "delete from degraded where account = ?",
     ] {

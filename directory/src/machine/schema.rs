@@ -129,6 +129,9 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     ) without rowid;
     create table linear_model_row (domain blob, row integer, weights blob not null, primary key (domain, row));
 "),
+    Migration::Compatible("
+    create table certificate (account blob, position integer, der blob not null, primary key (account, position));
+"),
 ];
 
 /// Encodes an object with its version byte.

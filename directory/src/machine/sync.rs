@@ -460,7 +460,7 @@ impl CommandContext<'_> {
         }
         self.effect.collisions.push(collision.clone());
         let mut incoming = incoming.clone();
-        if let Some(person) = validate::person_mut(&mut incoming) {
+        if let Some(person) = incoming.person_mut() {
             person.photo = None;
         }
         let row = encode(&DegradedAccount { collision, incoming })?;

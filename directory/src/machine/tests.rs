@@ -15,6 +15,7 @@ mod conflicts;
 mod groups;
 mod moves;
 mod names;
+mod person_details;
 mod references;
 mod replay;
 mod store_sites;

@@ -23,15 +23,6 @@ fn invalid(text: impl Into<String>) -> ChangeRefusedError {
     ChangeRefusedError::Invalid(text.into())
 }
 
-/// Returns the personal details of a user or contact.
-pub(crate) fn person_mut(account: &mut Account) -> Option<&mut Person> {
-    match &mut account.kind {
-        AccountKind::User(user) => Some(&mut user.person),
-        AccountKind::Contact(person) => Some(person),
-        AccountKind::Group(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => None,
-    }
-}
-
 fn text_fields(account: &mut Account) -> Vec<(&'static str, &mut String)> {
     let mut texts = vec![
         ("display name", &mut account.display_name),
@@ -59,6 +50,7 @@ fn text_fields(account: &mut Account) -> Vec<(&'static str, &mut String)> {
         ("home telephone", &mut person.home_phone),
         ("postal address", &mut person.postal_address),
     ]);
+    texts.extend(person.details.texts_mut().map(|text| ("address book detail", text)));
     texts
 }
 
@@ -117,9 +109,9 @@ pub(crate) fn validate_fields(
             }
             user.login_names = normalise_all(&user.login_names, normalise_login_name)?;
             user.principals = normalise_all(&user.principals, name::principal)?;
-            validate_photo(&user.person)
+            validate_person(&mut user.person)
         }
-        AccountKind::Contact(person) => validate_photo(person),
+        AccountKind::Contact(person) => validate_person(person),
         AccountKind::Group(group) => {
             group.members.sort_unstable();
             group.members.dedup();
@@ -159,7 +151,10 @@ pub(crate) fn validate_state(state: &AccountState) -> Result<(), ChangeRefusedEr
     }
 }
 
-fn validate_photo(person: &Person) -> Result<(), ChangeRefusedError> {
+fn validate_person(person: &mut Person) -> Result<(), ChangeRefusedError> {
+    if person.details.truncate_lists() {
+        return Err(invalid("the person has too many numbers, attributes or certificates"));
+    }
     match &person.photo {
         Some(photo) if photo.len() > Person::MAX_PHOTO => {
             Err(invalid(format!("the photo is larger than {} bytes", Person::MAX_PHOTO)))
@@ -242,7 +237,8 @@ pub(crate) fn sanitise(
         }
     });
     account.addresses.truncate(MAX_ADDRESSES);
-    if let Some(person) = person_mut(account) {
+    if let Some(person) = account.person_mut() {
+        person.details.truncate_lists();
         person.photo.take_if(|photo| photo.len() > Person::MAX_PHOTO);
     }
     match &mut account.kind {

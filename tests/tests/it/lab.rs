@@ -4,6 +4,7 @@
 mod ad_join;
 mod ad_sources;
 mod ad_trust;
+mod address_book;
 mod company_harness;
 mod controllers;
 mod domain_user;

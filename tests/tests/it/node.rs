@@ -2,7 +2,7 @@
 
 pub(crate) mod activesync;
 mod activesync_clients;
-mod addressbook;
+pub(crate) mod addressbook;
 mod attacks;
 mod automation;
 mod calendars;

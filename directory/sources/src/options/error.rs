@@ -15,6 +15,12 @@ pub enum OptionsError {
         text: String,
         expected: &'static str,
     },
+    /// An attribute with passwords or keys is mapped to a field that users can see.
+    #[error(
+        "{field}: the attribute {name} holds passwords or keys, which other users must not see; \
+         remove it from the mapping"
+    )]
+    Secret { field: &'static str, name: String },
     /// The password cache lifetime exceeds this maximum, in hours.
     #[error("passwords can be cached for at most {0} hours")]
     CacheTimeTooLong(u64),

@@ -1,6 +1,6 @@
 //! The tables of mapped fields and entry classes, with their defaults for each kind of directory.
 
-use posthouse_directory::SourceKind;
+use posthouse_directory::{PersonDetails, SourceKind};
 
 /// A field that is mapped from directory attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,6 +42,15 @@ pub enum Field {
     Delegates,
     SiteAttribute,
     NoMailbox,
+    OtherPhones,
+    OtherMobiles,
+    OtherFaxes,
+    OtherHomePhones,
+    Extensions,
+    CountryCode,
+    Manager,
+    Certificates,
+    ExtraAttributes,
 }
 
 impl Field {
@@ -53,11 +62,25 @@ impl Field {
         )
     }
 
+    /// Returns whether users may get to see the field's values.
+    pub(crate) const fn is_disclosed(self) -> bool {
+        !self.is_rule() && !matches!(self, Self::Principals | Self::Expires)
+    }
+
     /// Returns the cluster level from which the field can be stored.
-    pub(crate) const fn min_level(self) -> u32 {
+    pub const fn min_level(self) -> u32 {
         match self {
             Self::Fax | Self::HomePhone | Self::Resource => 6,
             Self::Hidden | Self::Shared | Self::Delegates => MIN_LEVEL_MAIL_ATTRIBUTES,
+            Self::OtherPhones
+            | Self::OtherMobiles
+            | Self::OtherFaxes
+            | Self::OtherHomePhones
+            | Self::Extensions
+            | Self::CountryCode
+            | Self::Manager
+            | Self::Certificates
+            | Self::ExtraAttributes => PersonDetails::LEVEL,
             _ => 1,
         }
     }
@@ -105,7 +128,10 @@ impl FieldRow {
         match kind {
             SourceKind::ActiveDirectory => {
                 !self.active_directory.is_empty()
-                    || matches!(self.field, Field::SiteAttribute | Field::NoMailbox)
+                    || matches!(
+                        self.field,
+                        Field::SiteAttribute | Field::NoMailbox | Field::ExtraAttributes
+                    )
             }
             SourceKind::OpenDirectory | SourceKind::Ldap => true,
             SourceKind::Scim => false,
@@ -188,6 +214,16 @@ fields! {
         ad ["facsimileTelephoneNumber"] od ["facsimileTelephoneNumber"] ldap ["facsimileTelephoneNumber"]
     HomePhone "home_phone" "home telephone"
         ad ["homePhone"] od ["homePhone"] ldap ["homePhone"]
+    OtherPhones "other_phones" "further business telephones; all values are used"
+        ad ["otherTelephone"] od ["telephoneNumber"] ldap ["telephoneNumber"]
+    OtherMobiles "other_mobiles" "further mobile telephones; all values are used"
+        ad ["otherMobile"] od ["mobile"] ldap ["mobile"]
+    OtherFaxes "other_faxes" "further fax numbers; all values are used"
+        ad ["otherFacsimileTelephoneNumber"] od ["facsimileTelephoneNumber"] ldap ["facsimileTelephoneNumber"]
+    OtherHomePhones "other_home_phones" "further home telephones; all values are used"
+        ad ["otherHomePhone"] od ["homePhone"] ldap ["homePhone"]
+    Extensions "extensions" "internal extensions; all values are used"
+        ad ["ipPhone", "otherIpPhone"] od ["ipPhone"] ldap ["ipPhone"]
     Street "street" "street"
         ad ["streetAddress"] od ["street"] ldap ["street"]
     PostalCode "postal_code" "postal code"
@@ -198,6 +234,14 @@ fields! {
         ad ["st"] od ["st"] ldap ["st"]
     Country "country" "country"
         ad ["co"] od ["c", "co"] ldap ["c", "co"]
+    CountryCode "country_code" "country, as a two-letter code"
+        ad ["c"] od ["c"] ldap ["c"]
+    Manager "manager" "manager, as a distinguished name"
+        ad ["manager"] od ["manager"] ldap ["manager"]
+    Certificates "certificates" "S/MIME certificates; at most four unexpired ones for email are used"
+        ad ["userCertificate"] od ["userCertificate"] ldap ["userCertificate"]
+    ExtraAttributes "extra_attributes" "further attributes for the address book, such as `employeeNumber`"
+        ad [] od [] ldap []
     Photo "photo" "photo (JPEG), at most 100 KiB"
         ad [] od ["jpegPhoto"] ldap ["jpegPhoto"]
     Principals "principals" "Kerberos principals in addition to the sign-in name with the realm; \

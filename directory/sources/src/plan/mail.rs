@@ -66,6 +66,8 @@ impl MailResolver<'_> {
             delegates,
             without_mailbox: attrs.purpose == Purpose::ADMINISTRATION,
             site_attribute: attrs.site_attribute.clone(),
+            // A manager who is not synchronised is no fault, and affects no mail.
+            manager: attrs.manager.as_ref().and_then(|manager| self.id(manager)),
             ..SourceAttributes::default()
         };
         (source_mail, complete)

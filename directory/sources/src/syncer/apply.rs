@@ -258,7 +258,9 @@ fn estimated_size(account: &Account) -> usize {
             &person.home_phone,
             &person.postal_address,
         ];
-        texts.map(String::len).iter().sum::<usize>() + person.photo.as_ref().map_or(0, Vec::len)
+        texts.map(String::len).iter().sum::<usize>()
+            + person.photo.as_ref().map_or(0, Vec::len)
+            + person.details.encoded_size()
     };
     let of_kind = match &account.kind {
         AccountKind::Group(group) => group.members.len() * 17,

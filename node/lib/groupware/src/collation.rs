@@ -1,5 +1,6 @@
 //! Collations for text searches (RFC 4790, RFC 5051).
 
+use posthouse_telephone::{NumberQuery, Position};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::filter::{MatchType, TextMatch};
@@ -8,6 +9,7 @@ use crate::filter::{MatchType, TextMatch};
 pub(crate) struct TextMatcher<'f> {
     condition: &'f TextMatch,
     text: String,
+    number: Option<&'f NumberQuery>,
 }
 
 impl<'f> TextMatcher<'f> {
@@ -17,7 +19,12 @@ impl<'f> TextMatcher<'f> {
         } else {
             case_fold(&condition.text)
         };
-        Self { condition, text }
+        Self { condition, text, number: None }
+    }
+
+    /// Lets a value also match by its digits.
+    pub(crate) fn or_number(self, number: Option<&'f NumberQuery>) -> Self {
+        Self { number, ..self }
     }
 
     /// Returns whether any value of a property or parameter matches, with `negate` applied to the
@@ -31,12 +38,13 @@ impl<'f> TextMatcher<'f> {
     }
 
     fn matches(&self, value: &str) -> bool {
-        match self.condition.match_type {
-            MatchType::Equals => value == self.text,
-            MatchType::Contains => value.contains(&self.text),
-            MatchType::StartsWith => value.starts_with(&self.text),
-            MatchType::EndsWith => value.ends_with(&self.text),
-        }
+        let (has_text, position) = match self.condition.match_type {
+            MatchType::Equals => (value == self.text, Position::Whole),
+            MatchType::Contains => (value.contains(&self.text), Position::Anywhere),
+            MatchType::StartsWith => (value.starts_with(&self.text), Position::Start),
+            MatchType::EndsWith => (value.ends_with(&self.text), Position::End),
+        };
+        has_text || self.number.is_some_and(|number| number.matches(value, position))
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 use posthouse_mime::ObjectMetadata;
 
 use crate::{
-    Calendar, CalendarDataOptions, Card, ComponentSelection, MAX_EXPANDED_INSTANCES, TimeZones,
-    VCardVersion, booking, candidate_range, card_matches, extract_metadata,
+    Calendar, CalendarDataOptions, Card, CardMatcher, ComponentSelection, MAX_EXPANDED_INSTANCES,
+    TimeZones, VCardVersion, booking, candidate_range, extract_metadata,
     filter::{CardFilter, ComponentFilter, MatchType, PropertyFilter, TextMatch, TimeRange},
     free_busy, ics_file, imip, instances,
     itip::{self, CalendarOwner, ReceiveResult},
@@ -134,7 +134,8 @@ pub fn contacts(data: &[u8]) {
             let other = Card::parse(&text).expect("a converted card can be read");
             assert_eq!(other.version(), Some(version));
         }
-        assert!(card_matches(&alone, &CardFilter::default()));
+        assert!(CardMatcher::new(CardFilter::default(), None).matches(&alone));
+        search_numbers(&alone);
         let texts = vec![TextMatch {
             text: "a".into(),
             match_type: MatchType::Contains,
@@ -142,7 +143,8 @@ pub fn contacts(data: &[u8]) {
             negate: false,
         }];
         let property = PropertyFilter { name: "FN".into(), texts, ..PropertyFilter::default() };
-        card_matches(&alone, &CardFilter { properties: vec![property], all_of: true });
+        CardMatcher::new(CardFilter { properties: vec![property], all_of: true }, None)
+            .matches(&alone);
         alone.render_selection(&ComponentSelection {
             name: "VCARD".into(),
             properties: Some(Vec::new()),
@@ -172,6 +174,19 @@ pub const CONTACT_SEEDS: &[&[u8]] = &[
     b"BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Anna\r\nitem1.EMAIL;TYPE=\"WORK,x\":anna@example.org\r\nEND:VCARD\r\n",
     b"BEGIN:VCARD\nVERSION:4.0\nUID:urn:uuid:1\nKIND:group\nFN:Team\nEND:VCARD\nBEGIN:VCARD\nVERSION:2.1\nN;ENCODING=QUOTED-PRINTABLE:=C3=\n=A4\nEND:VCARD\n",
 ];
+
+/// Searches for each of the card's telephone numbers, which must find itself.
+fn search_numbers(card: &Card<'_>) {
+    use posthouse_telephone::{CountryCode, NumberQuery, Position, number_key};
+
+    for line in card.root().properties_named("TEL") {
+        let (text, country) = (line.text(), CountryCode::new(49));
+        let key = number_key(&text);
+        if let Some(query) = NumberQuery::parse(&text, country) {
+            assert!(query.matches_key(&key, Position::Whole) && key.contains(query.index_text()));
+        }
+    }
+}
 
 #[cfg(test)]
 mod tests {

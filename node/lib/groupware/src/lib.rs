@@ -9,7 +9,7 @@
 //! | Parsed objects, and the metadata that the store indexes | [`Calendar`], [`extract_metadata()`], [`Card`] |
 //! | Time zones | [`TimeZones`]: one per process, with [`TimeZones::with_default`] for each calendar |
 //! | Recurrence expansion and partial retrieval | [`instances`], [`render_calendar_data`] |
-//! | Queries | [`candidate_range`] for the store, then [`matches()`]; [`card_matches`] |
+//! | Queries | [`candidate_range`] for the store, then [`matches()`]; [`CardMatcher`] |
 //! | Free/busy, working hours and resource booking | [`free_busy`], [`working_hours`], [`booking`] |
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
@@ -72,7 +72,7 @@ pub use expand::{
     render_calendar_data,
 };
 pub use file::{FileWarning, SplitFile};
-pub use matching::{candidate_range, card_matches, matches};
+pub use matching::{CardMatcher, candidate_range, matches};
 pub use metadata::{extract_metadata, object_kind};
 pub use recurrence::Instance;
 pub use revision::{Revision, latest_revision};

@@ -3,6 +3,8 @@
 
 use std::cell::{OnceCell, RefCell};
 
+use posthouse_telephone::{CountryCode, NumberQuery};
+
 use crate::{
     calendar::Calendar,
     collation::TextMatcher,
@@ -52,12 +54,31 @@ pub fn matches(calendar: &Calendar<'_>, zones: &TimeZones, filter: &ComponentFil
     }
 }
 
-pub fn card_matches(card: &Card<'_>, filter: &CardFilter) -> bool {
-    let mut each =
-        filter.properties.iter().map(|condition| has_property(card.root(), condition, None));
-    match filter.all_of {
-        true => each.all(|is_match| is_match),
-        false => filter.properties.is_empty() || each.any(|is_match| is_match),
+/// A filter for cards that is prepared once and applied to many.
+pub struct CardMatcher {
+    filter: CardFilter,
+    /// For each property filter, the telephone numbers that its text matches search for.
+    numbers: Vec<Vec<Option<NumberQuery>>>,
+}
+
+impl CardMatcher {
+    /// `country` is that of telephone numbers in national form.
+    pub fn new(filter: CardFilter, country: Option<CountryCode>) -> Self {
+        let numbers = |property: &PropertyFilter| {
+            let texts = property.texts.iter().filter(|_| property.name.eq_ignore_ascii_case("TEL"));
+            texts.map(|condition| NumberQuery::parse(&condition.text, country)).collect()
+        };
+        Self { numbers: filter.properties.iter().map(numbers).collect(), filter }
+    }
+
+    pub fn matches(&self, card: &Card<'_>) -> bool {
+        let conditions = self.filter.properties.iter().zip(&self.numbers);
+        let mut each =
+            conditions.map(|(filter, numbers)| has_property(card.root(), filter, numbers, None));
+        match self.filter.all_of {
+            true => each.all(|is_match| is_match),
+            false => self.filter.properties.is_empty() || each.any(|is_match| is_match),
+        }
     }
 }
 
@@ -99,7 +120,7 @@ impl<'c> MatchContext<'c> {
         filter: &ComponentFilter,
     ) -> bool {
         let has = |condition: &PropertyFilter| {
-            has_property(part, condition, condition.time_range.map(|_| self.reader()))
+            has_property(part, condition, &[], condition.time_range.map(|_| self.reader()))
         };
         filter.properties.iter().all(has)
             && filter.components.iter().all(|condition| self.has_component(part, condition))
@@ -225,13 +246,17 @@ fn is_task_within(date: &Instance<'_>, span: TimeRange) -> bool {
 fn has_property(
     part: Component<'_>,
     filter: &PropertyFilter,
+    numbers: &[Option<NumberQuery>],
     reader: Option<&TimeReader<'_>>,
 ) -> bool {
     let mut named = part.properties().filter(|line| line.is(&filter.name));
     if filter.is_not_defined {
         return named.next().is_none();
     }
-    let texts: Vec<_> = filter.texts.iter().map(TextMatcher::new).collect();
+    let matcher = |(at, condition): (usize, _)| {
+        TextMatcher::new(condition).or_number(numbers.get(at).and_then(Option::as_ref))
+    };
+    let texts: Vec<_> = filter.texts.iter().enumerate().map(matcher).collect();
     named.any(|line| {
         let has_text = |needle: &TextMatcher<'_>| {
             let whole = line.text();
@@ -458,7 +483,11 @@ mod tests {
             (vec![either], false, true),
         ] {
             let filter = CardFilter { properties, all_of };
-            assert_eq!(card_matches(&card, &filter), expected, "{filter:?}");
+            assert_eq!(
+                CardMatcher::new(filter.clone(), None).matches(&card),
+                expected,
+                "{filter:?}"
+            );
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The operations on the global address list and on the people in contact folders.
 
+mod directory_contact;
 mod persona;
 mod photo;
 mod resolve;
@@ -9,8 +10,8 @@ use std::collections::HashMap;
 
 pub(crate) use persona::{find_people, get_persona};
 pub(crate) use photo::{get_user_photo, photo_by_url};
-use posthouse_directory::{AccountEntry, AccountKindView};
-use posthouse_exchange::contact::{AddressKind, AddressPart, Contact, Field, PhoneKind};
+use posthouse_directory::AccountEntry;
+use posthouse_exchange::contact::{Contact, Field};
 use posthouse_items::{
     Class, ItemError, ObjectFolder,
     people::{self, Source, display_name},
@@ -45,43 +46,20 @@ enum Origin {
 
 impl From<AccountEntry> for Person {
     fn from(entry: AccountEntry) -> Self {
-        let account = entry.view();
-        let person = account.person();
-        let office = match &account.kind {
-            AccountKindView::Resource(resource) => resource.place,
-            _ => person.office,
-        };
-        let fields = [
-            (Field::FileAs, display_name(&account)),
-            (Field::FirstName, person.given_name),
-            (Field::LastName, person.surname),
-            (Field::JobTitle, person.title),
-            (Field::Department, person.department),
-            (Field::Company, person.company),
-            (Field::Office, office),
-            (Field::Phone(PhoneKind::Business), person.phone),
-            (Field::Phone(PhoneKind::Mobile), person.mobile),
-            (Field::Phone(PhoneKind::BusinessFax), person.fax),
-            (Field::Phone(PhoneKind::Home), person.home_phone),
-            (Field::Address(AddressKind::Business, AddressPart::Street), person.postal_address),
-        ];
-        let addresses = (0..3).map(Field::Email).zip(account.addresses());
-        let fields = fields.into_iter().chain(addresses).filter(|(_, text)| !text.is_empty());
-        let contact = Contact {
-            is_group: matches!(account.kind, AccountKindView::Group(_)),
-            fields: fields.map(|(field, text)| (field, text.to_owned())).collect(),
-            ..Contact::default()
-        };
+        let contact = directory_contact::from_account(&entry.view());
         Self { origin: Origin::Directory(entry), contact }
     }
 }
 
 impl Person {
-    /// Converts an entry, and lists its aliases too if the user can send from them.
+    /// Converts an entry with its manager, and lists its aliases too if the user can send from them.
     fn with_aliases(session: &Session, entry: &AccountEntry) -> Self {
         let directory = &session.service.directory;
         let user = session.account().id;
         let mut person = Self::from(entry.clone());
+        if let Some(manager) = people::manager(session, entry.id()) {
+            person.contact.fields.insert(Field::Manager, display_name(&manager.view()).to_owned());
+        }
         if entry.id() == user || directory.acts_for(user, entry.id()) {
             let addresses = directory.own_addresses(entry.id());
             person.contact.fields.extend((0..3).map(Field::Email).zip(addresses));

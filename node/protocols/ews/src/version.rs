@@ -36,7 +36,11 @@ const ADDITIONS: [(Version, &str, &str); 10] = [
     ),
     (Version::Exchange2010Sp1, "EffectiveRights", "ViewPrivateItems"),
     (Version::Exchange2010Sp1, "WeeklyRecurrence", "FirstDayOfWeek"),
-    (Version::Exchange2010Sp2, "Contact", "PhoneticFirstName PhoneticLastName Alias Notes Photo"),
+    (
+        Version::Exchange2010Sp2,
+        "Contact",
+        "PhoneticFirstName PhoneticLastName Alias Notes Photo MSExchangeCertificate",
+    ),
     (
         Version::Exchange2013,
         ANY_TYPE,

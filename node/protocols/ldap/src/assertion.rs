@@ -2,13 +2,14 @@
 
 use ldap3_proto::proto::LdapFilter;
 use posthouse_directory::{AccountId, name::search_form};
+use posthouse_telephone::{NumberQuery, Position};
 
 use crate::{
     dn::Dn,
     filter::{Assertion, CompiledFilter},
     normalize::normalize,
     octets,
-    schema::{AttributeSpec, KindSet, kinds_matching_absent},
+    schema::{AttributeSpec, KindSet, MatchingRule, kinds_matching_absent},
     tree::DirectoryTree,
 };
 
@@ -19,6 +20,9 @@ pub(crate) fn compile_equality(
     value: &str,
     tree: &DirectoryTree,
 ) -> CompiledFilter {
+    if let Some(number) = compile_number(spec, value, Position::Whole, tree) {
+        return CompiledFilter::Item(spec, number);
+    }
     let account = match spec.name() {
         "member" | "memberOf" | "distinguishedName" | "entryDN" if Dn::parse(value).is_none() => {
             return CompiledFilter::Undefined;
@@ -47,6 +51,20 @@ pub(crate) fn compile_equality(
     account.map_or(CompiledFilter::Kinds(KindSet::NONE), |id| {
         CompiledFilter::Item(spec, Assertion::Account(id))
     })
+}
+
+/// Compiles a comparison by digits. Returns `None` unless the attribute and the value are telephone
+/// numbers; other text, such as a name, is compared as text.
+pub(crate) fn compile_number(
+    spec: &AttributeSpec,
+    value: &str,
+    position: Position,
+    tree: &DirectoryTree,
+) -> Option<Assertion> {
+    if spec.rule != MatchingRule::Telephone || !NumberQuery::is_number(value) {
+        return None;
+    }
+    Some(Assertion::Number(NumberQuery::parse(value, tree.directory.default_country())?, position))
 }
 
 /// Compiles an item whose attribute no entry has: an attribute of another directory, or an unknown

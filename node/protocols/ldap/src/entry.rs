@@ -77,6 +77,15 @@ impl EntryView<'_> {
         }
     }
 
+    /// Returns the values of an attribute that the administrator has mapped, and charges their cost.
+    pub(crate) fn mapped_values(&self, name: &str, tree: &DirectoryTree) -> Vec<String> {
+        let Self::Account(account) = self else { return Vec::new() };
+        let all = account.details().attributes;
+        tree.cost.charge(1 + all.len());
+        let named = all.into_iter().filter(|(own, _)| own.eq_ignore_ascii_case(name));
+        named.map(|(_, value)| value.to_owned()).collect()
+    }
+
     /// Returns the values of an attribute and charges their cost.
     pub(crate) fn values(&self, attribute: &AttributeSpec, tree: &DirectoryTree) -> Vec<String> {
         let values = match self {

@@ -1,6 +1,7 @@
 //! Compiled search filters, which evaluate to true, false or undefined (RFC 4511 §4.5.1.7).
 
 use posthouse_directory::AccountId;
+use posthouse_telephone::{NumberQuery, Position};
 
 use crate::{
     dn::Dn,
@@ -18,6 +19,8 @@ pub(crate) enum CompiledFilter {
     Not(Box<CompiledFilter>),
     /// An assertion about one attribute.
     Item(&'static AttributeSpec, Assertion),
+    /// An assertion about an attribute that the administrator has mapped.
+    Mapped(String, Assertion),
     /// Matches exactly the entries of these kinds.
     Kinds(KindSet),
     /// An extensible match without a type, which tests every attribute with this matching rule.
@@ -37,6 +40,8 @@ pub(crate) enum Assertion {
     Exact(String),
     /// The initial, any and final substrings.
     Substrings(Option<String>, Vec<String>, Option<String>),
+    /// A telephone number has these digits at this position.
+    Number(NumberQuery, Position),
     GreaterOrEqual(String),
     LessOrEqual(String),
     /// Each of these words is a prefix of a word in the value.
@@ -62,6 +67,9 @@ impl CompiledFilter {
             Self::Or(any) => combine(any.iter().map(|f| f.matches(entry, tree)), true),
             Self::Not(inner) => inner.matches(entry, tree).map(|found| !found),
             Self::Item(spec, test) => test.matches(spec, entry, tree),
+            Self::Mapped(name, test) => {
+                Some(test.matches_any(MatchingRule::CaseIgnore, &entry.mapped_values(name, tree)))
+            }
             Self::Kinds(kinds) => Some(kinds.contains(entry.kind())),
             Self::AnyAttribute(rule, value) => {
                 Some(matches_any_attribute(*rule, value, entry, tree))
@@ -155,24 +163,30 @@ impl Assertion {
             let EntryView::Account(account) = entry else { return Some(false) };
             return Some(ids.binary_search(&account.id).is_ok());
         }
-        // Photos are not loaded for filtering, so the result is undefined.
-        if spec.rule == MatchingRule::Octets && matches!(entry, EntryView::Account(_)) {
-            return None;
+        // Photos and certificates are not loaded for filtering, so only the presence of the latter
+        // is known.
+        if let (MatchingRule::Octets, EntryView::Account(account)) = (spec.rule, entry) {
+            let is_known = spec.is_certificate() && matches!(self, Self::Present);
+            return is_known.then(|| account.details().certificates.digest().is_some());
         }
-        let values = entry.values(spec, tree);
+        Some(self.matches_any(spec.rule, &entry.values(spec, tree)))
+    }
+
+    fn matches_any(&self, rule: MatchingRule, values: &[String]) -> bool {
         match self {
-            Self::Present => Some(!values.is_empty()),
-            _ => Some(
-                values.iter().any(|v| self.matches_value(v, normalize(spec.rule, v).as_deref())),
-            ),
+            Self::Present => !values.is_empty(),
+            Self::Number(..) => values.iter().any(|value| self.matches_value(value, None)),
+            _ => values.iter().any(|v| self.matches_value(v, normalize(rule, v).as_deref())),
         }
     }
 
     /// Returns whether a value satisfies the assertion. `normalized` is the value's normalised
     /// form.
     pub(crate) fn matches_value(&self, value: &str, normalized: Option<&str>) -> bool {
-        if let Self::Exact(expected) = self {
-            return value.trim() == expected;
+        match self {
+            Self::Exact(expected) => return value.trim() == expected,
+            Self::Number(number, position) => return number.matches(value, *position),
+            _ => {}
         }
         let Some(normalized) = normalized else { return false };
         match self {
@@ -189,7 +203,11 @@ impl Assertion {
                 let set = value.parse::<i64>().map_or(0, |number| number & mask);
                 if *all { set == *mask } else { set != 0 }
             }
-            Self::Present | Self::Exact(_) | Self::Account(_) | Self::OneOf(_) => false,
+            Self::Present
+            | Self::Exact(_)
+            | Self::Number(..)
+            | Self::Account(_)
+            | Self::OneOf(_) => false,
         }
     }
 }

@@ -3,14 +3,15 @@
 
 use ldap3_proto::proto::{LdapFilter, LdapSubstringFilter};
 use posthouse_directory::name::{search_form, telephone_form};
+use posthouse_telephone::Position;
 
 use crate::{
-    assertion::{compile_absent_attribute, compile_equality},
+    assertion::{compile_absent_attribute, compile_equality, compile_number},
     extensible_match::compile_extensible,
     filter::{Assertion, CompiledFilter},
     normalize::normalize,
     octets,
-    schema::{AttributeSpec, MatchingRule, attribute},
+    schema::{MatchingRule, attribute},
     tree::DirectoryTree,
 };
 
@@ -30,31 +31,64 @@ pub(crate) fn compile_item(filter: &LdapFilter, tree: &DirectoryTree) -> Compile
         | LdapFilter::LessOrEqual(name, _)
         | LdapFilter::Substring(name, _) => (name.trim(), filter),
     };
-    let Some(spec) = attribute(name) else { return compile_absent_attribute(name, filter) };
+    let Some(spec) = attribute(name) else {
+        return match tree.directory.has_mapped_attribute(name) {
+            true => compile_assertion(MatchingRule::CaseIgnore, node)
+                .map_or(CompiledFilter::Undefined, |test| {
+                    CompiledFilter::Mapped(name.into(), test)
+                }),
+            false => compile_absent_attribute(name, filter),
+        };
+    };
     let node = match node {
         LdapFilter::Equality(_, value) => return compile_equality(spec, value, tree),
-        LdapFilter::Approx(_, value) if spec.rule == MatchingRule::CaseIgnore => {
-            Some(Assertion::Approximate(approximate_words(&octets::latin1_fallback(value))))
+        LdapFilter::Approx(_, value) if spec.rule != MatchingRule::CaseIgnore => {
+            return compile_equality(spec, value, tree);
         }
-        LdapFilter::Approx(_, value) => return compile_equality(spec, value, tree),
-        LdapFilter::GreaterOrEqual(_, value) => {
-            normalize_ordering_value(spec, value).map(Assertion::GreaterOrEqual)
-        }
-        LdapFilter::LessOrEqual(_, value) => {
-            normalize_ordering_value(spec, value).map(Assertion::LessOrEqual)
-        }
-        LdapFilter::Substring(_, pieces) => compile_substrings(spec, pieces),
-        _ => Some(Assertion::Present),
+        LdapFilter::Substring(_, pieces) => single_piece(pieces)
+            .and_then(|(value, position)| compile_number(spec, value, position, tree))
+            .or_else(|| compile_assertion(spec.rule, node)),
+        _ => compile_assertion(spec.rule, node),
     };
     node.map_or(CompiledFilter::Undefined, |node| CompiledFilter::Item(spec, node))
 }
 
-fn normalize_ordering_value(spec: &AttributeSpec, value: &str) -> Option<String> {
+/// Compiles what an item asserts about the values of its attribute.
+fn compile_assertion(rule: MatchingRule, item: &LdapFilter) -> Option<Assertion> {
+    match item {
+        LdapFilter::Equality(_, value) => {
+            normalize(rule, &octets::latin1_fallback(value)).map(Assertion::Equal)
+        }
+        LdapFilter::Approx(_, value) => {
+            Some(Assertion::Approximate(approximate_words(&octets::latin1_fallback(value))))
+        }
+        LdapFilter::GreaterOrEqual(_, value) => {
+            normalize_ordering_value(rule, value).map(Assertion::GreaterOrEqual)
+        }
+        LdapFilter::LessOrEqual(_, value) => {
+            normalize_ordering_value(rule, value).map(Assertion::LessOrEqual)
+        }
+        LdapFilter::Substring(_, pieces) => compile_substrings(rule, pieces),
+        _ => Some(Assertion::Present),
+    }
+}
+
+/// Returns the text and its position if a substring filter has only one.
+fn single_piece(pieces: &LdapSubstringFilter) -> Option<(&str, Position)> {
+    match (&pieces.initial, pieces.any.as_slice(), &pieces.final_) {
+        (Some(text), [], None) => Some((text, Position::Start)),
+        (None, [text], None) => Some((text, Position::Anywhere)),
+        (None, [], Some(text)) => Some((text, Position::End)),
+        _ => None,
+    }
+}
+
+fn normalize_ordering_value(rule: MatchingRule, value: &str) -> Option<String> {
     matches!(
-        spec.rule,
+        rule,
         MatchingRule::CaseIgnore | MatchingRule::Time | MatchingRule::Uuid | MatchingRule::Integer
     )
-    .then(|| normalize(spec.rule, &octets::latin1_fallback(value)))
+    .then(|| normalize(rule, &octets::latin1_fallback(value)))
     .flatten()
 }
 
@@ -86,13 +120,13 @@ fn normalize_substring(rule: MatchingRule, text: &str) -> String {
     piece
 }
 
-fn compile_substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Assertion> {
-    if !matches!(spec.rule, MatchingRule::CaseIgnore | MatchingRule::Telephone) {
+fn compile_substrings(rule: MatchingRule, pieces: &LdapSubstringFilter) -> Option<Assertion> {
+    if !matches!(rule, MatchingRule::CaseIgnore | MatchingRule::Telephone) {
         return None;
     }
-    let initial = pieces.initial.as_ref().map(|p| normalize_substring(spec.rule, p));
-    let last = pieces.final_.as_ref().map(|p| normalize_substring(spec.rule, p));
-    let any: Vec<String> = pieces.any.iter().map(|p| normalize_substring(spec.rule, p)).collect();
+    let initial = pieces.initial.as_ref().map(|p| normalize_substring(rule, p));
+    let last = pieces.final_.as_ref().map(|p| normalize_substring(rule, p));
+    let any: Vec<String> = pieces.any.iter().map(|p| normalize_substring(rule, p)).collect();
     let nothing = initial.is_none() && last.is_none() && any.is_empty();
     (!nothing).then_some(Assertion::Substrings(
         initial.map(|p| p.trim_start().to_owned()),

@@ -67,7 +67,7 @@ impl CompiledFilter {
             Self::Not(inner) => inner.is_cheap(),
             Self::Item(spec, _) => spec.indexed || spec.identifies_entry(),
             Self::Kinds(_) | Self::Undefined => true,
-            Self::AnyAttribute(..) | Self::WithDn(_) => false,
+            Self::Mapped(..) | Self::AnyAttribute(..) | Self::WithDn(_) => false,
         }
     }
 
@@ -89,7 +89,11 @@ impl CompiledFilter {
             Self::Kinds(kinds) if kinds.intersection(KindSet::ACCOUNTS) == KindSet::NONE => {
                 Some(IndexTerms::NoMatch)
             }
-            Self::Kinds(_) | Self::Not(_) | Self::AnyAttribute(..) | Self::WithDn(_) => None,
+            Self::Kinds(_)
+            | Self::Not(_)
+            | Self::Mapped(..)
+            | Self::AnyAttribute(..)
+            | Self::WithDn(_) => None,
         }
     }
 }
@@ -127,6 +131,7 @@ impl Assertion {
         };
         match self {
             Self::Equal(value) => Some(value.clone()),
+            Self::Number(number, _) => Some(number.index_text().to_owned()),
             Self::Exact(value) => Some(search_form(value)),
             Self::Substrings(first, any, last) => longest(&mut first.iter().chain(any).chain(last)),
             Self::Approximate(words) => longest(&mut words.iter()),

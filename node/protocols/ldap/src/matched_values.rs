@@ -57,6 +57,7 @@ impl MatchedValues {
             CompiledFilter::And(_)
             | CompiledFilter::Or(_)
             | CompiledFilter::Not(_)
+            | CompiledFilter::Mapped(..)
             | CompiledFilter::Kinds(_)
             | CompiledFilter::Undefined => {}
         }

@@ -3,6 +3,7 @@
 
 mod absent;
 mod attributes;
+mod details;
 mod kinds;
 mod values;
 
@@ -101,6 +102,8 @@ impl MatchingRule {
 pub enum AttributeUsage {
     /// The attribute is returned for `*` or an empty selection.
     User,
+    /// Like [`Self::User`], but only entries from an external directory or a vCard have values.
+    Detail,
     /// The attribute is returned for `+` or when requested by name.
     Operational,
     /// The attribute is returned only when requested by name, for example because it is large or
@@ -161,6 +164,11 @@ impl AttributeSpec {
         matches!(self.name(), "distinguishedName" | "entryDN" | "objectGUID" | "entryUUID")
     }
 
+    /// Returns whether the values are the certificates, which must be loaded separately.
+    pub(crate) fn is_certificate(&self) -> bool {
+        self.name() == "userCertificate"
+    }
+
     /// Returns whether the value is the photo, which must be loaded separately.
     pub(crate) fn is_photo(&self) -> bool {
         matches!(self.name(), "jpegPhoto" | "thumbnailPhoto")
@@ -206,8 +214,13 @@ pub(crate) fn subschema() -> Vec<(&'static str, Vec<String>)> {
     ]
 }
 
+const CERTIFICATE_DESCRIPTION: &str = "userCertificate;binary";
+
 /// Looks up an attribute by OID or case-insensitive name.
 pub fn attribute(name: &str) -> Option<&'static AttributeSpec> {
+    // A certificate is always transferred with this option (RFC 4523 §2.1).
+    let name =
+        if name.eq_ignore_ascii_case(CERTIFICATE_DESCRIPTION) { "userCertificate" } else { name };
     ATTRIBUTES
         .iter()
         .find(|a| a.oid == name || a.names.iter().any(|n| n.eq_ignore_ascii_case(name)))
@@ -220,12 +233,14 @@ pub const OBJECT_CLASSES: &[(&str, &str)] = &[
     (
         "organizationalPerson",
         "( 2.5.6.7 NAME 'organizationalPerson' SUP person STRUCTURAL MAY ( title $ ou $ \
-         facsimileTelephoneNumber $ physicalDeliveryOfficeName $ postalAddress $ street ) )",
+         facsimileTelephoneNumber $ physicalDeliveryOfficeName $ postalAddress $ street $ l $ st $ \
+         postalCode $ c $ co $ ipPhone ) )",
     ),
     (
         "inetOrgPerson",
         "( 2.16.840.1.113730.3.2.2 NAME 'inetOrgPerson' SUP organizationalPerson STRUCTURAL MAY ( \
-         displayName $ givenName $ mail $ mobile $ homePhone $ o $ uid $ jpegPhoto $ department $ company ) )",
+         displayName $ givenName $ mail $ mobile $ homePhone $ o $ uid $ jpegPhoto $ department $ company $ \
+         manager $ userCertificate ) )",
     ),
     (
         "apple-user",

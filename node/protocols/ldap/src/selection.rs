@@ -8,6 +8,7 @@ use std::{
 use ldap3_proto::proto::{
     LdapFilter, LdapPartialAttribute, LdapSearchRequest, LdapSearchResultEntry,
 };
+use posthouse_directory::AccountView;
 
 use crate::{
     entry::EntryView,
@@ -66,12 +67,21 @@ struct SelectedAttribute<'a> {
     range: Option<(usize, usize)>,
 }
 
+/// The values of an entry that are not in memory.
+#[derive(Debug, Default)]
+pub(crate) struct LargeValues {
+    pub(crate) photo: Option<Vec<u8>>,
+    pub(crate) certificates: Vec<Vec<u8>>,
+}
+
 /// The attribute selection of a search.
 #[derive(Debug, Default)]
 pub(crate) struct AttributeSelection {
     user: bool,
     operational: bool,
     requested: Vec<RequestedAttribute>,
+    /// The requested names that are not in the schema, which may be those of mapped attributes.
+    other_names: Vec<String>,
     types_only: bool,
     /// The matched values filter, if the request has one.
     matched: Option<MatchedValues>,
@@ -89,7 +99,10 @@ impl AttributeSelection {
             match name.as_str() {
                 "*" => selection.user = true,
                 "+" => selection.operational = true,
-                _ => selection.requested.extend(RequestedAttribute::parse(name)),
+                _ => match RequestedAttribute::parse(name) {
+                    Some(requested) => selection.requested.push(requested),
+                    None => selection.other_names.push(name.clone()),
+                },
             }
         }
         selection.matched = matched.map(|items| MatchedValues::new(items, tree));
@@ -106,9 +119,17 @@ impl AttributeSelection {
         names.map(|spec| spec.oid).collect::<BTreeSet<_>>().len()
     }
 
-    fn is_selected_by_wildcard(&self, spec: &AttributeSpec, is_static: bool) -> bool {
+    pub(crate) fn wants_certificates(&self) -> bool {
+        self.matched.is_none() && self.requested.iter().any(|one| one.spec.is_certificate())
+    }
+
+    fn is_selected_by_wildcard(&self, spec: &AttributeSpec, entry: &EntryView<'_>) -> bool {
+        let is_static = matches!(entry, EntryView::Static(_));
         match spec.usage {
             AttributeUsage::User => self.user,
+            AttributeUsage::Detail => {
+                self.user && matches!(entry, EntryView::Account(account) if account.has_details())
+            }
             AttributeUsage::Operational if is_static => self.user || self.operational,
             AttributeUsage::Operational => self.operational,
             AttributeUsage::OnRequest => false,
@@ -119,10 +140,9 @@ impl AttributeSelection {
     pub(crate) fn render(
         &self,
         entry: &EntryView<'_>,
-        photo: Option<Vec<u8>>,
+        mut large: LargeValues,
         tree: &DirectoryTree,
     ) -> LdapSearchResultEntry {
-        let is_static = matches!(entry, EntryView::Static(_));
         let mut selected: BTreeMap<&str, SelectedAttribute<'_>> = BTreeMap::new();
         for requested in &self.requested {
             selected.entry(requested.spec.oid).or_insert(SelectedAttribute {
@@ -131,7 +151,7 @@ impl AttributeSelection {
                 range: requested.range,
             });
         }
-        for spec in ATTRIBUTES.iter().filter(|spec| self.is_selected_by_wildcard(spec, is_static)) {
+        for spec in ATTRIBUTES.iter().filter(|spec| self.is_selected_by_wildcard(spec, entry)) {
             selected.entry(spec.oid).or_insert(SelectedAttribute {
                 name: spec.name(),
                 spec,
@@ -145,7 +165,10 @@ impl AttributeSelection {
             let mut vals: Vec<Vec<u8>> =
                 values.into_iter().map(|value| encode_value(spec.rule, value)).collect();
             if spec.is_photo() && self.matched.is_none() {
-                vals.extend(photo.clone());
+                vals.extend(large.photo.clone());
+            }
+            if spec.is_certificate() {
+                vals.append(&mut large.certificates);
             }
             if vals.is_empty() {
                 continue;
@@ -155,7 +178,25 @@ impl AttributeSelection {
             }
             attributes.push(LdapPartialAttribute { atype, vals });
         }
+        if let (EntryView::Account(account), None) = (entry, &self.matched) {
+            attributes.extend(self.mapped_attributes(account));
+        }
         LdapSearchResultEntry { dn: entry.dn(tree), attributes }
+    }
+
+    /// Returns the selected attributes among those that the administrator has mapped. They cannot
+    /// replace an attribute of the schema, on which devices rely to identify users.
+    fn mapped_attributes(&self, account: &AccountView<'_>) -> Vec<LdapPartialAttribute> {
+        let mut found: BTreeMap<&str, Vec<Vec<u8>>> = BTreeMap::new();
+        for (name, value) in account.details().attributes {
+            let requested = self.other_names.iter().find(|one| one.eq_ignore_ascii_case(name));
+            if (self.user || requested.is_some()) && attribute(name).is_none() {
+                let values = found.entry(requested.map_or(name, String::as_str)).or_default();
+                values.extend((!self.types_only).then(|| value.into()));
+            }
+        }
+        let attribute = |(name, vals): (&str, _)| LdapPartialAttribute { atype: name.into(), vals };
+        found.into_iter().map(attribute).collect()
     }
 
     /// Returns the attribute description for the response, and the values to send.
@@ -260,7 +301,7 @@ mod tests {
             ("member;range=9", None),
             ("member;range=-1-5", None),
             ("cn;lang-de", None),
-            ("userCertificate;binary", None),
+            ("userCertificate;binary", Some(None)),
             ("cn;binary", None),
             ("objectGUID;binary", Some(None)),
             (" thumbnailPhoto;Binary", Some(None)),

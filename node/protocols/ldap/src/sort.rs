@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn absent_sort_attribute_is_ignored_and_unknown_is_an_error() {
-        for (name, want) in [("sn", Some(1)), ("ipPhone", Some(0)), ("nothing", None)] {
+        for (name, want) in [("sn", Some(1)), ("pager", Some(0)), ("nothing", None)] {
             let key = SortKey { attribute: name.into(), rule: None, reverse: false };
             assert_eq!(SortOrder::new(&[key], "").ok().map(|order| order.0.len()), want, "{name}");
         }

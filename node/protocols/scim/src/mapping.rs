@@ -157,6 +157,6 @@ fn person(attributes: &Value) -> Person {
         fax: phone("fax"),
         home_phone: phone("home"),
         postal_address: lines.collect::<Vec<_>>().join(", "),
-        photo: None,
+        ..Person::default()
     }
 }

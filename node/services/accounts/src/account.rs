@@ -105,10 +105,18 @@ pub fn build(
         escalation::check_no_cross_domain_grant(context, before, &account)?;
     }
     if let Some(before) = before {
+        keep_details(before, &mut account);
         check_unchanged_since(before, input.changed)?;
         check_mapped_fields_unchanged(before, &account)?;
     }
     Ok(account)
+}
+
+/// Restores the details of a person that no request contains.
+pub(crate) fn keep_details(before: &Account, account: &mut Account) {
+    if let (Some(earlier), Some(person)) = (before.person(), account.person_mut()) {
+        person.keep_details_of(earlier);
+    }
 }
 
 /// Returns addresses in their stored form. The domain is appended to local parts that are not valid
@@ -392,6 +400,7 @@ pub fn validate_person(person: &PersonView) -> Result<Person, AccountError> {
         postal_address: validate::text("postal_address", &person.postal_address)?,
         // `None` keeps the photo, which is not edited here.
         photo: None,
+        details: Box::default(),
     })
 }
 

@@ -76,6 +76,7 @@ impl UserChange {
             self.apply_to(context, user)?;
         }
         restrictions::set_expiry(context, &mut account, self.expires)?;
+        account::keep_details(before, &mut account);
         account::check_mapped_fields_unchanged(before, &account)?;
         Ok(account)
     }

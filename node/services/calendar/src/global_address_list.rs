@@ -1,130 +1,22 @@
 //! The global address list: a read-only address book whose cards are generated from the directory.
 
+mod card;
+
 use std::{
     collections::{BTreeSet, HashMap},
-    fmt::Write,
     sync::{Arc, OnceLock},
 };
 
 use posthouse_directory::{
-    Account, AccountId, AccountKindView, AccountView, DirectoryUpdate, DomainId, PersonQuery,
-    ResourceKind, key,
+    Account, AccountId, DirectoryUpdate, DocumentSpace, DomainId, PersonQuery, key,
 };
-use posthouse_groupware::js::CardSearchText;
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
+pub use self::card::DirectoryCard;
 use crate::{CalendarError, CalendarService};
 
 /// The display name of the address book.
 pub const ADDRESS_LIST_NAME: &str = "Company";
-
-/// A card that is generated from a directory entry.
-pub struct DirectoryCard {
-    /// The account that the card describes.
-    pub id: AccountId,
-    /// The last segment of the card's path.
-    pub name: String,
-    /// The vCard data.
-    pub text: String,
-    /// The modification time, in seconds since the Unix epoch.
-    pub modified: i64,
-    pub search_text: CardSearchText,
-}
-
-impl DirectoryCard {
-    /// Returns the ETag, which is a hash of the content.
-    pub fn etag(&self) -> String {
-        let hash = blake3::hash(self.text.as_bytes()).to_hex();
-        format!("\"{}\"", hash.get(..32).unwrap_or_default())
-    }
-}
-
-/// Escapes a vCard 3 text value (RFC 2426 §5).
-fn escape_text(text: &str) -> String {
-    let text = text.replace('\\', "\\\\").replace(';', "\\;").replace(',', "\\,");
-    text.replace("\r\n", "\\n").replace(['\r', '\n'], "\\n")
-}
-
-fn build_card(view: &AccountView<'_>) -> DirectoryCard {
-    let person = view.person();
-    let display_name = if view.display_name.is_empty() { view.name } else { view.display_name };
-    let id = view.id.0;
-    let mut text =
-        format!("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{id}\r\nFN:{}\r\n", escape_text(display_name));
-    let name_parts = [person.surname, person.given_name].map(escape_text);
-    let name_parts = if name_parts.iter().all(String::is_empty) {
-        [escape_text(display_name), String::new()]
-    } else {
-        name_parts
-    };
-    let _ = write!(text, "N:{};{};;;\r\n", name_parts[0], name_parts[1]);
-    let mut line = |name: &str, value: String| {
-        if !value.replace(';', "").is_empty() {
-            // Lines are folded at 75 octets, between characters (RFC 2426 §2.6).
-            let mut width = name.len() + 1;
-            let _ = write!(text, "{name}:");
-            for ch in value.chars() {
-                if width + ch.len_utf8() > 75 {
-                    text.push_str("\r\n ");
-                    width = 1;
-                }
-                text.push(ch);
-                width += ch.len_utf8();
-            }
-            text.push_str("\r\n");
-        }
-    };
-    for address in view.addresses() {
-        line("EMAIL;TYPE=INTERNET,WORK", escape_text(address));
-    }
-    line("TEL;TYPE=WORK,VOICE", escape_text(person.phone));
-    line("TEL;TYPE=CELL", escape_text(person.mobile));
-    line("TEL;TYPE=WORK,FAX", escape_text(person.fax));
-    line("TEL;TYPE=HOME", escape_text(person.home_phone));
-    line("TITLE", escape_text(person.title));
-    line("ORG", format!("{};{}", escape_text(person.company), escape_text(person.department)));
-    line(
-        "ADR;TYPE=WORK",
-        match person.postal_address {
-            "" => String::new(),
-            address => format!(";;{};;;;", escape_text(address)),
-        },
-    );
-    if matches!(view.kind, AccountKindView::Group(_)) {
-        line("X-ADDRESSBOOKSERVER-KIND", "group".to_owned());
-        for member in view.members() {
-            line("X-ADDRESSBOOKSERVER-MEMBER", format!("urn:uuid:{}", member.0));
-        }
-    }
-    text.push_str("END:VCARD\r\n");
-    let modified = i64::try_from(view.changed.0 / 1000).unwrap_or(0);
-    DirectoryCard {
-        id: view.id,
-        name: format!("{id}.vcf"),
-        text,
-        modified,
-        search_text: build_search_text(view, display_name),
-    }
-}
-
-fn build_search_text(view: &AccountView<'_>, display_name: &str) -> CardSearchText {
-    let person = view.person();
-    let kind = match &view.kind {
-        AccountKindView::Group(_) => "group",
-        AccountKindView::Resource(one) if one.kind == ResourceKind::Room => "location",
-        AccountKindView::Resource(_) => "device",
-        _ => "individual",
-    };
-    let members = view.members().map(|member| member.0.to_string()).collect();
-    let fields = [
-        vec![display_name, person.given_name, person.surname],
-        view.addresses().collect(),
-        vec![person.phone, person.mobile, person.fax, person.home_phone],
-        vec![person.company, person.department, person.title],
-        Vec::new(),
-    ];
-    CardSearchText::new(view.id.0.to_string(), kind, members, fields)
-}
 
 /// The maximum number of earlier sync tokens from which a client can synchronise incrementally.
 const MAX_HISTORY: usize = 64;
@@ -146,7 +38,7 @@ impl GlobalAddressList {
         cards.sort_by(|a, b| a.name.cmp(&b.name));
         let mut hash = blake3::Hasher::new();
         for card in &cards {
-            hash.update(card.text.as_bytes());
+            card.add_to_hash(&mut hash);
         }
         let hash = hash.finalize().to_hex();
         let token = format!("urn:posthouse:company:{}", hash.get(..32).unwrap_or_default());
@@ -154,7 +46,7 @@ impl GlobalAddressList {
         let Some(old) = old else { return book };
         if old.token != book.token {
             let is_new = |card: &&DirectoryCard| {
-                old.card(&card.name).is_none_or(|old| old.text != card.text)
+                old.card(&card.name).is_none_or(|old| !old.has_same_content(card))
             };
             let removed = old.cards.iter().filter(|card| book.card(&card.name).is_none());
             let names =
@@ -242,7 +134,10 @@ impl CalendarService {
         let updates = updates.get_or_insert_with(|| self.directory.updates());
         loop {
             match updates.try_recv() {
-                Ok(DirectoryUpdate::Account(_) | DirectoryUpdate::Configuration)
+                Ok(
+ DirectoryUpdate::Account(_) | DirectoryUpdate::Configuration
+ // These documents name the managers.
+ | DirectoryUpdate::Document(DocumentSpace::SourceAttributes))
                 | Err(TryRecvError::Lagged(_)) => {
                     books.values_mut().for_each(|(_, is_current)| *is_current = false);
                 }
@@ -259,7 +154,7 @@ impl CalendarService {
             let mut cards = Vec::new();
             service.directory.search_people(&PersonQuery::default(), &mut |_, view| {
                 if domain.is_none_or(|domain| domain == view.domain) {
-                    cards.push(build_card(&view));
+                    cards.push(DirectoryCard::new(&service.directory, &view, domain));
                 }
                 true
             });
@@ -271,12 +166,20 @@ impl CalendarService {
         Ok(book)
     }
 
+    /// Reads the S/MIME certificates of a card's account; see [`DirectoryCard::text_with`].
+    pub async fn certificates(&self, account: AccountId) -> Result<Vec<Vec<u8>>, CalendarError> {
+        let certificates = self.directory.certificates(account).await;
+        certificates.map_err(|error| CalendarError::Transient(error.to_string()))
+    }
+
     /// Returns the card of one account, if the viewer may see it.
     pub fn directory_card(&self, viewer: &Arc<Account>, id: AccountId) -> Option<DirectoryCard> {
         let (domain, mut found) = (self.visible_domain(viewer), None);
         let query = PersonQuery { account: Some(id), ..PersonQuery::default() };
         self.directory.search_people(&query, &mut |_, view| {
-            found = domain.is_none_or(|domain| domain == view.domain).then(|| build_card(&view));
+            found = domain
+                .is_none_or(|domain| domain == view.domain)
+                .then(|| DirectoryCard::new(&self.directory, &view, domain));
             false
         });
         found

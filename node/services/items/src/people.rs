@@ -44,17 +44,55 @@ pub async fn photo(session: &ItemSession, account: AccountId) -> Result<Option<V
     photo.map_err(|error| ItemError::Unavailable(error.to_string()))
 }
 
+/// Returns an account's S/MIME certificates. The caller must check that the user may see it.
+pub async fn certificates(session: &ItemSession, account: AccountId) -> Result<Vec<Vec<u8>>> {
+    let certificates = session.service.directory.certificates(account).await;
+    certificates.map_err(|error| ItemError::Unavailable(error.to_string()))
+}
+
+/// Returns the manager of an account, if the user's address list has that entry.
+pub fn manager(session: &ItemSession, account: AccountId) -> Option<AccountEntry> {
+    let within = session.service.calendar.visible_domain(session.account());
+    session.service.directory.manager(account, within)
+}
+
+/// Why people are looked up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Lookup {
+    /// To address a message. A client uses a single result without asking, so telephone numbers
+    /// do not count.
+    Recipient,
+    /// To show them to the user, who may also search by telephone number.
+    Search,
+}
+
+impl Lookup {
+    pub fn terms(self, session: &ItemSession, query: &str) -> SearchTerms {
+        match self {
+            Self::Recipient => SearchTerms::new(query),
+            Self::Search => {
+                SearchTerms::with_numbers(query, session.service.directory.default_country())
+            }
+        }
+    }
+}
+
 pub fn display_name<'a>(account: &AccountView<'a>) -> &'a str {
     if account.display_name.is_empty() { account.name } else { account.display_name }
 }
 
 /// Returns the entries of the user's address list whose name contains the words of the query or
 /// that have an address that begins with it, sorted by name.
-pub async fn matching_entries(session: &ItemSession, query: &str) -> Result<Vec<AccountEntry>> {
+pub async fn matching_entries(
+    session: &ItemSession,
+    query: &str,
+    lookup: Lookup,
+) -> Result<Vec<AccountEntry>> {
     let list = session.service.calendar.address_list(session.account()).await?;
-    let (terms, prefix) = (SearchTerms::new(query), fold_case(query));
+    let (terms, prefix) = (lookup.terms(session, query), fold_case(query));
     let found = list.sorted_cards().filter_map(|card| {
-        let by_name = card.search_text.matches(Some(CardField::Name), &terms);
+        let by_name = card.search_text.matches(Some(CardField::Name), &terms)
+            || card.search_text.has_number(&terms);
         if !by_name && !card.search_text.matches(Some(CardField::Email), &terms) {
             return None;
         }
@@ -68,8 +106,12 @@ pub async fn matching_entries(session: &ItemSession, query: &str) -> Result<Vec<
 /// Returns an account's entry if it is the user's own or in the user's address list.
 pub fn visible_entry(session: &ItemSession, account: AccountId) -> Option<AccountEntry> {
     let (service, user) = (&session.service, session.account());
-    let is_visible = account == user.id || service.calendar.directory_card(user, account).is_some();
-    service.directory.entry(account).filter(|_| is_visible)
+    let within = service.calendar.visible_domain(user);
+    service.directory.entry(account).filter(|entry| {
+        let view = entry.view();
+        let is_listed = view.is_in_address_book() && within.is_none_or(|one| one == view.domain);
+        account == user.id || is_listed
+    })
 }
 
 /// Returns the [visible](visible_entry) entry of the account that has an address.
@@ -89,7 +131,7 @@ pub async fn resolve(
     if let Some(entry) = entry_with_address(session, query) {
         return Ok(vec![entry.into()]);
     }
-    let entries = matching_entries(session, query).await?;
+    let entries = matching_entries(session, query, Lookup::Recipient).await?;
     let mut found: Vec<Recipient> = entries.into_iter().map(Into::into).collect();
     let (calendar, user) = (&session.service.calendar, session.account().id);
     let folders = calendar.folders(MailboxId(user.0), None).await?;
@@ -108,11 +150,13 @@ pub async fn matching_contacts(
     session: &ItemSession,
     view: &CollectionView,
     query: &str,
+    lookup: Lookup,
 ) -> Result<Vec<ObjectId>> {
     let (index, terms) =
-        (session.service.calendar.card_index(view).await?, SearchTerms::new(query));
+        (session.service.calendar.card_index(view).await?, lookup.terms(session, query));
     let matching = index.iter().filter(|(_, card)| {
         [CardField::Name, CardField::Email].iter().any(|one| card.matches(Some(*one), &terms))
+            || card.has_number(&terms)
     });
     Ok(matching.map(|(id, _)| *id).collect())
 }
@@ -125,7 +169,7 @@ pub async fn contacts(
     wants_photos: bool,
 ) -> Result<Vec<Recipient>> {
     let (calendar, terms) = (&session.service.calendar, SearchTerms::new(query));
-    let mut ids = matching_contacts(session, view, query).await?;
+    let mut ids = matching_contacts(session, view, query, Lookup::Recipient).await?;
     ids.truncate(MAX_CONTACTS);
     if ids.is_empty() {
         return Ok(Vec::new());

@@ -1,5 +1,8 @@
 //! Tests the LDAP address book of a running node with the OpenLDAP command-line tools.
 
+pub(crate) mod clients;
+mod numbers;
+
 use std::{
     collections::BTreeMap,
     io::Write,

@@ -63,10 +63,12 @@ async fn store(
     options: &SourceOptions,
 ) -> Result<(), Problem> {
     // An older release would reject the whole mapping, and stop synchronising.
-    let needed = AccountSite::LEVEL;
-    if options.attributes.contains_key("site_attribute")
-        && !context.directory.supports_level(needed)
-    {
+    let mapped = FIELDS.iter().filter(|row| options.attributes.contains_key(row.name));
+    let levels = mapped.map(|row| match row.name {
+        "site_attribute" => AccountSite::LEVEL,
+        _ => row.field.min_level(),
+    });
+    if let Some(needed) = levels.max().filter(|level| !context.directory.supports_level(*level)) {
         let refusal = ChangeRefusedError::LevelTooLow { needed, agreed: context.directory.level() };
         return Err(ChangeError::from(refusal).into());
     }

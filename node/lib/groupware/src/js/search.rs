@@ -1,5 +1,6 @@
 //! Text search in JSCalendar and JSContact records.
 
+use posthouse_telephone::{CountryCode, NumberQuery, Position, number_key};
 use serde_json::Value;
 
 use crate::{collation::case_fold, vcard::Card};
@@ -10,7 +11,11 @@ const MAX_FIELD_CHARS: usize = 2_000;
 
 /// The terms of a search. All of them must occur, in any order and in any case.
 #[derive(Clone, Debug)]
-pub struct SearchTerms(Vec<String>);
+pub struct SearchTerms {
+    words: Vec<String>,
+    /// The whole query as a telephone number, which also finds a card that lacks the words.
+    number: Option<NumberQuery>,
+}
 
 impl SearchTerms {
     /// The maximum number of terms. Further terms are ignored.
@@ -23,7 +28,21 @@ impl SearchTerms {
             0 => piece.split_whitespace().collect(),
             _ => vec![piece],
         });
-        Self(words.take(Self::MAX_TERMS).map(str::to_owned).collect())
+        Self { words: words.take(Self::MAX_TERMS).map(str::to_owned).collect(), number: None }
+    }
+
+    /// Works like [`Self::new`], but a telephone number also finds cards by their digits. `country`
+    /// is that of numbers in national form.
+    pub fn with_numbers(text: &str, country: Option<CountryCode>) -> Self {
+        Self {
+            number: NumberQuery::parse(text.trim().trim_matches('"'), country),
+            ..Self::new(text)
+        }
+    }
+
+    /// Returns whether the terms can find a telephone number by its digits.
+    pub fn is_number(&self) -> bool {
+        self.number.is_some()
     }
 
     /// Returns whether all terms occur in `texts`.
@@ -32,7 +51,7 @@ impl SearchTerms {
     }
 
     fn matches_folded(&self, folded: &str) -> bool {
-        self.0.iter().all(|word| folded.contains(word.as_str()))
+        self.words.iter().all(|word| folded.contains(word.as_str()))
     }
 }
 
@@ -60,6 +79,8 @@ pub struct CardSearchText {
     pub members: Vec<String>,
     /// The text to search: one line for each [`CardField`], with tabs between the field's values.
     text: String,
+    /// The key of each telephone number, with tabs between them.
+    number_keys: Box<str>,
 }
 
 impl CardSearchText {
@@ -68,7 +89,11 @@ impl CardSearchText {
         let line = |texts: Vec<&str>| {
             texts.join("\t").replace('\n', " ").chars().take(MAX_FIELD_CHARS).collect::<String>()
         };
-        Self { uid, kind: kind.to_owned(), members, text: case_fold(&fields.map(line).join("\n")) }
+        let [_, _, numbers, ..] = &fields;
+        let keys: Vec<_> = numbers.iter().map(|number| number_key(number)).collect();
+        let number_keys = line(keys.iter().map(String::as_str).collect()).into();
+        let text = case_fold(&fields.map(line).join("\n"));
+        Self { uid, kind: kind.to_owned(), members, text, number_keys }
     }
 
     pub fn from_card(card: &Card<'_>) -> Self {
@@ -114,9 +139,17 @@ impl CardSearchText {
         &self.text
     }
 
+    /// Returns whether the terms are a telephone number, or a part of one, that the card has.
+    pub fn has_number(&self, terms: &SearchTerms) -> bool {
+        terms.number.as_ref().is_some_and(|number| {
+            self.number_keys.split('\t').any(|key| number.matches_key(key, Position::Anywhere))
+        })
+    }
+
     /// Returns whether the terms occur in `field`, or in the whole card if `field` is `None`.
     pub fn matches(&self, field: Option<CardField>, terms: &SearchTerms) -> bool {
         match field {
+            None | Some(CardField::Phone) if self.has_number(terms) => true,
             None => terms.matches_folded(&self.text),
             Some(field) => self
                 .text

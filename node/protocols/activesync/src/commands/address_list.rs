@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use posthouse_directory::AccountView;
-use posthouse_items::people::{display_name, matching_entries, photo};
+use posthouse_items::people::{Lookup, display_name, matching_entries, photo};
 
 use crate::{
     error::{Error, Result, status::SUCCESS},
@@ -95,7 +95,8 @@ impl<'a> Query<'a> {
     }
 
     async fn run(mut self, session: &Session) -> Result<Page> {
-        let (found, mut entries) = (matching_entries(session, self.text).await?, Vec::new());
+        let (found, mut entries) =
+            (matching_entries(session, self.text, Lookup::Search).await?, Vec::new());
         for entry in found.iter().take(self.range.end).skip(self.range.start) {
             let mut properties = properties(&entry.view());
             if let Some(limits) = &mut self.pictures {

@@ -1,8 +1,11 @@
 //! The ResolveRecipients command: finds recipients in the global address list and in the user's
-//! contacts, with their free/busy times and photos.
+//! contacts, with their free/busy times, certificates and photos.
 
+use std::collections::HashSet;
+
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
-use posthouse_directory::AccountId;
+use posthouse_directory::{AccountEntry, AccountId, AccountKindView};
 use posthouse_exchange::availability::merged_free_busy;
 use posthouse_groupware::filter::TimeRange;
 use posthouse_items::people::{self, Recipient, Source, photo};
@@ -20,6 +23,8 @@ const MAX_RECIPIENTS: usize = 100;
 const MAX_GROUP_MEMBERS: usize = 20;
 /// The number of seconds for which one free/busy digit stands.
 const INTERVAL: u32 = 30 * 60;
+/// The maximum number of certificates in one response.
+const MAX_CERTIFICATES: usize = 1_000;
 const DEFAULT_SPAN: i64 = 7 * 86_400;
 
 const AMBIGUOUS: u16 = 2;
@@ -27,6 +32,7 @@ const AMBIGUOUS_PARTIAL: u16 = 3;
 const NOT_FOUND: u16 = 4;
 const PROTOCOL_ERROR: u16 = 5;
 const NO_CERTIFICATE: u16 = 7;
+const CERTIFICATE_LIMIT_REACHED: u16 = 8;
 const TOO_MANY_LOOKUPS: u16 = 160;
 const GROUP_TOO_LARGE: u16 = 161;
 const TEMPORARY_FAILURE: u16 = 162;
@@ -37,6 +43,7 @@ struct Resolver<'a> {
     session: &'a Session,
     max_suggestions: usize,
     wants_certificates: bool,
+    remaining_certificates: usize,
     span: Option<TimeRange>,
     remaining_lookups: usize,
     pictures: Option<PictureLimits>,
@@ -51,11 +58,13 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
     let none = tag::Options.empty();
     let options = request.child(tag::Options).unwrap_or(&none);
     let max_suggestions = options.parse(tag::MaxAmbiguousRecipients).unwrap_or(MAX_RECIPIENTS);
+    let max_certificates = options.parse(tag::MaxCertificates).unwrap_or(MAX_CERTIFICATES);
     let picture_tags = [tag::Picture, tag::MaxSize, tag::MaxPictures];
     let mut resolver = Resolver {
         session,
         max_suggestions: max_suggestions.min(MAX_RECIPIENTS),
         wants_certificates: matches!(options.parse(tag::CertificateRetrieval), Some(2_u8 | 3)),
+        remaining_certificates: max_certificates.min(MAX_CERTIFICATES),
         span: options.child(tag::Availability).map(parse_span).transpose()?,
         remaining_lookups: MAX_RECIPIENTS,
         pictures: PictureLimits::parse(session.version(), Some(options), picture_tags),
@@ -116,9 +125,8 @@ impl Resolver<'_> {
                 digits.map(|all| tag::MergedFreeBusy.text(all)),
             ));
         }
-        // The directory holds no S/MIME certificates.
         if self.wants_certificates && is_exact {
-            children.push(with_status(tag::Certificates, Err(NO_CERTIFICATE)));
+            children.push(self.certificates(&source).await?);
         }
         if let Some(limits) = &mut self.pictures {
             let photo = match source {
@@ -129,6 +137,55 @@ impl Resolver<'_> {
             children.push(with_status(tag::Picture, data));
         }
         Ok(tag::Recipient.of(children))
+    }
+
+    /// Returns the `Certificates` element, with the preferred certificate of each person. The format
+    /// of mini certificates is not published, so a client that asks for them gets whole ones.
+    async fn certificates(&mut self, source: &Source) -> Result<Element> {
+        let people = match source {
+            Source::Directory(entry) => self.people_of(entry),
+            Source::Contact { .. } => Vec::new(),
+        };
+        let has_any = |one: &&AccountEntry| one.view().details().certificates.digest().is_some();
+        let holders: Vec<_> = people.iter().filter(has_any).map(AccountEntry::id).collect();
+        let mut found = Vec::new();
+        let status = match self.remaining_certificates.checked_sub(holders.len()) {
+            _ if holders.is_empty() => {
+                return Ok(with_status(tag::Certificates, Err(NO_CERTIFICATE)));
+            }
+            None => CERTIFICATE_LIMIT_REACHED,
+            Some(remaining) => {
+                self.remaining_certificates = remaining;
+                for holder in &holders {
+                    let all = people::certificates(self.session, *holder).await?;
+                    found
+                        .extend(all.first().map(|der| tag::Certificate.text(STANDARD.encode(der))));
+                }
+                SUCCESS
+            }
+        };
+        let head = [
+            tag::Status.text(status),
+            tag::CertificateCount.text(holders.len()),
+            tag::RecipientCount.text(people.len()),
+        ];
+        Ok(tag::Certificates.of(head).with_all(found))
+    }
+
+    /// Returns the entry itself or, for a group, its visible members at any depth.
+    fn people_of(&self, entry: &AccountEntry) -> Vec<AccountEntry> {
+        let (mut people, mut pending) = (Vec::new(), vec![entry.clone()]);
+        let mut seen = HashSet::from([entry.id()]);
+        while let Some(next) = pending.pop() {
+            if !matches!(next.view().kind, AccountKindView::Group(_)) {
+                people.push(next);
+                continue;
+            }
+            let members = next.view().members().filter(|member| seen.insert(*member));
+            pending
+                .extend(members.filter_map(|member| people::visible_entry(self.session, member)));
+        }
+        people
     }
 
     /// Returns the accounts whose calendars make up the free/busy times of a recipient.

@@ -98,7 +98,8 @@ impl DavContext {
                 let card = self.address_list_card(&viewer, name)?;
                 let kind = content_type(posthouse_store::ObjectKind::Contact);
                 let fixed = [(header::CONTENT_TYPE, kind.to_owned()), (header::ETAG, card.etag())];
-                Ok((fixed, card.text).into_response())
+                let text = card.text_with(&self.certificates(card.id).await?).into_owned();
+                Ok((fixed, text).into_response())
             }
             DavPath::Object(home, slug, name) => {
                 let view = self.find_collection(&viewer, *home, slug).await?;

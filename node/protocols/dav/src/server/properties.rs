@@ -209,7 +209,10 @@ impl DavContext {
                 }
                 dav::GET_ETAG => Some(one.etag().into()),
                 dav::GET_CONTENT_TYPE => Some(content_type(ObjectKind::Contact).into()),
-                dav::GET_CONTENT_LENGTH => Some(one.text.len().to_string().into()),
+                // The length is optional, and unknown until the certificates are read.
+                dav::GET_CONTENT_LENGTH if !one.has_certificates() => {
+                    Some(one.text.len().to_string().into())
+                }
                 dav::GET_LAST_MODIFIED => Some(http_date(one.modified).into()),
                 _ => None,
             },

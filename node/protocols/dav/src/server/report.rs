@@ -55,20 +55,7 @@ impl DavContext {
                     DavPath::Object(_, _, name) => Some(self.address_list_card(viewer, name)?),
                     _ => None,
                 };
-                let (book, viewer, home) =
-                    (self.address_list(&viewer.account).await?, viewer.clone(), *home);
-                let is_cheap = matches!(&report, Report::SyncCollection { token: Some(token), .. } if *token == book.token);
-                let all = move |context: &Self| {
-                    context.report_address_list(
-                        &viewer,
-                        home,
-                        &book,
-                        card.as_ref(),
-                        &report,
-                        is_minimal,
-                    )
-                };
-                self.compute(is_cheap, all).await
+                self.report_address_list(viewer, *home, card, report, is_minimal).await
             }
             (Report::SyncCollection { .. }, DavPath::Inbox(_)) => {
                 let mut response = Multistatus::new(is_minimal);

@@ -43,10 +43,13 @@ const NAME_LISTS: [(&str, Field); 3] = [
     ("GivenNames", Field::FirstName),
     ("Surnames", Field::LastName),
 ];
-const PHONE_LISTS: [(&str, &str, PhoneKind); 4] = [
+const PHONE_LISTS: [(&str, &str, PhoneKind); 7] = [
     ("BusinessPhoneNumbers", "Business", PhoneKind::Business),
+    ("BusinessPhoneNumbers2", "Business2", PhoneKind::Business2),
     ("HomePhones", "Home", PhoneKind::Home),
+    ("HomePhones2", "Home2", PhoneKind::Home2),
     ("MobilePhones", "Mobile", PhoneKind::Mobile),
+    ("OtherTelephones", "Other", PhoneKind::Other),
     ("WorkFaxes", "BusinessFax", PhoneKind::BusinessFax),
 ];
 const ADDRESS_LISTS: [(&str, AddressKind); 2] =
@@ -87,11 +90,13 @@ async fn find(session: &Session, request: &Element) -> Result<Vec<Xml>> {
     let (query, (offset, size)) = (query(request, "QueryString")?, page(request)?);
     let ((has_directory, folders), mut found) = (scope(session, request).await?, Vec::new());
     if has_directory {
-        let entries = people::matching_entries(session, &query).await?;
+        let entries = people::matching_entries(session, &query, people::Lookup::Search).await?;
         found.extend(entries.into_iter().map(Source::Directory));
     }
     for ObjectFolder { view } in &folders {
-        let ids = people::matching_contacts(session, view, &query).await?.into_iter();
+        let ids = people::matching_contacts(session, view, &query, people::Lookup::Search)
+            .await?
+            .into_iter();
         found.extend(ids.map(|id| Source::Contact { folder: view.folder.id, id, photo: None }));
     }
     let page: Vec<_> = found.iter().skip(offset).take(size).collect();

@@ -1,6 +1,7 @@
 //! ResolveNames and ExpandDL.
 
 use posthouse_directory::AccountKindView;
+use posthouse_exchange::contact::Field;
 use posthouse_items::{
     ObjectFolder,
     people::{self, Recipient, Source},
@@ -39,13 +40,16 @@ pub(crate) async fn resolve_names(session: &Session, request: &Element) -> Resul
     let sources: Vec<_> = found.iter().take(MAX_RESOLUTIONS).map(|one| &one.source).collect();
     let is_full = request.attribute_named("ReturnFullContactData").and_then(parse_bool);
     let people = load(session, &folders, &sources).await?.into_iter().zip(&found);
-    let resolutions = people.filter_map(|(person, recipient)| {
-        let person = person?;
-        let mailbox = person.mailbox_at(t("Mailbox"), &recipient.address);
-        let contact = (is_full == Some(true)).then(|| contact(&person));
-        Some(t("Resolution").with(mailbox).with_all(contact))
-    });
-    let set = result_set("ResolutionSet", resolutions.collect(), found.len() <= MAX_RESOLUTIONS);
+    let mut resolutions = Vec::new();
+    for (person, recipient) in people {
+        let Some(person) = person else { continue };
+        let resolution = t("Resolution").with(person.mailbox_at(t("Mailbox"), &recipient.address));
+        resolutions.push(match is_full {
+            Some(true) => resolution.with(contact(session, &person).await?),
+            _ => resolution,
+        });
+    }
+    let set = result_set("ResolutionSet", resolutions, found.len() <= MAX_RESOLUTIONS);
     match set.children.len() {
         // Apple Mail clears the recipient field if it receives a success without results.
         0 => Err(NO_RESULTS),
@@ -74,7 +78,12 @@ async fn search(
         if let Some(entry) = people::entry_with_address(session, query) {
             return Ok(vec![entry.into()]);
         }
-        found.extend(people::matching_entries(session, query).await?.into_iter().map(Into::into));
+        found.extend(
+            people::matching_entries(session, query, people::Lookup::Recipient)
+                .await?
+                .into_iter()
+                .map(Into::into),
+        );
     }
     let from_directory = found.len();
     for folder in folders {
@@ -95,7 +104,7 @@ async fn search(
     Ok(people::narrow(found, query))
 }
 
-fn contact(person: &Person) -> Xml {
+async fn contact(session: &Session, person: &Person) -> Result<Xml> {
     let mut contact = objects::contact_fields(&person.contact);
     // The photo has not been read.
     contact.children.retain(|child| !matches!(&*child.name, "ContactSource" | "HasPicture"));
@@ -103,8 +112,16 @@ fn contact(person: &Person) -> Xml {
         Origin::Directory(entry) => ("ActiveDirectory", t("Alias").non_empty(entry.view().name)),
         Origin::Folder(_) => ("Store", None),
     };
-    let contact = contact.with(t("ContactSource").text(source)).with_all(alias);
-    fields::arrange(contact, &Shape::all().for_listing())
+    // The notes of a stored contact are its body, which a resolution omits.
+    let notes = t("Notes").non_empty(person.contact.get(Field::Notes));
+    let notes = notes.filter(|_| matches!(person.origin, Origin::Directory(_)));
+    let contact = contact.with(t("ContactSource").text(source)).with_all(alias).with_all(notes);
+    let contact = fields::arrange(contact, &Shape::all().for_listing());
+    let Origin::Directory(entry) = &person.origin else { return Ok(contact) };
+    // Exchange gives `userCertificate` this name. It follows all other properties of a resolution.
+    let certificates = people::certificates(session, entry.id()).await?;
+    let certificates = certificates.iter().map(|der| t("Base64Binary").base64(der));
+    Ok(contact.with_all(t("MSExchangeCertificate").list(certificates)))
 }
 
 fn result_set(name: &'static str, entries: Vec<Xml>, is_complete: bool) -> Xml {

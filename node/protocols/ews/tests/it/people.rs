@@ -43,6 +43,7 @@ pub fn colleague(domain: DomainId, name: &str) -> Account {
         home_phone: "103".into(),
         postal_address: "1 Main Street".into(),
         photo: Some(PHOTO.into()),
+        ..Person::default()
     };
     account(domain, name, AccountKind::User(User { person, ..User::default() }))
 }

@@ -37,7 +37,8 @@ fn parse_condition(call: &MethodCall, name: &str, value: &Value) -> Option<CardC
         "note" | "address" => Some(CardField::Note),
         _ => return None,
     };
-    Some(CardCondition::Text(field, SearchTerms::new(value.as_str()?)))
+    let country = call.context.directory.default_country();
+    Some(CardCondition::Text(field, SearchTerms::with_numbers(value.as_str()?, country)))
 }
 
 fn card_matches(filter: &Filter<CardCondition>, folder: &str, card: &CardSearchText) -> bool {

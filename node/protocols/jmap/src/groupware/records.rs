@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_calendar::{CalendarError, CalendarService, CollectionView, DirectoryCard};
 use posthouse_groupware::{
     Calendar, Card, TimeZones,
@@ -157,11 +158,19 @@ impl GetResults {
     }
 }
 
-fn gal_record(card: &DirectoryCard) -> Option<Value> {
+fn gal_record(card: &DirectoryCard, certificates: &[Vec<u8>]) -> Option<Value> {
     let mut record = js::card_to_json(&Card::parse(card.text.as_bytes()).ok()?);
     record["id"] = json!(gal_card_id(card.id));
     record["kind"] = json!(card.search_text.kind);
     record[RecordKind::Card.folder_property()] = RecordKind::Card.folder_value(GAL_ID);
+    // JSContact has no relation for a manager.
+    if let Some((manager, name)) = &card.manager {
+        record["posthouse.invalid:manager"] = json!({ "id": gal_card_id(*manager), "name": name });
+    }
+    for (der, number) in certificates.iter().zip(1..) {
+        let uri = format!("data:application/pkix-cert;base64,{}", STANDARD.encode(der));
+        record["cryptoKeys"][format!("k{number}")] = json!({ "uri": uri });
+    }
     Some(record)
 }
 
@@ -204,13 +213,18 @@ pub(super) async fn get(
     let gal_accounts =
         ids.iter().filter(|_| call.has_gal(kind)).filter_map(|id| parse_gal_card_id(id));
     let (gal_accounts, viewer): (Vec<_>, _) = (gal_accounts.collect(), viewer.clone());
+    let mut certificates = vec![Vec::new(); gal_accounts.len()];
+    if get.wants_property("cryptoKeys") {
+        for (account, read) in gal_accounts.iter().zip(&mut certificates) {
+            *read = service.certificates(*account).await?;
+        }
+    }
     get.ids = Some(ids);
     let mut found = GetResults { get, pending, records: Vec::new(), bytes: 0 };
     let is_light = gal_accounts.len() <= 20;
     let add_gal_cards = move |service: &CalendarService| {
-        let cards = gal_accounts.into_iter().filter_map(|id| service.directory_card(&viewer, id));
-        cards
-            .filter_map(|card| gal_record(&card))
+        (gal_accounts.into_iter().zip(&certificates))
+            .filter_map(|(id, der)| gal_record(&service.directory_card(&viewer, id)?, der))
             .try_for_each(|record| found.push(record, None))?;
         Ok::<_, CalendarError>(found)
     };

@@ -2,7 +2,8 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, DomainId, Person,
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, AddressParts,
+    DomainId, NumberKind, Person,
 };
 use posthouse_groupware::{Card, Component, VCardVersion};
 use uuid::Uuid;
@@ -49,20 +50,19 @@ pub(super) fn vcard_to_entry(
         title: property("TITLE"),
         company: part("ORG", 0),
         department: part("ORG", 1),
-        postal_address: truncate(&format_postal_address(&components(card, "ADR"))),
         ..Person::default()
     };
+    person.details.address = address_parts(&components(card, "ADR"));
+    person.postal_address = truncate(&person.details.address.to_text());
     for line in card.properties_named("TEL") {
         let kinds = line.parameters("TYPE").unwrap_or_default().join(",").to_uppercase();
-        let field = match ["FAX", "CELL", "HOME"].map(|kind| kinds.contains(kind)) {
-            [true, ..] => &mut person.fax,
-            [_, true, _] => &mut person.mobile,
-            [.., true] => &mut person.home_phone,
-            _ => &mut person.phone,
+        let kind = match ["FAX", "CELL", "HOME"].map(|kind| kinds.contains(kind)) {
+            [true, ..] => NumberKind::Fax,
+            [_, true, _] => NumberKind::Mobile,
+            [.., true] => NumberKind::Home,
+            _ => NumberKind::Business,
         };
-        if field.is_empty() {
-            *field = truncate(line.text().trim_start_matches("tel:"));
-        }
+        person.add_number(kind, truncate(line.text().trim_start_matches("tel:")));
     }
     let addresses =
         card.properties_named("EMAIL").map(|line| truncate(&line.text()).replace('\n', ""));
@@ -89,13 +89,11 @@ fn truncate(text: &str) -> String {
     text.trim().chars().take(MAX_VALUE_CHARS).collect()
 }
 
-/// Formats street, postal code with city, region and country, each on its own line
-/// (RFC 6350 §6.3.1).
-fn format_postal_address(parts: &[String]) -> String {
-    let part = |at: usize| parts.get(at).map_or("", String::as_str);
-    let town = format!("{} {}", part(5), part(3));
-    let lines = [part(2), town.trim(), part(4), part(6)];
-    lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+/// Names the components of an address (RFC 6350 §6.3.1).
+fn address_parts(components: &[String]) -> AddressParts {
+    let [street, city, state, postal_code, country] =
+        [2, 3, 4, 5, 6].map(|at| components.get(at).cloned().unwrap_or_default());
+    AddressParts { street, postal_code, city, state, country, country_code: String::new() }
 }
 
 /// Splits the first property with this name at its semicolons. Parsing stops after seven
@@ -145,6 +143,8 @@ mod tests {
                 [person.fax, person.mobile, person.phone, person.home_phone],
                 ["1", "2", "3", ""]
             );
+            assert_eq!(view.details().numbers, [(NumberKind::Business, "4")]);
+            assert_eq!(view.details().address.city, "Kiel");
             assert_eq!(person.postal_address, "Weg 1\n24103 Kiel");
         }
     }

@@ -108,7 +108,8 @@ async fn matched_values_cost_is_independent_of_item_count() {
             let wanted: Vec<LdapFilter> = (0..count).map(item).collect();
             let selection = AttributeSelection::new(&request, Some(&wanted), &tree);
             let before = tree.cost.used();
-            let rendered = selection.render(&found.last().unwrap().view(), None, &tree);
+            let rendered =
+                selection.render(&found.last().unwrap().view(), Default::default(), &tree);
             let values = rendered.attributes.first().map_or(0, |attribute| attribute.vals.len());
             (values, tree.cost.used() - before)
         };
@@ -167,7 +168,7 @@ async fn constant_attributes_add_no_cost_per_entry() {
         equal("sAMAccountType", "805306368"),
         not(equal("userAccountControl", "514")),
         not(equal("msExchHideFromAddressLists", "TRUE")),
-        not(LdapFilter::Present("ipPhone".into())),
+        not(LdapFilter::Present("pager".into())),
         title(),
     ]);
     assert_eq!(cost(device), (MEMBERS, plain));

@@ -9,16 +9,14 @@ use crate::dn::Dn;
 /// Attributes of Active Directory users and groups, `inetOrgPerson`, Unix accounts and mail
 /// servers.
 const ABSENT_ATTRIBUTES: &str = "\
-    assistant audio businessCategory buildingName c carLicense cellPhone co comment countryCode countryName \
-    departmentNumber description destinationIndicator directReports displayNamePrintable division employeeID \
-    employeeNumber employeeType friendlyCountryName generationQualifier homePostalAddress homeUrl houseIdentifier \
-    IMHandle info initials internationalISDNNumber ipPhone l labeledURI localityName managedBy managedObjects manager \
-    middleName notes otherFacsimileTelephoneNumber otherHomePhone otherIpPhone otherMailbox otherMobile otherPager \
-    otherTelephone owner pager pagerPhone pagerTelephoneNumber personalTitle postalCode postOfficeBox \
-    preferredDeliveryMethod preferredLanguage primaryInternationalISDNNumber primaryTelexNumber registeredAddress \
-    roleOccupant roomNumber secretary seeAlso serialNumber st stateOrProvinceName telephoneAssistant \
-    teletexTerminalIdentifier telexNumber textEncodedORAddress thumbnailLogo url userCertificate userPKCS12 \
-    userSMIMECertificate workUrl wWWHomePage x121Address x500UniqueIdentifier \
+    assistant audio businessCategory buildingName carLicense cellPhone comment countryCode departmentNumber \
+    description destinationIndicator directReports displayNamePrintable division employeeID employeeNumber \
+    employeeType generationQualifier homePostalAddress homeUrl houseIdentifier IMHandle info initials \
+    internationalISDNNumber labeledURI managedBy managedObjects middleName notes otherMailbox otherPager owner pager \
+    pagerPhone pagerTelephoneNumber personalTitle postOfficeBox preferredDeliveryMethod preferredLanguage \
+    primaryInternationalISDNNumber primaryTelexNumber registeredAddress roleOccupant roomNumber secretary seeAlso \
+    serialNumber telephoneAssistant teletexTerminalIdentifier telexNumber textEncodedORAddress thumbnailLogo url \
+    userPKCS12 userSMIMECertificate workUrl wWWHomePage x121Address x500UniqueIdentifier \
     adminCount adminDescription adminDisplayName altRecipient altSecurityIdentities authOrig badPasswordTime badPwdCount \
     canonicalName codePage deletedItemFlags deliverAndRedirect dLMemDefault extensionName flags homeMTA \
     instanceType isCriticalSystemObject isDeleted isRecycled lastKnownParent lastLogoff lastLogon lastLogonTimestamp \
@@ -109,16 +107,16 @@ mod tests {
     #[test]
     fn absent_attributes_match_by_prefix_and_ignore_case() {
         for (name, want) in [
-            ("ipPhone", true),
-            ("IPPHONE", true),
+            ("pager", true),
+            ("PAGER", true),
             ("msExchHideFromAddressLists", true),
             ("extensionattribute15", true),
             ("msds-phoneticdisplayname", true),
-            ("ip", false),
+            ("pa", false),
             ("", false),
             ("ms", false),
             ("noSuchAttribute", false),
-            ("ipPhone;lang-de", false),
+            ("pager;lang-de", false),
             ("ñandú", false),
         ] {
             assert_eq!(is_absent_attribute(name), want, "{name}");

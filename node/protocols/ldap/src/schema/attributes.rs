@@ -1,6 +1,8 @@
 //! The table of address book attributes, one per line.
 
-use super::{AttributeSpec, AttributeUsage, MatchingRule, kinds::EntryKind, values::*};
+use posthouse_directory::NumberKind;
+
+use super::{AttributeSpec, AttributeUsage, MatchingRule, details::*, kinds::EntryKind, values::*};
 
 macro_rules! attributes {
     ($([$($name:literal),+] $oid:literal $rule:ident $usage:ident $searched:literal $values:expr, $doc:literal;)*) => {
@@ -26,12 +28,14 @@ attributes! {
         proxy_addresses, "all addresses as `SMTP:main` and `smtp:other`";
     ["uid", "userid"] "0.9.2342.19200300.100.1.1" CaseIgnore User true
         uid, "login name, with the domain if it is not the primary domain";
-    ["telephoneNumber"] "2.5.4.20" Telephone User true |e, _| person(e, |p| p.phone), "business telephone";
+    ["telephoneNumber"] "2.5.4.20" Telephone User true
+        |e, _| numbers(e, NumberKind::Business), "business telephones";
     ["mobile", "mobileTelephoneNumber"] "0.9.2342.19200300.100.1.41" Telephone User true
-        |e, _| person(e, |p| p.mobile), "mobile telephone";
-    ["facsimileTelephoneNumber", "fax"] "2.5.4.23" Telephone User true |e, _| person(e, |p| p.fax), "fax";
+        |e, _| numbers(e, NumberKind::Mobile), "mobile telephones";
+    ["facsimileTelephoneNumber", "fax"] "2.5.4.23" Telephone User true
+        |e, _| numbers(e, NumberKind::Fax), "fax numbers";
     ["homePhone", "homeTelephoneNumber"] "0.9.2342.19200300.100.1.20" Telephone User true
-        |e, _| person(e, |p| p.home_phone), "home telephone";
+        |e, _| numbers(e, NumberKind::Home), "home telephones";
     ["title"] "2.5.4.12" CaseIgnore User false |e, _| person(e, |p| p.title), "job title";
     ["ou", "organizationalUnitName"] "2.5.4.11" CaseIgnore User false
         |e, _| person(e, |p| p.department), "department";
@@ -45,7 +49,7 @@ attributes! {
     ["postalAddress"] "2.5.4.16" CaseIgnore User false
         postal_address, "postal address, with lines separated by `$`";
     ["street", "streetAddress"] "2.5.4.9" CaseIgnore OnRequest false
-        street, "postal address in one line, for Apple Contacts";
+        street, "street, or the postal address in one line";
     ["name"] "2.5.4.41" CaseIgnore OnRequest true |e, _| single_value(display_name(e)), "display name";
     ["mailNickname"] "1.2.840.113556.1.2.447" CaseIgnore OnRequest true
         nickname, "login name without domain, for Outlook";
@@ -92,6 +96,28 @@ attributes! {
         |e, t| t.member_uids(e), "login names of a group's members who are users";
     ["memberOf"] "1.2.840.113556.1.2.102" Dn OnRequest false
         |e, t| t.group_dns(e), "groups that the entry belongs to, including nested groups";
+    ["ipPhone"] "1.2.840.113556.1.4.721" Telephone Detail true
+        |e, _| numbers(e, NumberKind::Extension), "internal extensions";
+    ["otherIpPhone"] "1.2.840.113556.1.4.722" Telephone OnRequest true
+        |e, _| further_numbers(e, NumberKind::Extension), "further extensions";
+    ["otherTelephone"] "1.2.840.113556.1.2.18" Telephone OnRequest true
+        |e, _| further_numbers(e, NumberKind::Business), "further business telephones";
+    ["otherMobile"] "1.2.840.113556.1.4.647" Telephone OnRequest true
+        |e, _| further_numbers(e, NumberKind::Mobile), "further mobile telephones";
+    ["otherFacsimileTelephoneNumber"] "1.2.840.113556.1.4.646" Telephone OnRequest true
+        |e, _| further_numbers(e, NumberKind::Fax), "further fax numbers";
+    ["otherHomePhone"] "1.2.840.113556.1.2.277" Telephone OnRequest true
+        |e, _| further_numbers(e, NumberKind::Home), "further home telephones";
+    ["l", "localityName"] "2.5.4.7" CaseIgnore Detail false |e, _| address_part(e, |a| a.city), "city";
+    ["st", "stateOrProvinceName"] "2.5.4.8" CaseIgnore Detail false
+        |e, _| address_part(e, |a| a.state), "state or province";
+    ["postalCode"] "2.5.4.17" CaseIgnore Detail false |e, _| address_part(e, |a| a.postal_code), "postal code";
+    ["c", "countryName"] "2.5.4.6" CaseIgnore Detail false
+        |e, _| address_part(e, |a| a.country_code), "country code";
+    ["co", "friendlyCountryName"] "0.9.2342.19200300.100.1.43" CaseIgnore Detail false
+        |e, _| address_part(e, |a| a.country), "country";
+    ["manager"] "0.9.2342.19200300.100.1.10" Dn OnRequest false manager, "DN of the manager";
+    ["userCertificate"] "2.5.4.36" Octets OnRequest false |_, _| Vec::new(), "S/MIME certificates";
     ["dc", "domainComponent"] "0.9.2342.19200300.100.1.25" CaseIgnore User false
         |_, _| Vec::new(), "domain component";
     ["entryUUID"] "1.3.6.1.1.16.4" Uuid Operational false

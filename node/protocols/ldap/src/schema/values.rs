@@ -98,13 +98,15 @@ pub(super) fn office(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> 
     }
 }
 
-/// Returns the postal address on one line.
+/// Returns the street on one line, or the whole postal address if its parts are not known.
 pub(super) fn street(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     let line = |text: String| {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         lines.collect::<Vec<_>>().join(", ")
     };
-    person(entry, |p| p.postal_address).into_iter().map(line).collect()
+    let parts = entry.details().address;
+    let street = if parts.is_known() { parts.street } else { entry.person().postal_address };
+    single_value(street).into_iter().map(line).collect()
 }
 
 /// Formats a GUID as Apple's directories do.

@@ -27,7 +27,7 @@ use crate::{
     entry::TreeEntry,
     rate_limit::{RateLimitError, RateLimits},
     search::{SearchError, SearchQuery, SearchResult},
-    selection::AttributeSelection,
+    selection::{AttributeSelection, LargeValues},
     session::{SearchDone, SearchJob},
     sort::SortOrder,
     tree::{DirectoryTree, StaticEntry, TreeNode},
@@ -370,19 +370,14 @@ impl SearchTask {
                     bytes,
                 ));
             }
-            let photo = match &entry {
-                TreeEntry::Account(person) if selection.photo_count() > 0 => {
-                    let read = self.context.directory.photo(person.id()).await;
-                    read.map_err(|_| (Code::Unavailable, "cannot read a photo".to_owned()))?
-                }
-                TreeEntry::Account(_) | TreeEntry::Static(_) => None,
-            };
-            photos += photo.as_ref().map_or(0, Vec::len) * selection.photo_count();
+            let large = self.read_large_values(&entry, &selection).await?;
+            photos += large.photo.as_ref().map_or(0, Vec::len) * selection.photo_count();
+            photos += large.certificates.iter().map(Vec::len).sum::<usize>();
             if photos > MAX_PHOTO_BYTES {
-                let text = "too many photos for one search".to_owned();
+                let text = "too many photos or certificates for one search".to_owned();
                 return Ok((Some((Code::AdminLimitExceeded, text)), bytes));
             }
-            let entry = match self.render(&selection, entry, photo).await {
+            let entry = match self.render(&selection, entry, large).await {
                 Ok(entry) => entry,
                 Err(failure) => return Ok((Some(failure), bytes)),
             };
@@ -394,24 +389,43 @@ impl SearchTask {
         Ok((None, bytes))
     }
 
+    async fn read_large_values(
+        &self,
+        entry: &TreeEntry,
+        selection: &AttributeSelection,
+    ) -> Result<LargeValues, SearchFailure> {
+        let mut large = LargeValues::default();
+        let TreeEntry::Account(person) = entry else { return Ok(large) };
+        let unreadable = |what| (Code::Unavailable, format!("cannot read a {what}"));
+        let directory = &self.context.directory;
+        if selection.photo_count() > 0 {
+            large.photo = directory.photo(person.id()).await.map_err(|_| unreadable("photo"))?;
+        }
+        if selection.wants_certificates() {
+            let read = directory.certificates(person.id()).await;
+            large.certificates = read.map_err(|_| unreadable("certificate"))?;
+        }
+        Ok(large)
+    }
+
     /// Builds the SearchResultEntry. A large group is rendered on the blocking pool, because that
     /// is slow.
     async fn render(
         &self,
         selection: &Arc<AttributeSelection>,
         entry: TreeEntry,
-        photo: Option<Vec<u8>>,
+        large: LargeValues,
     ) -> Result<LdapSearchResultEntry, SearchFailure> {
         let view = entry.view();
         if !view.is_large() {
-            return Ok(selection.render(&view, photo, &self.tree));
+            return Ok(selection.render(&view, large, &self.tree));
         }
         drop(view);
         let permit = self.acquire_permit().await?;
         let (selection, tree) = (selection.clone(), self.tree.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            selection.render(&entry.view(), photo, &tree)
+            selection.render(&entry.view(), large, &tree)
         });
         rendered.await.map_err(|_| (Code::Other, "the search failed".to_owned()))
     }

@@ -41,6 +41,9 @@ export const SECTIONS: Section[] = [
     "ldap.own_domain_only": [t("Restrict to the user’s own domain"), t("Users see only the users, contacts, groups and rooms of their own domain. Use this if several organisations share the server.")],
     "ldap.sort_language": [t("Sort language"), t("Enter a language tag, such as de or de-u-co-phonebk. If empty, a language-neutral order is used.")],
   } },
+  { at: "/address-book", title: t("Telephone numbers"), settings: {
+    "address_book.country_code": [t("Default country code"), t("Numbers that are written without a country code belong to this country, such as 49 for Germany. With 0, it is derived from the users or the primary domain.")],
+  } },
   { at: "/address-book", title: t("Search limits"), settings: {
     "ldap.size_limit": [t("Maximum results per search"), ""],
     "ldap.time_limit_seconds": [t("Search timeout"), ""],

@@ -35,6 +35,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
   const [company] = all(card.organizations);
   const position = [...all(card.titles), ...(company?.units ?? []), company].map((one) => one?.name).filter(Boolean).join(" · ");
   const birthday = birthdayOf(card);
+  const manager = card["posthouse.invalid:manager"];
   // a group of the company has an address of its own
   const recipients = addressesOf(card).length > 0 ? [card] : (members.data ?? []);
   return (
@@ -63,6 +64,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
           </Line>
         ))}
         {all(card.addresses).map((one, at) => <Line key={at} label={labelled(t("Postal address"), one)}><span className="gw-text" dir="auto">{postalText(one)}</span></Line>)}
+        {manager && <Line label={t("Manager|of a person")}><button type="button" className="gw-plain gw-link" onClick={() => onChoose(manager.id)}><bdi>{manager.name}</bdi></button></Line>}
         {all(card.links).map(({ uri }, at) => <Line key={at} label={t("Website")}><Linked text={uri} /></Line>)}
         {all(card.nicknames).map(({ name }, at) => <Line key={at} label={t("Nickname")}><bdi>{name}</bdi></Line>)}
         {birthday && <Line label={t("Birthday")}>{birthdayText(birthday)}</Line>}

@@ -28,6 +28,8 @@ export interface Card {
   notes?: Keyed<{ note: string }> | null;
   media?: Keyed<{ kind: string; uri?: string; mediaType?: string }> | null;
   members?: Record<string, boolean> | null;
+  /** Only on cards of the global address list. */
+  "posthouse.invalid:manager"?: { id: string; name: string };
 }
 
 export const all = <T>(map: Keyed<T> | null | undefined): T[] => Object.values(map ?? {});

@@ -37,8 +37,15 @@ const searchedTexts = (card: Card): (string | undefined)[] => [
   ...all(card.notes).map(({ note }) => note),
 ];
 
+/** Without the server, only punctuation and prefixes of zeros are ignored: the country is not known. */
+function hasNumber(text: string, card: Card): boolean {
+  const digits = (number: string) => number.replace("(0)", "").replace(/\D/g, "");
+  const wanted = /^[\d\s+()./-]+$/.test(text) ? digits(text).replace(/^0+/, "") : "";
+  return wanted !== "" && all(card.phones).some(({ number }) => digits(number).includes(wanted));
+}
+
 export const searchStoredCards = (accountId: string, text: string): Promise<Cards> =>
-  findCards(accountId, (card) => hasWords(text, ...searchedTexts(card)));
+  findCards(accountId, (card) => hasWords(text, ...searchedTexts(card)) || hasNumber(text, card));
 
 export const storedMembers = (accountId: string, group: Partial<Card>): Promise<Cards> =>
   findCards(accountId, ({ uid }) => !!uid && !!group.members?.[uid]);

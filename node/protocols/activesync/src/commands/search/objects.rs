@@ -5,6 +5,7 @@ use std::{borrow::Cow, cmp::Reverse};
 use posthouse_calendar::CalendarService;
 use posthouse_exchange::contact::Contact;
 use posthouse_groupware::Calendar;
+use posthouse_items::people::Lookup;
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
 use super::query::{MAX_CRITERIA, ROOT};
@@ -29,6 +30,8 @@ pub(super) struct ObjectQuery<'a> {
     folders: Vec<&'a str>,
     /// The words that an item must all contain, in lower case.
     words: Vec<String>,
+    /// The text as it was typed, which may be a telephone number.
+    text: String,
 }
 
 impl<'a> ObjectQuery<'a> {
@@ -51,7 +54,8 @@ impl<'a> ObjectQuery<'a> {
             return Err(Error::conversion("unsupported criteria"));
         }
         let folders = texts(air_sync::CollectionId).filter(|id| *id != ROOT).collect();
-        Ok(Some(Self { classes, folders, words }))
+        let text = texts(search::FreeText).collect::<Vec<_>>().join(" ");
+        Ok(Some(Self { classes, folders, words, text }))
     }
 
     /// Returns the matching items, the most recently added first.
@@ -68,13 +72,31 @@ impl<'a> ObjectQuery<'a> {
                 Ok::<_, Error>(())
             };
             let service = &session.server.calendar;
-            let found = service
+            let mut found = service
                 .fold_objects(&folder.view, (ObjectSelector::All, true), Vec::new(), visit)
                 .await?;
+            found.extend(self.find_by_number(session, &folder).await?);
+            found.sort_unstable();
+            found.dedup();
             hits.extend(found.into_iter().map(|id| (folder.clone(), id)));
         }
         hits.sort_by_key(|(_, id)| Reverse(*id));
         Ok(hits)
+    }
+
+    async fn find_by_number(
+        &self,
+        session: &Session,
+        folder: &ObjectFolder,
+    ) -> Result<Vec<ObjectId>> {
+        let terms = Lookup::Search.terms(session, &self.text);
+        if folder.class() != Class::Contacts || !terms.is_number() {
+            return Ok(Vec::new());
+        }
+        let cards = session.server.calendar.card_index(&folder.view).await?;
+        let found =
+            cards.iter().filter(|(_, card)| card.kind != "group" && card.has_number(&terms));
+        Ok(found.map(|(id, _)| *id).collect())
     }
 
     async fn folders(&self, session: &Session) -> Result<Vec<ObjectFolder>> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_groupware::{Card, card_matches, filter::CardFilter};
+use posthouse_groupware::{Card, CardMatcher, filter::CardFilter};
 use posthouse_store::ObjectSelector;
 
 use crate::{
@@ -25,11 +25,12 @@ impl DavContext {
         limit: Option<u32>,
     ) -> Result<Multistatus, DavError> {
         let max_results = limit.map_or(usize::MAX, |limit| limit as usize);
+        let filter = CardMatcher::new(filter, self.directory.default_country());
         let (all, state) = ((scope.unwrap_or(ObjectSelector::All), true), (builder, filter, 0));
         let found = self.fold_objects(view, all, state, move |context, state, object| {
             let (builder, filter, count) = state;
             let text = object.content.as_deref().unwrap_or_default();
-            if Card::parse(text).is_ok_and(|card| card_matches(&card, filter)) {
+            if Card::parse(text).is_ok_and(|card| filter.matches(&card)) {
                 *count += 1;
                 if *count <= max_results {
                     builder.add_object(context, &object, Some(text))?;
