@@ -297,6 +297,26 @@ fn web_ui_manages_service_accounts_and_certificates() -> Result<()> {
 }
 
 #[test]
+fn web_ui_previews_a_directory() -> Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let anna = FakeEntry::user(1, "anna", &["anna@example.test"]);
+    let dora = FakeEntry::user(2, "dora", &["d.berg@old.test"]);
+    let fake = runtime.block_on(FakeLdap::start(vec![anna, dora]))?;
+    let node = TestNode::start()?;
+    let source = node.scratch().join("old.toml");
+    fs::write(&source, fake.source("old"))?;
+    node.json([OsStr::new("source"), "add".as_ref(), source.as_ref()])?;
+    let mut command = scenarios("directory-preview.test.js");
+    command
+        .env("POSTHOUSE_URL", address(&node)?)
+        .env("POSTHOUSE_PASSWORD", PASSWORD)
+        .env("POSTHOUSE_CONNECTION", "old");
+    run(&mut command, "directory preview")?;
+    assert_eq!(node.json(["user", "show", "dora"])?["mail"], "d.berg@old.test");
+    Ok(())
+}
+
+#[test]
 fn web_ui_manages_directory_rooms_and_users() -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut room = FakeEntry::group(1, "room12", "room12@example.test", &[]);

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::output_to_string,
     cluster::{TIMEOUT, wait},
-    lab::{self, AdLab, AdminOp},
+    lab::{self, AdLab, AdminOp, CompanyLab, Controller, Site},
     load::ApiClient,
     node::TestNode,
     wire::{Imap, tls_config},
@@ -234,6 +234,66 @@ fn objects_of_exchange_are_named_and_get_no_mailbox() {
         assert_eq!(recipients(&node, "notices")?, ["anna", "clara@partner.example"]);
         let status = findings(&node)?;
         ensure!(!status.contains(dynamic) && !status.contains(nested), "{status}");
+        Ok(())
+    });
+}
+
+/// Adds the connection of the company's domain or of the trusted forest, with its own mail domain.
+fn connect_forest(node: &TestNode, lab: &CompanyLab, controller: Controller) -> Result<()> {
+    let (domain, reader, mail_domain) = match controller {
+        Controller::Partner => {
+            (&lab.partner.dns_domain, &lab.partner.accounts["posthouse-read"], "partner.test")
+        }
+        _ => (&lab.dns_domain, lab.account("posthouse-read"), "example.test"),
+    };
+    let domains = node.json(["domain", "list"])?;
+    let mut domains = domains.as_array().into_iter().flatten();
+    let id = &domains.find(|one| one["name"] == mail_domain).context("no mail domain")?["id"];
+    let text = format!(
+        "name = '{domain}'\ndirectory_domain = '{domain}'\ncontrollers = ['{}']\ntls = 'kerberos'\n\
+         bind_name = '{}'\nbind_password = '{}'\ndomain = {id}\n",
+        lab.host(controller),
+        reader.upn,
+        reader.password
+    );
+    let path = node.scratch().join("forest.toml");
+    std::fs::write(&path, text)?;
+    add_connection(node, &path.display().to_string(), domain).map(drop)
+}
+
+#[test]
+fn members_from_a_trusted_forest_arrive_whichever_connection_is_first() {
+    let (own, partner) = (Controller::Dc1, Controller::Partner);
+    lab::run_company(Site::Headquarters, &[own, partner], move |lab| async move {
+        let mut show = lab.exec(partner.name(), "samba-tool");
+        let shown = output_to_string(&show.args(["group", "show", "consultants"]).output().await?);
+        let sid =
+            shown.lines().find_map(|line| line.strip_prefix("objectSid: ")).context("no SID")?;
+        let members = vec![format!("<SID={sid}>")];
+        let contact = AdminOp::AddContact {
+            name: "Pat Porter".into(),
+            attributes: json!({ "mail": "pat@partner.test" }),
+        };
+        let join = AdminOp::AddMembers { group: "joint-project".into(), members };
+        lab.admin(&[join, contact, group("suppliers", &["Pat Porter"])]).await?;
+        for [first, second] in [[own, partner], [partner, own]] {
+            let node = TestNode::start()?;
+            node.json(["domain", "add", "partner.test"])?;
+            connect_forest(&node, &lab, first)?;
+            let missing = "joint-project lacks members from another Active Directory domain (2)";
+            let status = findings(&node)?;
+            let is_named = status.contains(missing) && status.contains("in ad.partner.test");
+            ensure!(is_named == (first == own), "{status}");
+
+            connect_forest(&node, &lab, second)?;
+            node.json(["source", "sync", &lab.dns_domain])?;
+            let expected = ["alice", "alice@partner.test", "pat@partner.test"];
+            assert_eq!(recipients(&node, "joint-project")?, expected);
+            let resolved = node.json(["resolve", "suppliers@example.test"])?;
+            ensure!(resolved["targets"][0]["user"].is_string(), "{resolved}");
+            let status = findings(&node)?;
+            ensure!(!status.contains(missing) && !status.contains("pat@"), "{status}");
+        }
         Ok(())
     });
 }
