@@ -13,8 +13,8 @@ use crate::spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX};
 /// addresses.
 const MAX_POSTMASTER_SCAN: usize = 1000;
 
-/// Returns the full administrators. They stand in for postmaster, who must always exist
-/// (RFC 5321 §4.5.1).
+/// Returns the full administrators who have a mailbox. They stand in for postmaster, who must always
+/// exist (RFC 5321 §4.5.1).
 pub(crate) fn administrators(directory: &Directory) -> impl Iterator<Item = AccountId> {
     let listing = AccountFilter {
         kind: Some("user"),
@@ -22,7 +22,11 @@ pub(crate) fn administrators(directory: &Directory) -> impl Iterator<Item = Acco
         ..AccountFilter::default()
     };
     let (users, _) = directory.list(&listing);
-    users.into_iter().map(|user| user.id).filter(|id| directory.rights(*id) == Rights::Full)
+    let administrators = users.into_iter().filter(|user| directory.rights(user.id) == Rights::Full);
+    let with_mailbox = administrators.filter(|user| {
+        !user.addresses.is_empty() || !directory.source_attributes(user.id).without_mailbox
+    });
+    with_mailbox.map(|user| user.id)
 }
 
 /// Returns the first user who receives postmaster's mail, or an administrator if that mail is only

@@ -7,8 +7,8 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountId, AccountKindView, Change, DeliveryTarget, Directory, DocumentSpace,
-    DomainId, ListFunction, ListMember, MailingList, MemberStatus,
+    Account, AccountId, AccountKindView, AccountView, Change, DeliveryTarget, Directory,
+    DocumentSpace, DomainId, ForwardTo, ListFunction, ListMember, MailingList, MemberStatus,
 };
 use posthouse_smtp_proto::Address;
 use posthouse_store::{HeldMessage, HoldReason};
@@ -217,12 +217,24 @@ impl List {
             let is_other_list = || id != self.id && self.directory.contains::<MailingList>(id);
             if matches!(account.kind, AccountKindView::Group(_)) && !is_other_list() {
                 pending.extend(self.directory.current_members(&account));
-            } else if account.state.is_in_use() && !account.primary_address().is_empty() {
-                let address = account.primary_address().to_lowercase();
+            } else if account.state.is_in_use()
+                && let Some(address) = self.member_address(&account)
+            {
                 let (name, status) = (account.display_name.to_owned(), MemberStatus::Subscribed);
                 members.insert(address.clone(), ListMember { address, name, status });
             }
         }
         members
+    }
+
+    /// A contact that stands for a local account has left its address to that account.
+    fn member_address(&self, member: &AccountView<'_>) -> Option<String> {
+        if !member.primary_address().is_empty() {
+            return Some(member.primary_address().to_lowercase());
+        }
+        match (&member.kind, self.directory.source_attributes(member.id).forward?.to) {
+            (AccountKindView::Contact(_), ForwardTo::Address(address)) => Some(address),
+            _ => None,
+        }
     }
 }
