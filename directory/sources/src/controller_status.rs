@@ -35,7 +35,7 @@ pub async fn check_controllers(
     password: Option<&BindPassword>,
 ) -> Result<Vec<ControllerStatus>, SourceError> {
     let status = |controller: Controller| async move {
-        let checked = catch_panic(&controller.host, check(spec, &controller, password));
+        let checked = catch_panic(&controller.host, Box::pin(check(spec, &controller, password)));
         let state = timeout(CHECK_TIMEOUT, checked).await.unwrap_or_else(|_| {
             let cause = "the check timed out".to_owned();
             Err(SourceError::Unreachable { host: controller.to_string(), cause })

@@ -20,7 +20,7 @@ where
             let connection = UnboundConnection::open(spec, &controller).await?;
             attempt(connection).await
         };
-        let error = match catch_panic(&controller.host, run).await {
+        let error = match Box::pin(catch_panic(&controller.host, run)).await {
             Ok(done) => return Ok(done),
             Err(error) => error,
         };

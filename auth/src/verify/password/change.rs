@@ -112,7 +112,7 @@ pub(crate) async fn change(
         let text = "the directory did not respond in time; the password may have been changed";
         Err(VerifyError::Unreachable(text.to_owned()))
     };
-    timeout_at(deadline, changed)
+    timeout_at(deadline, Box::pin(changed))
         .await
         .unwrap_or_else(timed_out)
         .map_err(VerifyError::into_auth_error)

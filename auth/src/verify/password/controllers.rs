@@ -90,7 +90,8 @@ impl ControllerPool {
         let connect: Connect<_> = |source, controller| {
             async move { UnboundConnection::open(&source, &controller).await }.boxed()
         };
-        self.ask(source, None, connect, deadline, attempt).await
+        // Boxing keeps the exchange out of the futures of every protocol.
+        Box::pin(self.ask(source, None, connect, deadline, attempt)).await
     }
 
     /// Runs `attempt` for each controller whose KDC is listening until its outcome is final.
@@ -102,7 +103,7 @@ impl ControllerPool {
     ) -> Result<T, VerifyError> {
         let connect: Connect<_> =
             |_, kdc| async move { connect_tcp(&kdc).await.map(|_| kdc.clone()) }.boxed();
-        self.ask(source, Some(KDC_PORT), connect, deadline, attempt).await
+        Box::pin(self.ask(source, Some(KDC_PORT), connect, deadline, attempt)).await
     }
 
     /// Waits for a turn among the concurrent requests.

@@ -38,7 +38,7 @@ impl FragmentingProxy {
     pub(super) const ADDRESS: &str = "127.0.0.2";
 
     pub(super) async fn start(lab: &AdLab) -> Result<Self> {
-        let ldap_responses = Arc::default();
+        let ldap_responses = Arc::new(Mutex::new(Vec::new()));
         for (port, record) in [(389, Arc::clone(&ldap_responses)), (88, Arc::default())] {
             let listener = TcpListener::bind((Self::ADDRESS, port)).await?;
             let target = format!("{}:{port}", lab.dc_ip);
