@@ -1,4 +1,4 @@
-//! Tests that every protocol serves the address book details of a real Active Directory.
+//! Tests that every protocol serves the address book details of real directory servers.
 
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -8,6 +8,7 @@ use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     lab::{self, AdminOp},
     node::{NodeOptions, TestNode},
+    od,
 };
 use serde_json::json;
 
@@ -141,5 +142,36 @@ fn details_from_the_directory_reach_every_protocol() {
             clients.ldap("(uid=dave)", &["manager"])? + &clients.carddav("company", "214")?;
         ensure!(!shown.to_lowercase().contains("manager"), "a hidden manager is named: {shown}");
         Ok(())
+    });
+}
+
+/// OpenLDAP returns certificates only with the option `binary`, and names managers by their DN.
+#[test]
+fn open_directory_supplies_certificates_managers_and_further_numbers() {
+    od::run(|lab| async move {
+        let (base, certificate) = (&lab.od.base, certificate()?);
+        let ldif = format!(
+            "dn: uid=carla,cn=users,{base}\nchangetype: modify\n\
+             replace: telephoneNumber\ntelephoneNumber: 040 1\ntelephoneNumber: 040/2\n-\n\
+             replace: manager\nmanager: uid=ben,cn=users,{base}\n-\n\
+             add: userCertificate;binary\nuserCertificate;binary:: {certificate}\n"
+        );
+        lab.modify(&lab.od, &ldif).await?;
+        let extra_answers = format!(
+            "[directory]\nkind = 'open_directory'\nbase = '{base}'\ndomain = '{}'\n\
+             controllers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
+            lab.od.domain,
+            lab.host,
+            lab.ca.display(),
+            lab.od.reader,
+            lab.reader_password
+        );
+        let node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+        wait_for_mapped_user(&node, "carla").await?;
+        let attributes = ["telephoneNumber", "manager", "userCertificate;binary"];
+        let entry = Clients::new(&node)?.ldap("(telephoneNumber=0402)", &attributes)?;
+        let certificate = format!("userCertificate;binary:: {certificate}\n");
+        let numbers = "telephoneNumber: 040 1\ntelephoneNumber: 040/2\n";
+        expect_parts(&entry, &[numbers, "manager: uid=ben,ou=people,", &certificate])
     });
 }
