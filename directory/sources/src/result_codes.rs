@@ -90,7 +90,8 @@ const CODES: &[(SignInRefusal, &[ResultCode])] = {
         (Disabled, &[Win32(0x533), NtStatus(0xc000_0072)]),
         (Expired, &[Win32(0x701), NtStatus(0xc000_0193), Kerberos(1)]),
         (LockedOut, &[Win32(0x775), NtStatus(0xc000_0234)]),
-        (Revoked, &[Kerberos(18)]),
+        // Heimdal, and with it Open Directory, reports a disabled account as KDC_ERR_POLICY.
+        (Revoked, &[Kerberos(18), Kerberos(12)]),
     ]
 };
 
