@@ -280,6 +280,12 @@ scenario("a user without a second factor must set one up, and needs it after the
   await inbox(page).waitFor();
   await finish(tab);
 
+  const multiple = await byProvider("/", "emil", "pwd mfa");
+  await inbox(multiple.page).waitFor();
+  await finish(multiple);
+
+  // A factor that has been set up applies without the policy too.
+  await api("PUT", "/two-factor-policy", { groups: [], grace_days: 0 });
   const single = await byProvider("/", "dora");
   const code = single.page.getByLabel("Verification code or recovery code");
   await code.fill("wrong");
@@ -288,8 +294,29 @@ scenario("a user without a second factor must set one up, and needs it after the
   await code.fill(codeOf(key, 1));
   await click(single.page, "Sign in");
   await inbox(single.page).waitFor();
-  await finish(single);
+});
 
-  const multiple = await byProvider("/", "emil", "pwd mfa");
-  await inbox(multiple.page).waitFor();
+scenario("webmail warns before a password expires, until it is changed", async () => {
+  await openAdmin();
+  const setMaxAge = (value) => api("PUT", "/settings/auth.password.max_age_days", { value });
+  defer(() => setMaxAge(null));
+  await setMaxAge(3);
+  await api("POST", "/users", { name: "frida", password: PASSWORD });
+  const { page } = await openTab();
+  await signOn(page, URL, "frida", PASSWORD);
+  const warning = page.getByRole("status").filter({ hasText: "Your password expires soon" });
+  await warning.waitFor();
+  await assertAccessible(page);
+  await warning.getByRole("link", { name: "Change your password" }).click();
+  await page.getByLabel("Current password").waitFor();
+  await expect(warning).toBeHidden();
+
+  await page.reload();
+  await warning.waitFor();
+  await setMaxAge(90);
+  await page.getByLabel("Current password").fill(PASSWORD);
+  for (const field of await page.locator("input[autocomplete=new-password]").all()) await field.fill("an even better one 8");
+  await page.getByLabel("Current password").press("Enter");
+  await page.getByText("Your password has been changed").waitFor();
+  await expect(warning).toBeHidden();
 });

@@ -15,9 +15,10 @@ use posthouse_tests::{
     clients::{curl_gssapi_login, output_to_string, wait_for, wait_for_mapped_user},
     cluster::TestCluster,
     lab::{self, AdLab, AdminOp},
+    load::ApiClient,
     node::{NodeOptions, TestNode},
     sasl::{Kerberos, KerberosOptions, SaslClient, TlsClientConfig, try_managesieve_login},
-    wire::{Imap, LineStream},
+    wire::{Imap, LineStream, tls_config},
 };
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -222,6 +223,7 @@ fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
             managesieve_login(&node, service, &before).with_context(|| node.log())?;
         }
         check_only_bob_is_reported(&node)?;
+        check_apple_profile(&node, &lab)?;
         // An existing account with that name is not taken over by accident.
         let output_text = output_to_string(&join(&node, &lab, administrator(&lab), &[])?);
         ensure!(
@@ -242,6 +244,15 @@ fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
         gssapi_login(&replaced).await?;
         leave(&node, &lab).await
     });
+}
+
+fn check_apple_profile(node: &TestNode, lab: &AdLab) -> Result<()> {
+    let (tls, timeout) = (tls_config(&node.ca())?, Duration::from_secs(30));
+    let admin = ApiClient::login(node.port("https"), tls, timeout)?;
+    let (status, _, profile) = admin.request("GET", "/api/v1/keytab/apple-profile", None)?;
+    let has = |text: &str| profile.contains(&format!("<string>{text}</string>"));
+    ensure!(status == 200 && has(&lab.realm) && has(HOST), "{status} {profile}");
+    Ok(())
 }
 
 async fn leave(node: &TestNode, lab: &AdLab) -> Result<()> {
