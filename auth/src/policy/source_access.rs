@@ -203,10 +203,19 @@ impl AuthState {
         let (source, principal) =
             (account_source(self, account)?, account.user()?.principals.first()?);
         let (pool, deadline) = (&self.directories.controllers, Instant::now() + KDC_TIMEOUT);
-        Some(
-            by_kerberos::check_password(pool, &source, principal, password.as_sent(), deadline)
-                .await,
-        )
+        let password = password.as_sent();
+        let Some(acceptor) = self.keytabs.acceptor() else {
+            return Some(
+                by_kerberos::check_password(pool, &source, principal, password, deadline).await,
+            );
+        };
+        let verified =
+            by_kerberos::verify_password(pool, &source, principal, password, acceptor, deadline);
+        // A KDC that has not replicated the change still accepts the previous password.
+        Some(verified.await.and_then(|client| {
+            let is_current = self.check_ticket_password(account.id, client.password_set);
+            is_current.map_err(|_| VerifyError::Rejected(AuthError::WrongPassword))
+        }))
     }
 }
 

@@ -99,6 +99,9 @@ fn controller_that_has_not_replicated_a_rotation_serves_alone() {
         lab.stop(Controller::Dc2).await?;
         lab.pause_replication(Controller::Dc1).await?;
         node.json(["directory", "rotate-key"])?;
+        let reset = AdminOp::SetPassword { name: "dave".into(), password: "New-Pass-2027".into() };
+        lab.admin(&[reset]).await?;
+        node.json(["source", "sync", &lab.dns_domain])?;
         sign_in(&node, &lab, "alice").await?;
         let state = state_of(&node, &lab, Controller::Dc2)?;
         ensure!(state.contains("warning") && state.contains("not responding"), "{state}");
@@ -117,6 +120,9 @@ fn controller_that_has_not_replicated_a_rotation_serves_alone() {
         ensure!(state.contains("not yet replicated"), "{state}");
         lab.set_disconnected(Controller::Dc1, true).await?;
         sign_in(&node, &lab, "alice").await?;
+        let previous = &lab.account("dave").password;
+        let admitted = Imap::login(node.port("imaps"), &node.ca(), "dave", previous).is_ok();
+        ensure!(!admitted, "a replaced password was accepted");
         lab.admin_on(Controller::Dc2, &[AdminOp::Disable { name: "carol".into() }]).await?;
         node.json(["source", "sync", &lab.dns_domain])?;
         ensure!(node.json(["user", "show", "carol"])?["enabled"] == false);
