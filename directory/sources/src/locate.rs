@@ -113,6 +113,11 @@ pub(crate) async fn resolve(controller: &Controller) -> Result<Vec<SocketAddr>, 
     if let Ok(ip) = controller.host.parse() {
         return Ok(vec![SocketAddr::new(ip, controller.port)]);
     }
+    let known = srv::static_addresses(&controller.host);
+    if !known.is_empty() {
+        let known = known.into_iter().take(MAX_ADDRESSES);
+        return Ok(known.map(|ip| SocketAddr::new(ip, controller.port)).collect());
+    }
     let unknown =
         |cause: String| SourceError::HostNotFound { host: controller.host.clone(), cause };
     let resolver = srv::resolver().map_err(unknown)?;

@@ -1,9 +1,14 @@
 //! Looks up SRV records and orders them as RFC 2782 specifies.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use hickory_resolver::{
-    TokioResolver, net::runtime::TokioRuntimeProvider, proto::rr::RData,
+    Hosts, TokioResolver,
+    net::runtime::TokioRuntimeProvider,
+    proto::{
+        op::Query,
+        rr::{Name, RData, RecordType},
+    },
     system_conf::read_system_conf,
 };
 use tokio::time::timeout;
@@ -26,6 +31,21 @@ pub(super) fn resolver() -> Result<TokioResolver, String> {
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     *builder.options_mut() = options;
     builder.build().map_err(|e| e.to_string())
+}
+
+/// Returns the addresses that `/etc/hosts` gives a host. The resolver reads that file too, but then
+/// waits for DNS to supply the other address family.
+pub(super) fn static_addresses(host: &str) -> Vec<IpAddr> {
+    let (Ok(hosts), Ok(name)) = (Hosts::from_system(), Name::from_ascii(host)) else {
+        return Vec::new();
+    };
+    let mut addresses = Vec::new();
+    for kind in [RecordType::A, RecordType::AAAA] {
+        if let Some(found) = hosts.lookup_static_host(&Query::query(name.clone(), kind)) {
+            addresses.extend(found.answers().iter().filter_map(|record| record.data.ip_addr()));
+        }
+    }
+    addresses
 }
 
 /// Returns the addresses of the configured name servers.
