@@ -155,8 +155,8 @@ async fn invalid_tokens_are_rejected() {
 #[tokio::test]
 async fn sieve_tickets_are_accepted_only_by_managesieve() {
     let (_fake, auth, _folder) = with_keytab().await;
-    let imap = origin(Service::Imap, false);
-    let managesieve = crate::LoginOrigin::managesieve(imap.address);
+    let imap = origin(Service::Imap, true);
+    let managesieve = crate::LoginOrigin { is_managesieve: true, ..imap.clone() };
     for (origin, principal, label) in [
         (&managesieve, "sieve/mail.example.test@R", "no_key"),
         (&managesieve, "imap/mail.example.test@R", "no_key"),
