@@ -1,16 +1,10 @@
 //! Tests how the details and certificates of a person are stored.
 
 use crate::{
-    Account, Certificates, Change, ChangeRefusedError, NumberKind, PersonDetails,
+    Account, Certificates, Change, NumberKind, PersonDetails,
     machine::certificates,
     testing::{TestDirectory, id, user},
 };
-
-fn fixture(level: u32) -> TestDirectory {
-    let mut fixture = TestDirectory::new();
-    fixture.ok(Change::SetLevel(level));
-    fixture
-}
 
 fn with_certificates(der: &[&[u8]]) -> Account {
     let mut anna = user(10, "anna", &[]);
@@ -26,14 +20,15 @@ fn stored(fixture: &mut TestDirectory) -> Vec<Vec<u8>> {
 
 #[test]
 fn details_wait_for_their_level() {
-    let change = Change::PutAccount(Box::new(with_certificates(&[])));
-    let refusal = fixture(PersonDetails::LEVEL - 1).run(change).unwrap_err();
-    assert!(matches!(refusal, ChangeRefusedError::LevelTooLow { .. }), "{refusal}");
+    let level = |account| Change::PutAccount(Box::new(account)).level();
+    assert_eq!(level(with_certificates(&[])), PersonDetails::LEVEL);
+    assert!(level(user(10, "anna", &[])) < PersonDetails::LEVEL);
 }
 
 #[test]
 fn certificates_stay_out_of_the_index_and_follow_their_account() {
-    let mut fixture = fixture(PersonDetails::LEVEL);
+    let mut fixture = TestDirectory::new();
+    fixture.ok(Change::SetLevel(PersonDetails::LEVEL));
     fixture.put(with_certificates(&[b"new", b"old"]));
     let mut read = fixture.account(id(10));
     assert!(read.person_mut().unwrap().details.certificates.take_contents().is_empty());
