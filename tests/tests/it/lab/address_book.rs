@@ -65,6 +65,21 @@ fn check_cards(clients: &Clients<'_>, manager: &str, certificate: &str) -> Resul
     expect_parts(&text.replace('\r', "").replace("\n ", ""), &parts)
 }
 
+/// A group has the certificates of its members, unless they exceed the client's limit.
+fn check_group_certificates(clients: &Clients<'_>) -> Result<()> {
+    for (limit, status, sent) in [(1, "1", 1), (0, "8", 0)] {
+        let options = [resolve::CertificateRetrieval.text(2), resolve::MaxCertificates.text(limit)];
+        let request = [resolve::To.text("pair@example.test"), resolve::Options.of(options)];
+        let response = clients.phone.send(&resolve::ResolveRecipients.of(request))?;
+        let found = response.at(&[resolve::Response, resolve::Recipient, resolve::Certificates]);
+        let found = found.with_context(|| format!("{response:?}"))?;
+        let head = [resolve::Status, resolve::CertificateCount, resolve::RecipientCount];
+        ensure!(head.map(|tag| found.text_of(tag)) == [status, "1", "2"].map(Some), "{found:?}");
+        ensure!(found.all(resolve::Certificate).count() == sent, "{found:?}");
+    }
+    Ok(())
+}
+
 fn check_exchange(clients: &Clients<'_>, manager: &str, certificate: &str) -> Result<()> {
     let options = resolve::Options.of([resolve::CertificateRetrieval.text(2)]);
     let request = resolve::ResolveRecipients.of([resolve::To.text("dave@example.test"), options]);
@@ -109,6 +124,9 @@ fn details_from_the_directory_reach_every_protocol() {
             "userCertificate": {"base64": first},
         })))
         .await?;
+        let (members, attributes) =
+            (vec!["dave".into(), "alice".into()], json!({"mail": "pair@example.test"}));
+        lab.admin(&[AdminOp::AddGroup { name: "pair".into(), members, attributes }]).await?;
         let node =
             TestNode::with(NodeOptions { extra_answers: lab.answers(), ..NodeOptions::default() })?;
         wait_for_mapped_user(&node, "dave").await?;
@@ -131,6 +149,7 @@ fn details_from_the_directory_reach_every_protocol() {
             check_exchange(&clients, manager, certificate)
         };
         check(&first)?;
+        check_group_certificates(&clients)?;
         // A local edit keeps the details, and a renewal alone is a change.
         node.json(["user", "set", "dave", "quota_bytes=2000000000"])?;
         check(&first)?;
