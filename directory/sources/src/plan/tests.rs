@@ -86,6 +86,7 @@ struct DecodedPlan {
     disables: Vec<(AccountId, String)>,
     withheld: Option<WithheldRemovals>,
     warnings: Vec<String>,
+    skipped_domains: BTreeMap<String, usize>,
 }
 
 fn run(mapping: &PlanConfig, previous: &KnownAccounts, read: &ReadResult) -> DecodedPlan {
@@ -104,6 +105,7 @@ fn run(mapping: &PlanConfig, previous: &KnownAccounts, read: &ReadResult) -> Dec
         disables: plan.disables,
         withheld: plan.withheld,
         warnings: plan.warnings,
+        skipped_domains: plan.skipped_domains,
     }
 }
 
@@ -143,7 +145,7 @@ fn new_user_gets_logins_principals_and_a_store() {
     let plan = run(&mapping(), &KnownAccounts::default(), &full(vec![entry]));
     let alice = account_named(&plan, "alice");
     assert_eq!(alice.addresses, ["a.adler@example.test"]);
-    assert_eq!(plan.warnings.len(), 1, "{:?}", plan.warnings);
+    assert_eq!(Vec::from_iter(&plan.skipped_domains), [(&"elsewhere.test".to_owned(), &1)]);
     let user = alice.user().unwrap();
     assert_eq!(user.principals, ["alice@AD.EXAMPLE.TEST"]);
     assert_eq!(user.login_names, ["example\\alice", "alice@ad.example.test"]);
