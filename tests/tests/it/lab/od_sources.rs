@@ -77,7 +77,7 @@ impl SyncFixture {
         let node = Node::open(Environment::real(), options).await?;
         let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await?;
-        directory.change(actor(), Change::SetLevel(4)).await?;
+        directory.change(actor(), Change::SetLevel(posthouse_cluster::LEVEL)).await?;
         let (first, second) = (domain("od.test", true), domain("corp.test", false));
         let od = spec(&lab, SourceKind::OpenDirectory, &lab.od, first.id);
         let corp = spec(&lab, SourceKind::Ldap, &lab.corp, second.id);
@@ -260,15 +260,12 @@ fn changes_sync_by_timestamp_and_deletions_by_key_listing() {
             (annika.name.as_str(), annika.display_name.as_str()),
             ("anna.berg", "Annika Berg")
         );
-        // The renamed user keeps the mailbox and its old address. The new user with that name stays
-        // disabled until an administrator resolves the collision.
+        // The renamed user keeps the mailbox and its old address. The new user with that name can
+        // sign in, and the collision is reported.
         assert_eq!(fixture.recipients("anna@od.test"), ["anna.berg"]);
         let newcomer = posthouse_tests::accounts_of(&fixture.directory, fixture.od);
         let newcomer = newcomer.iter().find(|a| a.display_name == "Anna Nova").unwrap();
-        ensure!(
-            newcomer.name.starts_with("anna~") && newcomer.state != AccountState::Enabled,
-            "{newcomer:?}"
-        );
+        ensure!(newcomer.name == "anna" && newcomer.state == AccountState::Enabled, "{newcomer:?}");
         assert_eq!(fixture.directory.collisions()[0].account, newcomer.id);
         ensure!(
             fixture.recipients("staff@od.test").contains(&"dora".to_owned()),
