@@ -15,8 +15,8 @@ use super::{
     load, metadata, rows, schema, validate,
 };
 use crate::{
-    Account, AccountEntry, AccountId, AccountOrigin, Actor, Directory, Domain, SourceSpec,
-    SyncBatch, SyncConflict,
+    Account, AccountEntry, AccountId, AccountOrigin, AccountState, Actor, Directory, Domain,
+    SourceSpec, SyncBatch, SyncConflict,
     claim::{claims, local_addresses, mail_key},
     shared_index::SharedIndex,
 };
@@ -28,6 +28,8 @@ pub struct SyncDryRun {
     domains: Vec<Domain>,
     accounts: Vec<AccountEntry>,
     extra_addresses: HashMap<AccountId, Vec<String>>,
+    /// The problems of the accounts that already have a conflict.
+    problems: HashMap<AccountId, Vec<String>>,
 }
 
 /// How a sync would turn out.
@@ -41,8 +43,8 @@ pub struct PredictedSync {
 impl SyncDryRun {
     /// Starts from a cluster that has nothing but this domain.
     pub fn in_new_domain(domain: Domain) -> Self {
-        let (accounts, extra_addresses) = Default::default();
-        Self { level: LEVEL, domains: vec![domain], accounts, extra_addresses }
+        let (accounts, extra_addresses, problems) = Default::default();
+        Self { level: LEVEL, domains: vec![domain], accounts, extra_addresses, problems }
     }
 
     /// Starts from the current state of a cluster.
@@ -51,11 +53,13 @@ impl SyncDryRun {
     }
 
     pub(crate) fn from_index(index: &crate::index::Index) -> Self {
+        let collisions = index.configuration.collisions.iter();
         Self {
             level: index.configuration.level,
             domains: index.domains().iter().map(|domain| Domain::clone(domain)).collect(),
             accounts: index.sorted_entries().cloned().collect(),
             extra_addresses: index.extra_addresses.clone(),
+            problems: collisions.map(|one| (one.account, one.problems.clone())).collect(),
         }
     }
 
@@ -101,7 +105,12 @@ impl SyncDryRun {
         }
         let existing = || self.accounts.iter().filter_map(AccountEntry::account);
         let contested = Contested::among(existing().chain(incoming()), context.db, self.level);
-        for account in existing().filter(|account| contested.contains(account)) {
+        for mut account in existing().filter(|account| contested.contains(account)) {
+            // The conflict is decided again, and must not pass for an administrator's decision.
+            let problems = self.problems.get(&account.id).map_or(&[][..], Vec::as_slice);
+            if matches!(&account.state, AccountState::Disabled(cause) if problems.contains(cause)) {
+                account.state = AccountState::Enabled;
+            }
             let extra = self.extra_addresses.get(&account.id).map_or(&[][..], Vec::as_slice);
             rows::put_extra_addresses(context.db, account.id, extra)?;
             match context.write_account(None, account) {

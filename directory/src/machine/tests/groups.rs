@@ -129,6 +129,18 @@ fn user_without_a_mailbox_gets_one_by_an_address_but_not_by_a_rename() {
 }
 
 #[test]
+fn dry_run_shows_a_conflict_that_an_earlier_release_recorded() {
+    let mut fixture = fixture_at(67);
+    fixture.put(user(1, "frank", &[]));
+    let frank = mapped(user(11, "frank", &[]), 11);
+    sync(&mut fixture, vec![frank.clone()]);
+    fixture.ok(Change::SetLevel(LEVEL));
+    let dry_run = SyncDryRun::from_index(&fixture.shared.index.read());
+    let predicted = dry_run.predict(&source(), || std::iter::once(frank.clone())).unwrap();
+    assert_eq!(predicted.conflicts.len(), 1);
+}
+
+#[test]
 fn dry_run_predicts_the_conflicts_of_the_real_sync() {
     let mut fixture = fixture_at(LEVEL);
     fixture.put(user(1, "frank", &[]));
