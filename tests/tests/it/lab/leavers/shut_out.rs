@@ -87,7 +87,7 @@ fn no_switch_or_mass_removal_keeps_a_user_in() {
         office.cli(&format!("source set {domain} base=OU=People,{base}"))?;
         source(&office, "confirm-removals")?;
         let mut out = Vec::new();
-        for name in ["switched", "moved", "expired", "later", "single"] {
+        for name in ["switched", "moved", "lapsed", "later", "single"] {
             out.push(user(&office, name).await?);
         }
         let (deleted, stays) = (user(&office, "deleted").await?, user(&office, "stays").await?);
@@ -99,10 +99,10 @@ fn no_switch_or_mass_removal_keeps_a_user_in() {
         let attributes = json!({ "accountExpires": file_time(UNIX_EPOCH)? });
         let mut operations = vec![
             disable("moved"),
-            AdminOp::Modify { name: "expired".into(), attributes },
+            AdminOp::Modify { name: "lapsed".into(), attributes },
             AdminOp::Delete { name: "deleted".into() },
         ];
-        operations.extend(["moved", "expired", "later", "stays"].map(move_out));
+        operations.extend(["moved", "lapsed", "later", "stays"].map(move_out));
         operations.extend(fillers.iter().map(|name| move_out(name)));
         change(&office, &operations).await?;
         let report = change(&office, &[disable("later")]).await?;
