@@ -188,7 +188,10 @@ impl<'a> RemovalPlanner<'a> {
             }
         };
         self.set_access(account.id, access, plan);
-        if self.is_shut_out(account) && self.source_state(account) != SourceState::Disabled {
+        let expires = account.user().and_then(|user| user.expires);
+        let is_known = self.source_state(account) == SourceState::Disabled
+            || expires.is_some_and(|expires| expires <= self.config.now);
+        if self.is_shut_out(account) && !is_known {
             plan.disables.push((account.id, DISABLED_IN_SOURCE.to_owned()));
         }
     }

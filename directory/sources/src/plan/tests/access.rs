@@ -53,6 +53,16 @@ fn missing_user_follows_the_entry_while_removals_are_withheld() {
 }
 
 #[test]
+fn missing_user_whose_expiry_is_known_is_not_disabled() {
+    let mut entries = users(47);
+    entries[0] = modify_user(user(1, "u1"), |user| user.expires = Some(NOW));
+    let expires = |number: u8| (number == 1).then_some(NOW);
+    let read = without(20, |n| Some(EntryAccess { expires: expires(n), ..Default::default() }));
+    let plan = plan(&mapping(), &known_with_states(entries), &read);
+    assert!(plan.disables.is_empty() && plan.withheld.is_some());
+}
+
+#[test]
 fn users_who_were_disabled_and_moved_need_no_confirmation_but_shared_mailboxes_do() {
     let read = without(7, |_| Some(EntryAccess { is_disabled: true, ..EntryAccess::default() }));
     let mut previous = known_with_states(users(47));
