@@ -1352,6 +1352,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/directories/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Checks that a directory can be joined, and reports which accounts would be synchronised. This
+         *     operation changes nothing.
+         */
+        post: operations["preview_directory_join"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/directories/{id}/leave": {
         parameters: {
             query?: never;
@@ -2351,6 +2371,27 @@ export interface paths {
         get: operations["list_keytab"];
         /** Installs a keytab. The request body is the keytab file. */
         put: operations["put_keytab"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/keytab/apple-profile": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns an unsigned configuration profile for a device management server, with which Macs, iPhones
+         *     and iPads use Kerberos for this cluster's web services. It has the realm of the first joined Active
+         *     Directory domain. The status is 404 if none is joined.
+         */
+        get: operations["apple_kerberos_profile"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -5352,6 +5393,26 @@ export interface paths {
          *     All sessions of the account end, and this browser gets a new one.
          */
         put: operations["change_own_password"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/password/expiry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns when the caller's password expires. This may query the caller's directory, and then takes
+         *     up to ten seconds.
+         */
+        get: operations["own_password_expiry"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -10493,7 +10554,9 @@ export interface components {
             controllers: string[];
             /** @description The reason why the certificate is not trusted. */
             distrust: string;
-            /** @description Whether the controller's certificate is trusted. If not, nothing is sent to the controller. */
+            /** @description The protection that a join would use. */
+            tls: components["schemas"]["TlsName"];
+            /** @description Whether the controller's certificate is trusted, or none is needed. If not, nothing is sent to the controller. */
             trusted: boolean;
             /**
              * @description The domain's trust relationships, one per line. Each trusted domain needs a source of its
@@ -10505,7 +10568,7 @@ export interface components {
         DirectoryPlace: {
             /**
              * @description The certificates to trust, in PEM format: either CA certificates or the controllers' own
-             *     certificates. If empty, the system's CAs are used.
+             *     certificates. If empty, a connected domain keeps its own, and a new one uses the system's CAs.
              */
             ca?: string;
             /**
@@ -10515,7 +10578,10 @@ export interface components {
             controllers?: string[];
             /** @description DNS name of the domain, such as `ad.example.test`. */
             domain: string;
-            /** @description The TLS mode. */
+            /**
+             * @description The protection of the connection. By default, a connected domain keeps its protection. A new
+             *     one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
+             */
             tls?: components["schemas"]["TlsName"];
         };
         /**
@@ -11509,6 +11575,11 @@ export interface components {
         };
         /** @description A request to join a domain. */
         JoinInput: components["schemas"]["DirectoryPlace"] & components["schemas"]["AdministratorInput"] & {
+            /**
+             * @description The search base, as a distinguished name or relative to the domain. By default, a connected
+             *     domain keeps its base, and a new one is searched whole.
+             */
+            base?: string | null;
             /** @description NetBIOS name of the machine account. */
             computer?: string;
             /**
@@ -11525,6 +11596,8 @@ export interface components {
             ou?: string;
             /** @description Whether an existing account with this name may be taken over. Its password is then reset. */
             replace?: boolean;
+            /** @description An LDAP filter that users must match. By default, a connected domain keeps its filter. */
+            user_filter?: string | null;
         };
         /** @description The result of joining a domain. */
         JoinedView: components["schemas"]["MembershipView"] & {
@@ -13967,6 +14040,17 @@ export interface components {
          * @enum {string}
          */
         PasswordChangeName: "auto" | "ldap" | "kerberos" | "never";
+        /** @description The expiry of the caller's password. */
+        PasswordExpiryView: {
+            /**
+             * Format: int64
+             * @description When the password expires, in milliseconds since the Unix epoch; null if it never does, or if
+             *     the directory does not say when.
+             */
+            expires?: number | null;
+            /** @description Whether the password has expired or will within 14 days. */
+            is_near: boolean;
+        };
         /**
          * @description A change to a user's access that the node could not replicate. It applies on the nodes that this
          *     node can reach, and on the others once a quorum is available.
@@ -15641,6 +15725,20 @@ export interface components {
             /** @description The rules. The first one that matches applies. */
             rules?: components["schemas"]["SiteRuleView"][];
         };
+        /** @description An account that gets no mailbox. */
+        SkippedAccountView: {
+            /** @description The login name in the directory. */
+            name: string;
+            /** @description What kind of account it is. */
+            reason: string;
+        };
+        /** @description A domain that is not hosted. */
+        SkippedDomainView: {
+            /** @description The number of skipped addresses. */
+            addresses: number;
+            /** @description The domain name. */
+            name: string;
+        };
         /** @description A user's mail rules. */
         SortingView: {
             /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
@@ -15746,14 +15844,31 @@ export interface components {
             /** @description An LDAP filter that users must match; empty for all users. */
             user_filter?: string;
         };
+        /** @description What a source contains but does not provide. */
+        SourceOmissions: {
+            /** @description The groups that lack members, and the dynamic distribution groups of Exchange. */
+            incomplete_groups: components["schemas"]["SourceProblem"][];
+            /** @description The system, service and administrator accounts that get no mailbox. */
+            skipped_accounts: components["schemas"]["SkippedAccountView"][];
+            /** @description The domains that are not hosted, in which addresses are skipped. The largest comes first. */
+            skipped_domains: components["schemas"]["SkippedDomainView"][];
+            /** @description The number of such accounts beyond those listed. */
+            unlisted_accounts: number;
+        };
         /** @description The accounts that a source would provide. */
         SourcePreview: {
+            /** @description The name and address conflicts that a synchronisation would cause. */
+            conflicts: components["schemas"]["SourceProblem"][];
             /** @description The number of contacts that would be mapped. */
             contacts: number;
             /** @description The domain controller that responded. */
             controller: string;
             /** @description The number of groups that would be mapped. */
             groups: number;
+            /** @description The name of the domain into which the accounts would be mapped. */
+            mail_domain: string;
+            /** @description What would be left out. */
+            omissions: components["schemas"]["SourceOmissions"];
             /** @description The number of rooms and pieces of equipment that would be mapped. */
             resources: number;
             /** @description A sample of at most 50 accounts. */
@@ -15781,6 +15896,13 @@ export interface components {
             /** @description The reason why the account would be disabled; empty if it would be enabled. */
             state: string;
         };
+        /** @description A difference between a source and its accounts. */
+        SourceProblem: {
+            /** @description What differs, and why. */
+            message: string;
+            /** @description How to resolve it. */
+            remedy: string;
+        };
         /** @description The result of synchronising a source. */
         SourceReport: {
             /** @description The number of accounts created or updated. */
@@ -15789,6 +15911,8 @@ export interface components {
             disabled: number;
             /** @description Notes for the administrator, one sentence each. */
             notes: string[];
+            /** @description What is left out. */
+            omissions?: components["schemas"]["SourceOmissions"];
             /**
              * @description The number of removals that were withheld because they exceed the threshold. The accounts
              *     stay until the removals are confirmed.
@@ -15837,6 +15961,8 @@ export interface components {
             kind: components["schemas"]["KindName"];
             /** @description Name for administrators. */
             name: string;
+            /** @description What the synchronisation currently leaves out. */
+            omissions?: components["schemas"]["SourceOmissions"];
             /** @description The last error; empty if there is none. */
             problem: string;
             /** @description Whether at least one full sync has completed, or a SCIM client has sent an account. */
@@ -16227,10 +16353,10 @@ export interface components {
          */
         TlsKeyType: "rsa2048" | "rsa4096" | "ecdsa";
         /**
-         * @description The TLS mode of the connection to a source.
+         * @description The protection of the connection to a source.
          * @enum {string}
          */
-        TlsName: "ldaps" | "start_tls";
+        TlsName: "ldaps" | "start_tls" | "kerberos";
         /** @description The TLS requirement for the mail of a partner domain. */
         TlsPolicyInput: {
             /** @description The CA certificates in PEM format that the level `verify` trusts instead of the public CAs. */
@@ -20130,6 +20256,38 @@ export interface operations {
             };
         };
     };
+    preview_directory_join: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["JoinInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SourcePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     leave_directory: {
         parameters: {
             query?: never;
@@ -22651,6 +22809,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["KeytabView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    apple_kerberos_profile: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-apple-aspen-config": number[];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29146,6 +29332,34 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_password_expiry: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PasswordExpiryView"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
