@@ -81,7 +81,16 @@ fn branch_with_only_a_read_only_controller_joins_and_changes_passwords() {
         ensure!(status == "204", "{status} {body}");
         Imap::login(node.port("imaps"), &node.ca(), "carol", "Changed-Pass-2027")?;
 
-        lab.stop(Controller::Dc1).await?;
+        // With the keys of a user and of the computer account, the branch works while it is cut off.
+        let group = "Allowed RODC Password Replication Group".to_owned();
+        lab.admin(&[AdminOp::AddMembers { group, members: vec!["POSTHOUSE$".into()] }]).await?;
+        let mut preload = lab.exec("rodc", "samba-tool");
+        preload.args(["rodc", "preload", "POSTHOUSE$", "--server", &lab.dc_host]);
+        let preloaded = preload.output().await?;
+        ensure!(preloaded.status.success(), "{}", output_to_string(&preloaded));
+        lab.set_wan_down(true).await?;
+        Imap::login(node.port("imaps"), &node.ca(), "alice", &lab.account("alice").password)?;
+        node.json(["source", "sync", &lab.dns_domain])?;
         let refused = output_to_string(&node.command(["directory", "rotate-key"])?);
         ensure!(refused.contains("is not responding"), "{refused}");
         let findings = doctor(&node)?.to_string();

@@ -228,7 +228,7 @@ const PASSWORD_CASES: &[(&str, &str, &str, &str)] = &[
     ("expired", "expired", "expired", "expired"),
     ("oldpass", "oldpass", "password_expired", "password_expired"),
     ("mustchange", "mustchange", "password_expired", "password_expired"),
-    ("locked", "locked", "locked_out", "locked_out"),
+    ("locked", "locked", "locked_out", "disabled"),
     ("smartcard", "smartcard", "wrong_password", "wrong_password"),
 ];
 
