@@ -87,6 +87,9 @@ impl ControllerPool {
         deadline: Instant,
         attempt: impl Fn(UnboundConnection) -> F,
     ) -> Result<T, VerifyError> {
+        // A faulty configuration is no outage, in which the cached verifier would be accepted.
+        let invalid_ca = |_| VerifyError::misconfigured(SourceError::InvalidCa.to_string());
+        posthouse_sources::client_config(&source.ca).map_err(invalid_ca)?;
         let connect: Connect<_> = |source, controller| {
             async move { UnboundConnection::open(&source, &controller).await }.boxed()
         };
