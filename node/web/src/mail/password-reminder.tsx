@@ -27,7 +27,8 @@ export default function PasswordReminder(): ReactNode {
   const close = (): void => setClosedOn(today);
   return (
     <Alert role="status" color="yellow" variant="default" title={expires > dataUpdatedAt ? t("Your password expires soon") : t("Your password has expired")}
-      withCloseButton closeButtonLabel={t("Close")} onClose={close} pos="fixed" left={16} bottom={16} maw="min(24rem, calc(100vw - 32px))" style={{ zIndex: 151 }}>
+      withCloseButton closeButtonLabel={t("Close")} onClose={close} pos="fixed" left={16} bottom={16} maw="min(24rem, calc(100vw - 32px))" style={{ zIndex: 151 }}
+      styles={{ closeButton: { minWidth: 24 } }}>
       <Stack gap="xs">
         {expires > dataUpdatedAt && <Text size="sm">{t("Expires {time}.", { time: when(expires) })}</Text>}
         {session?.can_change_password
