@@ -3,9 +3,8 @@
 from pathlib import Path
 
 import ldb
-from samba import sites, subnets
-
 from ad_entries import MAIL, base, group, lab, modify, sam
+from samba import sites, subnets
 
 DOMAIN_LOCAL = "-2147483644"
 alice = f"CN=Alice Adler,OU=People,{base}"

@@ -12,8 +12,6 @@ use tokio::process::Command;
 
 /// Starts a node that has keys only in the company's realm, and connects both forests.
 async fn node(lab: &CompanyLab) -> Result<TestNode> {
-    // A sealed bind needs an SPN of the controller that Samba registers with a delay.
-    ensure!(lab.exec(Controller::Partner.name(), "samba_spnupdate").status().await?.success());
     let (extra_answers, listen) = (lab.answers(), Some("standard"));
     let node = TestNode::with(NodeOptions { extra_answers, listen, ..NodeOptions::default() })?;
     wait_for_mapped_user(&node, "alice").await?;

@@ -265,8 +265,6 @@ fn connect_forest(node: &TestNode, lab: &CompanyLab, controller: Controller) -> 
 fn members_from_a_trusted_forest_arrive_whichever_connection_is_first() {
     let (own, partner) = (Controller::Dc1, Controller::Partner);
     lab::run_company(Site::Headquarters, &[own, partner], move |lab| async move {
-        // A sealed bind needs the controller's three-part SPN, which Samba registers with a delay.
-        ensure!(lab.exec(partner.name(), "samba_spnupdate").status().await?.success());
         let mut show = lab.exec(partner.name(), "samba-tool");
         let shown = output_to_string(&show.args(["group", "show", "consultants"]).output().await?);
         let sid =
