@@ -26,14 +26,38 @@ export default function PasswordReminder(): ReactNode {
   const expires = data.expires ?? 0;
   const close = (): void => setClosedOn(today);
   return (
-    <Alert role="status" color="yellow" variant="default" title={expires > dataUpdatedAt ? t("Your password expires soon") : t("Your password has expired")}
-      withCloseButton closeButtonLabel={t("Close")} onClose={close} pos="fixed" left={16} bottom={16} maw="min(24rem, calc(100vw - 32px))" style={{ zIndex: 151 }}
-      styles={{ closeButton: { minWidth: 24 } }}>
+    <Alert
+      role="status"
+      color="yellow"
+      variant="default"
+      title={
+        expires > dataUpdatedAt ? t("Your password expires soon") : t("Your password has expired")
+      }
+      withCloseButton
+      closeButtonLabel={t("Close")}
+      onClose={close}
+      pos="fixed"
+      left={16}
+      bottom={16}
+      maw="min(24rem, calc(100vw - 32px))"
+      style={{ zIndex: 151 }}
+      styles={{ closeButton: { minWidth: 24 } }}
+    >
       <Stack gap="xs">
-        {expires > dataUpdatedAt && <Text size="sm">{t("Expires {time}.", { time: when(expires) })}</Text>}
-        {session?.can_change_password
-          ? <Anchor size="sm" {...linkTo("/settings/account", close)}>{t("Change your password")}</Anchor>
-          : <Text size="sm">{t("Your password is managed by the company’s directory. Change it on a domain computer, or ask your administrator.")}</Text>}
+        {expires > dataUpdatedAt && (
+          <Text size="sm">{t("Expires {time}.", { time: when(expires) })}</Text>
+        )}
+        {session?.can_change_password ? (
+          <Anchor size="sm" {...linkTo("/settings/account", close)}>
+            {t("Change your password")}
+          </Anchor>
+        ) : (
+          <Text size="sm">
+            {t(
+              "Your password is managed by the company’s directory. Change it on a domain computer, or ask your administrator.",
+            )}
+          </Text>
+        )}
       </Stack>
     </Alert>
   );

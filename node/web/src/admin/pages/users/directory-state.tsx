@@ -13,14 +13,26 @@ const SHUT_OUT: State[] = ["disabled", "expired", "removed", "missing", "not_sel
 function describe(state: State): string {
   const texts: Record<State, string> = {
     enabled: t("The account is enabled in the directory."),
-    disabled: t("The account is disabled in the directory. The user cannot sign in until it is enabled there."),
-    expired: t("The account has expired in the directory. The user cannot sign in until its expiry date is changed there."),
-    removed: t("The account is no longer in the directory. The user cannot sign in until its entry is restored."),
-    missing: t("The account cannot be found in the directory, and its removal is not confirmed. Only a password that the directory accepts gives access."),
-    not_selected: t("The account is not selected in the directory connection. The user cannot sign in until it is selected."),
+    disabled: t(
+      "The account is disabled in the directory. The user cannot sign in until it is enabled there.",
+    ),
+    expired: t(
+      "The account has expired in the directory. The user cannot sign in until its expiry date is changed there.",
+    ),
+    removed: t(
+      "The account is no longer in the directory. The user cannot sign in until its entry is restored.",
+    ),
+    missing: t(
+      "The account cannot be found in the directory, and its removal is not confirmed. Only a password that the directory accepts gives access.",
+    ),
+    not_selected: t(
+      "The account is not selected in the directory connection. The user cannot sign in until it is selected.",
+    ),
     shared: t("The directory defines the account as a shared mailbox, to which nobody signs in."),
     linked: t("The directory defines the account as a linked mailbox, to which nobody signs in."),
-    unknown: t("The account's state in the directory has not been read yet. Synchronise the directory connection."),
+    unknown: t(
+      "The account's state in the directory has not been read yet. Synchronise the directory connection.",
+    ),
     disconnected: t("The directory connection of this account was removed."),
   };
   return texts[state];
@@ -31,8 +43,22 @@ export function DirectoryState({ user }: { user: Schemas["UserView"] }): ReactEl
   if (!state) return null;
   return (
     <>
-      {SHUT_OUT.includes(state) ? <Alert role="status" color="orange" variant="light">{describe(state)}</Alert> : <Text size="sm" c="dimmed">{describe(state)}</Text>}
-      {user.password_reported && <Alert role="status" color="orange" variant="light">{t("The password was reported as stolen. It is refused until it is reset in the directory.")}</Alert>}
+      {SHUT_OUT.includes(state) ? (
+        <Alert role="status" color="orange" variant="light">
+          {describe(state)}
+        </Alert>
+      ) : (
+        <Text size="sm" c="dimmed">
+          {describe(state)}
+        </Text>
+      )}
+      {user.password_reported && (
+        <Alert role="status" color="orange" variant="light">
+          {t(
+            "The password was reported as stolen. It is refused until it is reset in the directory.",
+          )}
+        </Alert>
+      )}
     </>
   );
 }
