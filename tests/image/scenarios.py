@@ -555,6 +555,7 @@ def main():
     image, work, names = sys.argv[1], sys.argv[2], sys.argv[3:]
     os.makedirs(work, exist_ok=True)
     # they use what is above
+    import branch
     import data_disk
     import disk
     import encryption
@@ -564,7 +565,7 @@ def main():
     import media
     import office
     import upgrade
-    for others in (first, disk, data_disk, encryption, media, fleet, failover, upgrade, office):
+    for others in (first, disk, data_disk, encryption, media, fleet, failover, upgrade, office, branch):
         SCENARIOS.update(others.SCENARIOS)
     names = names or list(SCENARIOS)
     if unknown := set(names) - set(SCENARIOS):
