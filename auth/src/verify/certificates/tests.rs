@@ -103,7 +103,7 @@ async fn certificate_needs_a_current_list_of_its_ca_that_does_not_revoke_it() {
     let outcome =
         async |certificate| login(&auth, certificate, "").await.unwrap_or_else(|it| it.to_string());
     let (unusable, is_revoked) = ("none of its revocation lists is usable", "has revoked it");
-    for (what, list, for_good, for_revoked) in [
+    for (what, list, for_valid, for_revoked) in [
         ("no list", b"<html>".to_vec(), unusable, unusable),
         ("of another CA", revocation_list(&TestCa::new(), 3000), unusable, unusable),
         ("expired", revocation_list(&ca, 2001), unusable, unusable),
@@ -113,7 +113,7 @@ async fn certificate_needs_a_current_list_of_its_ca_that_does_not_revoke_it() {
         *server.body.lock() = list;
         auth.inner.certificates.revocation_lists.expire();
         let outcomes = (outcome(&good).await, outcome(&revoked).await);
-        assert!(outcomes.0.contains(for_good), "{what}: {outcomes:?}");
+        assert!(outcomes.0.contains(for_valid), "{what}: {outcomes:?}");
         assert!(outcomes.1.contains(for_revoked), "{what}: {outcomes:?}");
         assert_eq!(server.requests.swap(0, SeqCst), 1, "{what}");
     }

@@ -128,9 +128,12 @@ fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
         ensure!(set.status.success(), "{}", output_to_string(&set));
         renew(&lab).await?;
         check_sync_and_login(&node, &lab).with_context(|| node.log())?;
-        // A join finds the published CA automatically.
+        // The join of another cluster finds the published CA automatically.
+        drop(node);
+        let node = self::node(NodeOptions::default())?;
         let output_text = output_to_string(&join_by_fingerprint(&node, &lab, &["--replace"])?);
         ensure!(!output_text.contains("Only the current certificate"), "{output_text}");
+        wait_for_mapped_user(&node, "alice").await?;
         renew(&lab).await?;
         check_sync_and_login(&node, &lab).with_context(|| node.log())
     });
