@@ -25,6 +25,8 @@ const MAX_GROUP_MEMBERS: usize = 20;
 const INTERVAL: u32 = 30 * 60;
 /// The maximum number of certificates in one response.
 const MAX_CERTIFICATES: usize = 1_000;
+/// The maximum number of group members that one request examines for certificates.
+const MAX_EXPANDED_MEMBERS: usize = 10_000;
 const DEFAULT_SPAN: i64 = 7 * 86_400;
 
 const AMBIGUOUS: u16 = 2;
@@ -44,6 +46,7 @@ struct Resolver<'a> {
     max_suggestions: usize,
     wants_certificates: bool,
     remaining_certificates: usize,
+    remaining_members: usize,
     span: Option<TimeRange>,
     remaining_lookups: usize,
     pictures: Option<PictureLimits>,
@@ -65,6 +68,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
         max_suggestions: max_suggestions.min(MAX_RECIPIENTS),
         wants_certificates: matches!(options.parse(tag::CertificateRetrieval), Some(2_u8 | 3)),
         remaining_certificates: max_certificates.min(MAX_CERTIFICATES),
+        remaining_members: MAX_EXPANDED_MEMBERS,
         span: options.child(tag::Availability).map(parse_span).transpose()?,
         remaining_lookups: MAX_RECIPIENTS,
         pictures: PictureLimits::parse(session.version(), Some(options), picture_tags),
@@ -144,7 +148,10 @@ impl Resolver<'_> {
     async fn certificates(&mut self, source: &Source) -> Result<Element> {
         let people = match source {
             Source::Directory(entry) => self.people_of(entry),
-            Source::Contact { .. } => Vec::new(),
+            Source::Contact { .. } => Some(Vec::new()),
+        };
+        let Some(people) = people else {
+            return Ok(with_status(tag::Certificates, Err(CERTIFICATE_LIMIT_REACHED)));
         };
         let has_any = |one: &&AccountEntry| one.view().details().certificates.digest().is_some();
         let holders: Vec<_> = people.iter().filter(has_any).map(AccountEntry::id).collect();
@@ -172,8 +179,9 @@ impl Resolver<'_> {
         Ok(tag::Certificates.of(head).with_all(found))
     }
 
-    /// Returns the entry itself or, for a group, its visible members at any depth.
-    fn people_of(&self, entry: &AccountEntry) -> Vec<AccountEntry> {
+    /// Returns the entry itself or, for a group, its visible members at any depth. Returns `None` if
+    /// they are too many.
+    fn people_of(&mut self, entry: &AccountEntry) -> Option<Vec<AccountEntry>> {
         let (mut people, mut pending) = (Vec::new(), vec![entry.clone()]);
         let mut seen = HashSet::from([entry.id()]);
         while let Some(next) = pending.pop() {
@@ -181,11 +189,13 @@ impl Resolver<'_> {
                 people.push(next);
                 continue;
             }
+            self.remaining_members =
+                self.remaining_members.checked_sub(next.view().members().len())?;
             let members = next.view().members().filter(|member| seen.insert(*member));
             pending
                 .extend(members.filter_map(|member| people::visible_entry(self.session, member)));
         }
-        people
+        Some(people)
     }
 
     /// Returns the accounts whose calendars make up the free/busy times of a recipient.
