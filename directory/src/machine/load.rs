@@ -5,7 +5,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{context::CommandEffect, context::CommandError, metadata, rows, sync};
 use crate::{
-    Account, AccountId, DirectoryUpdate,
+    Account, AccountId, DirectoryUpdate, DocumentKey, DocumentSpace,
     index::{DirectoryConfig, Index},
     shared_index::SharedIndex,
 };
@@ -85,7 +85,7 @@ pub(super) fn update_index(
     shared: &SharedIndex,
     effect: &CommandEffect,
 ) -> Result<()> {
-    let dynamic_groups = if effect.domains {
+    let affected = if effect.domains {
         // Domain names affect every entry. Domain changes are rare, so the index is simply rebuilt.
         let fresh = build_index(db, shared)?;
         *shared.index.write() = fresh;
@@ -93,8 +93,8 @@ pub(super) fn update_index(
     } else {
         update_incrementally(db, shared, effect)?
     };
-    let dynamic_groups = dynamic_groups.iter().filter(|id| !effect.accounts.contains(id));
-    for id in effect.accounts.iter().chain(dynamic_groups) {
+    let affected = affected.iter().filter(|id| !effect.accounts.contains(id));
+    for id in effect.accounts.iter().chain(affected) {
         shared.notify(DirectoryUpdate::Account(*id));
     }
     if effect.domains || effect.configuration {
@@ -116,7 +116,7 @@ pub(super) fn update_index(
     Ok(())
 }
 
-/// Returns the dynamic groups whose members have changed.
+/// Returns the dynamic groups whose members have changed, and the users who have another manager.
 fn update_incrementally(
     db: &Connection,
     shared: &SharedIndex,
@@ -163,8 +163,13 @@ fn update_incrementally(
             None => index.remove_ephemeral(&space, &key),
         }
     }
+    let mut affected = Vec::new();
     for (space, key, text) in documents {
+        let person = AccountId::decode(&key).filter(|_| space == DocumentSpace::SourceAttributes);
+        let manager = |index: &Index| index.source_attributes(person?)?.manager;
+        let before = manager(&index);
         index.put_document(space, key, text);
+        affected.extend(person.filter(|_| manager(&index) != before));
     }
     for (id, item) in moves {
         match item {
@@ -175,5 +180,6 @@ fn update_incrementally(
     if let Some(configuration) = configuration {
         index.set_configuration(configuration);
     }
-    Ok(index.refresh_dynamic_groups(&effect.accounts, &effect.documents))
+    affected.extend(index.refresh_dynamic_groups(&effect.accounts, &effect.documents));
+    Ok(affected)
 }

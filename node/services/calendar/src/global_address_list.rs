@@ -7,9 +7,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use posthouse_directory::{
-    Account, AccountId, DirectoryUpdate, DocumentSpace, DomainId, PersonQuery, key,
-};
+use posthouse_directory::{Account, AccountId, DirectoryUpdate, DomainId, PersonQuery, key};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 pub use self::card::DirectoryCard;
@@ -134,10 +132,7 @@ impl CalendarService {
         let updates = updates.get_or_insert_with(|| self.directory.updates());
         loop {
             match updates.try_recv() {
-                Ok(
- DirectoryUpdate::Account(_) | DirectoryUpdate::Configuration
- // These documents name the managers.
- | DirectoryUpdate::Document(DocumentSpace::SourceAttributes))
+                Ok(DirectoryUpdate::Account(_) | DirectoryUpdate::Configuration)
                 | Err(TryRecvError::Lagged(_)) => {
                     books.values_mut().for_each(|(_, is_current)| *is_current = false);
                 }
