@@ -56,6 +56,22 @@ impl CommandContext<'_> {
         Ok(state)
     }
 
+    /// Settles the accounts of removed sources, whose state in the source can never be read again.
+    pub(super) fn migrate_disconnected_states(&mut self) -> CommandResult<()> {
+        let sql = "select id from account where source is not null \
+            and source not in (select id from source) order by id";
+        for id in rows::query_ids(self.db, sql, [])? {
+            let account = self.require_account(id)?;
+            let states = self.states_of(&account)?;
+            if let Some(mut states) = states.filter(|states| states.source == SourceState::Unknown)
+            {
+                states.report(SourceState::Disconnected);
+                self.save_states(&account, &states)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Restores the states that SCIM clients have sent, which a local decision could overwrite
     /// below [`AccountStates::LEVEL`]. Other sources are read again instead.
     pub(super) fn migrate_scim_states(&mut self) -> CommandResult<()> {

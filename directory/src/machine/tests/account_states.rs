@@ -75,6 +75,8 @@ fn account_is_enabled_only_if_both_sides_enable_it() {
         (67, &[Disable, Upgrade, Reports(Enabled)], left()),
         (67, &[Disable, Upgrade, Reports(Enabled), Enable], Enabled.encode()),
         (67, &[Disconnect, Upgrade, Enable], Enabled.encode()),
+        (67, &[Disable, Disconnect, Upgrade], left()),
+        (67, &[Disable, Disconnect, Upgrade, Enable], Enabled.encode()),
     ] {
         assert_eq!(run(SourceKind::ActiveDirectory, level, steps, None), expected, "{steps:?}");
     }
