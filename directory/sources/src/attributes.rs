@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_directory::{Person, ResourceInfo, ResourceKind, name::smtp_address};
+use posthouse_directory::{
+    Person, ResourceInfo, ResourceKind,
+    name::{self, smtp_address},
+};
 
 pub(crate) use crate::address_book::person;
 use crate::{
@@ -128,12 +131,21 @@ pub(crate) fn addresses(entry: &LdapEntry, options: &EffectiveOptions) -> Vec<St
     let others = values.iter().copied().filter_map(smtp_address);
     let mut found: Vec<String> = Vec::new();
     for address in primary.chain(others) {
-        let address = address.trim().to_lowercase();
+        let address = normalize_address(address);
         if address.contains('@') && !found.contains(&address) {
             found.push(address);
         }
     }
     found
+}
+
+/// Returns an address in lower case, with its domain in the form in which hosted domains are stored.
+fn normalize_address(address: &str) -> String {
+    let address = address.trim().to_lowercase();
+    let international = address.rsplit_once('@').filter(|(_, domain)| !domain.is_ascii());
+    let encoded = international
+        .and_then(|(local, domain)| Some(format!("{local}@{}", name::domain(domain)?)));
+    encoded.unwrap_or(address)
 }
 
 /// Returns the kind of each address that has an `SMTP:` or `smtp:` prefix. If an address is listed with both, `SMTP:` counts.
@@ -150,7 +162,7 @@ pub(crate) fn proxy_addresses(
             }
             _ => continue,
         };
-        let strongest = found.entry(address.trim().to_lowercase()).or_default();
+        let strongest = found.entry(normalize_address(address)).or_default();
         *strongest = (*strongest).max(kind);
     }
     found
@@ -181,6 +193,17 @@ pub(crate) fn matches_rule(entry: &LdapEntry, options: &EffectiveOptions, field:
 mod tests {
     use super::*;
     use crate::mapped::{MailAttributes, MappedUser};
+
+    #[test]
+    fn international_domains_match_the_hosted_ones() {
+        for (address, expected) in [
+            (" Anna@Müller.test", "anna@xn--mller-kva.test"),
+            ("Zoë@Example.test", "zoë@example.test"),
+            ("anna@ü..test", "anna@ü..test"),
+        ] {
+            assert_eq!(normalize_address(address), expected);
+        }
+    }
 
     #[test]
     fn oversized_values_are_truncated_or_dropped() {
