@@ -84,15 +84,16 @@ async fn listen(
     spec: &SourceSpec,
     slot: &SourceSlot,
 ) -> Result<(), SourceError> {
+    let preferred = slot.status.lock().controller.clone();
     let mut changes = {
         let Some(inner) = inner.upgrade() else { return Ok(()) };
         let password = (inner.options.unseal)(spec).ok_or(SourceError::NoPassword)?;
-        let preferred = slot.status.lock().controller.clone();
         ChangeListener::listen(spec, &password, &preferred).await?
     };
     let end = Instant::now() + CONNECTION_LIFETIME;
     let mut idle_syncs = 0u32;
-    while Instant::now() < end {
+    // The listener follows the sync to another controller, because only its changes can be read.
+    while Instant::now() < end && slot.status.lock().controller == preferred {
         match timeout(CHECK_INTERVAL, changes.next()).await {
             Ok(changed) => changed?,
             Err(_) => match current_spec(inner, spec.id) {
