@@ -169,6 +169,7 @@ impl UnboundConnection {
         name: &str,
         password: &str,
     ) -> Result<(Ticket, String), SourceError> {
+        self.check_domain_prefix(name).await?;
         let realm = self.domain.to_uppercase();
         let client = ClientName::from_bind_name(name, &realm)
             .ok_or_else(|| SourceError::NoPrincipal(name.to_owned()))?;
@@ -186,6 +187,17 @@ impl UnboundConnection {
                 Err(SourceError::Unreachable { host, cause })
             }
             Err(error) => Err(self.kerberos_error(&error.to_string())),
+        }
+    }
+
+    /// Refuses `DOMAIN\user` of another domain, because the password would be tried on this domain's
+    /// user of that name.
+    async fn check_domain_prefix(&mut self, name: &str) -> Result<(), SourceError> {
+        let Some((prefix, _)) = name.trim().split_once('\\') else { return Ok(()) };
+        let Some(own) = self.ping().await? else { return Ok(()) };
+        match [own.netbios_domain, own.domain].iter().any(|own| own.eq_ignore_ascii_case(prefix)) {
+            true => Ok(()),
+            false => Err(SourceError::NoPrincipal(name.to_owned())),
         }
     }
 

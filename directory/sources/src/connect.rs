@@ -73,16 +73,19 @@ impl UnboundConnection {
         self.search_root("(objectClass=*)", attributes).await
     }
 
-    /// Returns whether the server is a read-only domain controller, by an LDAP ping on this
-    /// connection (MS-ADTS §6.3.3).
+    /// Returns whether the server is a read-only domain controller.
     pub(crate) async fn is_read_only(&mut self) -> Result<bool, SourceError> {
+        Ok(self.ping().await?.is_some_and(|response| !response.is_writable))
+    }
+
+    /// Sends an LDAP ping on this connection (MS-ADTS §6.3.3).
+    pub(crate) async fn ping(&mut self) -> Result<Option<ldap_ping::PingResponse>, SourceError> {
         if self.kind != SourceKind::ActiveDirectory {
-            return Ok(false);
+            return Ok(None);
         }
         let filter = format!(r"(&(DnsDomain={})(NtVer=\06\00\00\00))", ldap_escape(&self.domain));
         let entry = self.search_root(&filter, &["Netlogon"]).await?;
-        let response = entry.bytes("netlogon").and_then(ldap_ping::parse_netlogon);
-        Ok(response.is_some_and(|response| !response.is_writable))
+        Ok(entry.bytes("netlogon").and_then(ldap_ping::parse_netlogon))
     }
 
     async fn search_root(

@@ -26,8 +26,8 @@ pub enum SourceError {
     /// The KDC issued no ticket for the server, or the server did not accept it.
     #[error("cannot sign in to {host} with Kerberos: {cause}")]
     Kerberos { host: String, cause: String },
-    /// The bind name is a DN, for which no ticket can be requested.
-    #[error("Kerberos cannot sign in with the distinguished name {0}")]
+    /// The bind name is a DN or has another domain's NetBIOS name, so its realm is unknown.
+    #[error("Kerberos cannot sign in to this domain with the name {0}")]
     NoPrincipal(String),
     /// A change was to be made, and no writable server was found.
     #[error("{host} is a read-only domain controller, and no writable one was found")]
@@ -104,8 +104,8 @@ impl SourceError {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoControllers { .. } => {
-                "Check the directory's domain name and that this node's DNS server can resolve \
-                 it, or specify the domain controllers."
+                "Check the directory's DNS domain name, such as ad.example.com, and that this \
+                 node's DNS server can resolve it, or specify the domain controllers."
             }
             Self::HostNotFound { .. } => {
                 "Check the host name of the domain controller and the DNS server of this node."
@@ -118,13 +118,13 @@ impl SourceError {
             Self::Tls { .. } => {
                 "Check that the domain controller offers TLS 1.2 or 1.3 on this port. It needs a \
                  certificate for LDAPS and StartTLS. Without one, Active Directory offers Kerberos \
-                 sealing (posthouse directory join --kerberos)."
+                 sealing (tls = 'kerberos', or --kerberos for a join)."
             }
             Self::Kerberos { .. } => {
                 "Check that the server is a controller of this domain, and that its clock differs \
                  from this node's by less than 5 minutes."
             }
-            Self::NoPrincipal(_) => "Enter the name as user@domain or DOMAIN\\user.",
+            Self::NoPrincipal(_) => "Enter the name as user@domain.",
             Self::ReadOnly { .. } => {
                 "Check that DNS lists a writable domain controller, or add one to the directory \
                  connection."

@@ -64,6 +64,11 @@ pub struct CertificateInfo {
 /// without offering it. An attacker gains nothing by forcing that choice, because Kerberos sealing
 /// authenticates the controller too.
 pub async fn select_protection(target: &JoinTarget) -> SourceTls {
+    // Whoever names the port of LDAPS asks for it.
+    let ldaps_port = format!(":{}", locate::default_port(SourceTls::Ldaps));
+    if target.controllers.iter().any(|controller| controller.trim().ends_with(&ldaps_port)) {
+        return SourceTls::Ldaps;
+    }
     let spec = |tls| SourceSpec { tls, ..target.to_source_spec("") };
     let (ldaps, plain) = (&spec(SourceTls::Ldaps), &spec(SourceTls::Kerberos));
     let lacks_tls = |controller: Controller| async move {
@@ -89,7 +94,7 @@ pub async fn select_protection(target: &JoinTarget) -> SourceTls {
 /// # Errors
 /// Returns [`JoinError::Source`] if none is found or none responds.
 pub async fn probe_domain(target: &JoinTarget, now: Timestamp) -> Result<DomainProbe, JoinError> {
-    let spec = target.to_source_spec("");
+    let (spec, started) = (target.to_source_spec(""), tokio::time::Instant::now());
     let controllers = locate::controllers(&spec).await?;
     let mut probe = DomainProbe {
         controllers: controllers.iter().map(ToString::to_string).collect(),
@@ -99,6 +104,7 @@ pub async fn probe_domain(target: &JoinTarget, now: Timestamp) -> Result<DomainP
     for controller in &controllers {
         match read_root_dse_anonymously(&spec, controller).await {
             Ok(root) => {
+                probe.skew = skew(&root, now.after(started.elapsed()));
                 probe.controller = controller.to_string();
                 if target.tls != SourceTls::Kerberos
                     && let Ok((certificate, chain_expiry)) =
@@ -107,7 +113,6 @@ pub async fn probe_domain(target: &JoinTarget, now: Timestamp) -> Result<DomainP
                     (probe.certificate, probe.chain_expiry) = (Some(certificate), chain_expiry);
                 }
                 probe.trusted = true;
-                probe.skew = skew(&root, now);
                 probe.base = root.base;
                 return Ok(probe);
             }

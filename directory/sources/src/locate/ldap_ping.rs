@@ -20,6 +20,7 @@ const MAX_NAME_LEN: usize = 255;
 pub(crate) struct PingResponse {
     /// The DNS name of the domain.
     pub(crate) domain: String,
+    pub(crate) netbios_domain: String,
     /// The DNS name of the domain controller.
     pub(crate) host: String,
     /// The site of the domain controller.
@@ -103,12 +104,13 @@ pub(crate) fn parse_netlogon(value: &[u8]) -> Option<PingResponse> {
     let mut at = HEADER_LEN;
     let mut next = || parse_name(names, &mut at);
     let (_forest, domain, host) = (next()?, next()?, next()?);
-    let (_netbios_domain, _computer, _user) = (next()?, next()?, next()?);
+    let (netbios_domain, _computer, _user) = (next()?, next()?, next()?);
     let (site, client_site) = (next()?, next()?);
     // Older domain controllers omit this field.
     let next_closest_site = next().unwrap_or_default();
     RESPONSE_OPCODES.contains(&opcode).then_some(PingResponse {
         domain,
+        netbios_domain,
         host,
         site,
         client_site,

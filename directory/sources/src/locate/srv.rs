@@ -59,7 +59,10 @@ pub(super) async fn lookup_hosts(name: &str) -> Result<Vec<String>, String> {
     let response = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))
         .await
         .map_err(|_| "the DNS query timed out".to_owned())?
-        .map_err(|e| e.to_string())?;
+        .map_err(|error| match error.is_no_records_found() {
+            true => format!("DNS has no SRV record for {name}"),
+            false => error.to_string(),
+        })?;
     let records = response.answers().iter().filter_map(|record| match &record.data {
         RData::SRV(srv) => Some(SrvRecord {
             priority: srv.priority,

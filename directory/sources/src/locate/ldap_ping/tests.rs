@@ -20,6 +20,7 @@ fn response_with_names(names: &[u8]) -> Vec<u8> {
 fn ping_response_is_parsed() {
     let site = "Default-First-Site-Name".to_owned();
     let want = PingResponse {
+        netbios_domain: "EXAMPLE".into(),
         domain: "ad.example.test".into(),
         host: "dc1.ad.example.test".into(),
         site: site.clone(),
