@@ -157,7 +157,7 @@ impl ExchangeDynamicGroup {
                  has no recipients"
             ),
             remedy: "Create a dynamic group with this address under Accounts › Groups, or with \
-                     posthouse group add and posthouse group dynamic.",
+                     posthouse group add --address and posthouse group dynamic.",
             is_finding: true,
         }
     }

@@ -25,6 +25,10 @@ use crate::{
     reader::SourceReader,
 };
 
+/// Groups that every domain with its own DNS has, although they are not marked as built-in. They would
+/// conflict between two domains.
+const DNS_GROUPS: [&str; 2] = ["DnsAdmins", "DnsUpdateProxy"];
+
 /// What the completion has found out about one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EntryNote {
@@ -104,12 +108,23 @@ impl<'a> Completion<'a> {
             {
                 let skipped = Some(SkippedAccount { reason, name: user.account_name.clone() });
                 self.notes.insert(entry.key.clone(), EntryNote { skipped, ..EntryNote::default() });
-                if entry.mail.purpose != Purpose::ADMINISTRATION {
+                // An account that exists must go on following its entry.
+                if entry.mail.purpose != Purpose::ADMINISTRATION
+                    && !self.accounts.has_account(&entry)
+                {
                     return None;
                 }
+                entry.mail.purpose = Purpose::ADMINISTRATION;
                 entry.mail.hidden = true;
                 entry.addresses.clear();
                 entry.proxy_addresses.clear();
+            }
+            (_, MappedKind::Group { name, .. })
+                if entry.addresses.is_empty()
+                    && DNS_GROUPS.iter().any(|group| name.eq_ignore_ascii_case(group))
+                    && !self.accounts.has_account(&entry) =>
+            {
+                return None;
             }
             _ => entry.mail.purpose = Purpose::Mail,
         }

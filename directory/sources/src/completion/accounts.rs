@@ -111,6 +111,12 @@ impl<'a> ClusterAccounts<'a> {
         }
     }
 
+    pub(super) fn has_account(&self, entry: &MappedEntry) -> bool {
+        self.directory
+            .and_then(|directory| directory.mapped_account(self.source, &entry.key))
+            .is_some()
+    }
+
     /// Finds the account for a reference. If the scopes of two connections overlap, one of the two
     /// accounts is disabled by a conflict, so the enabled one is preferred.
     pub(crate) fn find(&self, reference: &Reference) -> Option<AccountId> {

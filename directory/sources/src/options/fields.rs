@@ -1,6 +1,6 @@
 //! The tables of mapped fields and entry classes, with their defaults for each kind of directory.
 
-use posthouse_directory::{PersonDetails, SourceKind};
+use posthouse_directory::{PersonDetails, SourceAttributes, SourceKind};
 
 /// A field that is mapped from directory attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -81,6 +81,7 @@ impl Field {
             | Self::Manager
             | Self::Certificates
             | Self::ExtraAttributes => PersonDetails::LEVEL,
+            Self::NoMailbox => SourceAttributes::WITHOUT_MAILBOX_LEVEL,
             _ => 1,
         }
     }
