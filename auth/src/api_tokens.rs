@@ -14,8 +14,8 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use crate::{
-    AuthError, Authenticator, CredentialId, LastUse, LoginOrigin, Network, error::escaped,
-    identity::check_usable,
+    AuthError, Authenticator, CredentialId, LastUse, LoginOrigin, Network,
+    credential::PasswordGeneration, error::escaped, identity::check_usable,
 };
 
 /// The start of every token, by which the API and secret scanners recognise one.
@@ -40,6 +40,8 @@ pub struct StoredApiToken {
     created: Timestamp,
     expires: Timestamp,
     verifier: String,
+    #[serde(default, skip_serializing_if = "PasswordGeneration::is_first")]
+    password_generation: PasswordGeneration,
 }
 
 impl Document for StoredApiToken {
@@ -61,6 +63,8 @@ pub struct ApiToken {
     pub networks: Vec<String>,
     pub created: Timestamp,
     pub expires: Timestamp,
+    /// Whether the token has expired early, because the owner's password changed in the directory.
+    is_outdated: bool,
     pub last_use: Option<LastUse>,
 }
 
@@ -100,6 +104,8 @@ pub enum ApiTokenError {
     Unknown,
     #[error("the API token has expired")]
     Expired,
+    #[error("the API token ended when its owner's password was changed in the directory")]
+    Outdated,
     #[error("the API token is not allowed from the IP address {0}")]
     Network(IpAddr),
     /// The owner could not sign in from this address either.
@@ -140,6 +146,9 @@ impl ApiToken {
     }
 
     fn check_usable(&self, address: IpAddr, now: Timestamp) -> Result<(), ApiTokenError> {
+        if self.is_outdated {
+            return Err(ApiTokenError::Outdated);
+        }
         if self.expires <= now {
             return Err(ApiTokenError::Expired);
         }
@@ -205,7 +214,16 @@ impl Authenticator {
         let created = self.inner.now();
         let expires = created.after(Duration::from_hours(24) * valid_days);
         let verifier = self.api_token_verifier(&text);
-        let stored = StoredApiToken { name, role, networks, created, expires, verifier };
+        let password_generation = self.inner.password_generation(owner);
+        let stored = StoredApiToken {
+            name,
+            role,
+            networks,
+            created,
+            expires,
+            verifier,
+            password_generation,
+        };
         let changes = vec![Change::put(key, &stored), Change::Audit(audit_entry)];
         self.inner.directory.change(actor, Change::All(changes)).await?;
         Ok((self.api_token(key, stored), text))
@@ -274,7 +292,7 @@ impl Authenticator {
         token.check_usable(origin.address, now)?;
         let owner = self.inner.directory.account(token.owner).ok_or(ApiTokenError::Unknown)?;
         check_usable(&owner, now).map_err(ApiTokenError::Owner)?;
-        self.inner.check_not_missing(owner.id).map_err(ApiTokenError::Owner)?;
+        self.inner.check_known_enabled(owner.id).map_err(ApiTokenError::Owner)?;
         self.inner.admission.check_access_rules(owner.id, origin).map_err(ApiTokenError::Owner)?;
         Ok(owner)
     }
@@ -289,7 +307,20 @@ impl Authenticator {
         let id = CredentialId(id);
         let rights = common_rights(role, self.inner.directory.rights(owner));
         let last_use = self.inner.last_credential_use(id);
-        ApiToken { id, owner, name, role, rights, networks, created, expires, last_use }
+        let ended = self.inner.outdated_since(owner, stored.password_generation);
+        let (is_outdated, expires) = (ended.is_some(), ended.map_or(expires, |at| at.min(expires)));
+        ApiToken {
+            id,
+            owner,
+            name,
+            role,
+            rights,
+            networks,
+            created,
+            expires,
+            is_outdated,
+            last_use,
+        }
     }
 }
 
@@ -356,6 +387,7 @@ mod tests {
                 name: String::new(),
                 role: Full,
                 rights: Full,
+                is_outdated: false,
                 networks: networks.iter().map(ToString::to_string).collect(),
                 created: Timestamp(0),
                 expires: Timestamp(100),

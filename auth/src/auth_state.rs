@@ -31,6 +31,7 @@ use crate::{
         upstream_throttle::UpstreamThrottle,
     },
     protocol_trace::TraceRecorder,
+    source_lookup::RefusedBinds,
     state::{
         auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
         replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
@@ -160,8 +161,14 @@ impl AuthState {
         let (vault, folder) =
             (Vault::open(&options.folder, directory.clone())?, options.folder.clone());
         let blocks = Arc::new(Blocks::open(directory.clone(), &folder)?);
-        let ctx =
-            Arc::new(AuthContext { directory: directory.clone(), options, clock, vault, blocks });
+        let ctx = Arc::new(AuthContext {
+            directory: directory.clone(),
+            options,
+            clock,
+            vault,
+            blocks,
+            refused_binds: RefusedBinds::default(),
+        });
         let hasher = Arc::new(Argon2Hasher::new(tuning.cost)?);
         let auth_cache = Arc::new(AuthCache::default());
         let admission = Arc::new(Admission::new(ctx.clone()));

@@ -9,7 +9,8 @@ use ring::hmac;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    Blocks, CredentialId, credential::document_key, directory_access::DirectoryAccess, vault::Vault,
+    Blocks, CredentialId, credential::document_key, directory_access::DirectoryAccess,
+    source_lookup::RefusedBinds, vault::Vault,
 };
 
 /// The configuration of an authenticator.
@@ -29,6 +30,7 @@ pub(crate) struct AuthContext {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) vault: Vault,
     pub(crate) blocks: Arc<Blocks>,
+    pub(crate) refused_binds: RefusedBinds,
 }
 
 impl AuthContext {

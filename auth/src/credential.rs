@@ -13,6 +13,18 @@ use uuid::Uuid;
 )]
 pub struct CredentialId(pub Uuid);
 
+/// How often a mapped user's password had changed when a credential was created. Unlike a time, it
+/// does not depend on any clock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(transparent)]
+pub(crate) struct PasswordGeneration(pub(crate) u64);
+
+impl PasswordGeneration {
+    pub(crate) fn is_first(&self) -> bool {
+        self.0 == 0
+    }
+}
+
 /// The ids of credentials that exist at most once per account. They must never be changed or
 /// reused.
 pub(crate) mod fixed {
@@ -36,6 +48,8 @@ pub(crate) mod fixed {
     pub(crate) const PASSWORD: CredentialId = id(6);
     /// The report that a mapped user's password was stolen.
     pub(crate) const REPORTED: CredentialId = id(7);
+    /// The last password with which a user of Open Directory signed in.
+    pub(crate) const OBSERVED: CredentialId = id(8);
     /// The highest fixed id. Random ids are greater.
     pub(crate) const MAX_FIXED: u128 = 255;
 }

@@ -74,7 +74,11 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
     /// Returns whether documents can be stored, which requires a sufficient cluster level or a
     /// single node.
-    fn supports_documents(&self) -> bool;
+    fn supports_documents(&self) -> bool {
+        self.supports_level(MIN_LEVEL_DOCUMENTS)
+    }
+    /// See [`Directory::supports_level`].
+    fn supports_level(&self, level: u32) -> bool;
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
     /// Returns whether a write can currently succeed, which requires a quorum.
     fn is_writable(&self) -> bool;
@@ -235,8 +239,8 @@ impl DirectoryAccess for Directory {
         self.shared_mailbox_members(mailbox)
     }
 
-    fn supports_documents(&self) -> bool {
-        self.supports_level(MIN_LEVEL_DOCUMENTS)
+    fn supports_level(&self, level: u32) -> bool {
+        self.supports_level(level)
     }
 
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>> {

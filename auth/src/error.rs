@@ -124,6 +124,10 @@ pub enum AuthError {
     /// The Kerberos ticket was obtained with a password that has been replaced since.
     #[error("the ticket was obtained before the password was changed")]
     OutdatedTicket,
+    /// The app password, passkey or registered certificate is older than the user's password in the
+    /// external directory.
+    #[error("the credential was created before the password was changed")]
+    OutdatedCredential,
 }
 
 impl AuthError {
@@ -148,6 +152,10 @@ impl AuthError {
             Self::PasswordExpired => {
                 "the password has expired or must be changed: sign in with a web browser to \
                  change it"
+            }
+            Self::OutdatedCredential => {
+                "the account's password has changed, which has ended this \
+                 credential"
             }
             _ => "authentication failed",
         }
@@ -174,6 +182,7 @@ impl AuthError {
             Self::PasswordExpired => "password_expired",
             Self::PasswordReported => "password_reported",
             Self::OutdatedTicket => "outdated_ticket",
+            Self::OutdatedCredential => "outdated_credential",
             Self::LockedOut(_) => "locked_out",
             Self::NotAvailable(_) => "not_available",
             Self::Malformed(_) => "malformed",

@@ -330,7 +330,7 @@ impl DirectoryAccess for MemoryDirectory {
         self.delegates.lock().get(&mailbox).cloned().unwrap_or_default()
     }
 
-    fn supports_documents(&self) -> bool {
+    fn supports_level(&self, _: u32) -> bool {
         true
     }
 

@@ -107,8 +107,12 @@ pub fn passkey(data: &[u8]) {
             PasskeyRegistration { response: response(), algorithm, public_key: data.to_vec() };
         if let Ok(passkey) = Passkey::new("", "", registration, Timestamp(0)) {
             let signature = data.iter().copied().take(7).collect();
-            let assertion =
-                PasskeyAssertion { response: response(), user_handle: Vec::new(), signature };
+            let assertion = PasskeyAssertion {
+                response: response(),
+                user_handle: Vec::new(),
+                signature,
+                password: String::new().into(),
+            };
             assert!(passkey.verify(&assertion).is_err());
         }
     }

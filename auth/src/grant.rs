@@ -75,6 +75,9 @@ pub(crate) struct SessionGrant {
     /// Since when the user's entry was missing at login, if the directory admitted the user anyway.
     #[serde(default)]
     pub(crate) missing_since: Option<Timestamp>,
+    /// When the directory must confirm a mapped user again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) valid_until: Option<Timestamp>,
 }
 
 impl SessionGrant {
@@ -99,6 +102,7 @@ impl SessionGrant {
             password_changes: ctx.password_changes(account.id),
             own_password_change: None,
             missing_since: ctx.source_access(account.id).missing_since,
+            valid_until: ctx.valid_until(account.id, mechanism),
         }
     }
 }

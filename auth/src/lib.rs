@@ -120,7 +120,10 @@ pub mod stored {
     pub use crate::{
         api_tokens::StoredApiToken as ApiToken,
         grant::SessionEpoch,
-        policy::{proxy_authz::StoredProxyGrant as Proxy, source_access::ReportedPassword},
+        policy::{
+            proxy_authz::StoredProxyGrant as Proxy,
+            source_access::{ObservedPassword, ReportedPassword},
+        },
         state::password_record::PasswordRecord,
         verify::{
             app_password::StoredAppPassword as AppPassword, ntlm::local::NtHash,

@@ -7,6 +7,7 @@ mod directory_tests;
 mod driver;
 mod external;
 mod gssapi;
+mod new_password;
 mod ntlm;
 pub(crate) mod ntlm_response;
 mod oauthbearer;

@@ -272,7 +272,7 @@ impl Change {
             Self::PutAccountIn { account, .. } => required_level(account).max(2),
             Self::PutMove(_) | Self::MoveState { .. } => 3,
             Self::PutSource(source) => match source.kind {
-                _ if source.tls == crate::SourceTls::Kerberos => 68,
+                _ if source.tls == crate::SourceTls::Kerberos => crate::SourceTls::KERBEROS_LEVEL,
                 SourceKind::ActiveDirectory => 1,
                 SourceKind::OpenDirectory | SourceKind::Ldap => 4,
                 SourceKind::Scim => 16,

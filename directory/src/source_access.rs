@@ -17,6 +17,14 @@ pub struct SourceAccess {
     /// Since when the entry cannot be found, while its removal is not confirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missing_since: Option<Timestamp>,
+    /// Whether the bind account may not read whether the user is disabled.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_state_unreadable: bool,
+}
+
+impl SourceAccess {
+    /// The cluster level from which it is stored.
+    pub const LEVEL: u32 = 68;
 }
 
 /// When a password was set, by the source's clock.

@@ -2,17 +2,19 @@
 //! created. The machine account is created afterwards, because its password is stored in the
 //! replicated directory.
 
+use posthouse_api_types::SourcePreview;
 use posthouse_auth::membership::{JoinReport, JoinRequest, Membership, services};
-use posthouse_directory::{Actor, SourceTls};
+use posthouse_directory::{Actor, DomainId, SourceSpec, SourceTls, name, new_id};
 use posthouse_sources::join::{
     self, AccountSpec, CertificateInfo, DirectoryCredentials, DomainProbe, JoinError, JoinScope,
     JoinTarget, Preflight,
 };
-use posthouse_sources::{SourceError, SourceOptions, SyncPreview, preview};
+use posthouse_sources::{NewDomain, SourceError, SourceOptions, preview};
 use zeroize::Zeroizing;
 
 use crate::{
     Answers, DirectoryAnswers, DirectoryJoinAnswers, DirectoryTls, InvalidAnswer, NodeState,
+    Password, apply::source_spec_without_secret,
 };
 
 /// Builds the connection parameters of the directory.
@@ -62,14 +64,7 @@ impl From<JoinError> for DirectoryJoinError {
 }
 
 /// Checks that the directory in the answers has a trusted certificate and, if a join is requested,
-/// that it can be joined. It creates nothing.
-///
-/// # Errors
-/// Returns the first problem found.
-pub async fn probe_directory(answers: &Answers) -> Result<(), DirectoryJoinError> {
-    check_directory(answers).await.map(drop)
-}
-
+/// that it can be joined.
 async fn check_directory(answers: &Answers) -> Result<Option<PreparedJoin>, DirectoryJoinError> {
     let mut problems = answers.problems().into_iter();
     let invalid = problems.find(|problem| problem.field.starts_with("directory"));
@@ -85,22 +80,60 @@ async fn check_directory(answers: &Answers) -> Result<Option<PreparedJoin>, Dire
     }
 }
 
-/// What a join would do.
-pub(crate) struct JoinPreview {
-    pub(crate) is_sealed: bool,
+/// What the directory in the answers would provide.
+pub struct DirectoryPreview {
+    /// Whether the connection would use Kerberos sealing instead of TLS.
+    pub is_sealed: bool,
     /// The accounts that would be synchronised, or why they cannot be shown. That does not prevent
-    /// the join: a large domain may merely take too long to read.
-    pub(crate) accounts: Result<SyncPreview, SourceError>,
+    /// a join: a large domain may merely take too long to read.
+    pub accounts: Result<SourcePreview, SourceError>,
 }
 
-/// Works like [`probe_directory`], and also reads the accounts if a join is requested.
-pub(crate) async fn preview_join(
+/// Checks the directory in the answers and reads its accounts. It creates nothing, and never sends a
+/// password to an untrusted server. Returns `None` if the answers have no directory.
+///
+/// # Errors
+/// Returns the first problem found.
+pub async fn preview_directory(
     answers: &Answers,
-) -> Result<Option<JoinPreview>, DirectoryJoinError> {
-    let Some(join) = check_directory(answers).await? else { return Ok(None) };
-    let (options, password) = (SourceOptions::default(), join.credentials.password.expose());
-    let accounts = preview(&join.checked.source, &options, &answers.domain, password).await;
-    Ok(Some(JoinPreview { is_sealed: join.target.tls == SourceTls::Kerberos, accounts }))
+) -> Result<Option<DirectoryPreview>, DirectoryJoinError> {
+    let Some(directory) = &answers.directory else { return Ok(None) };
+    let (is_sealed, accounts) = match check_directory(answers).await? {
+        Some(join) => {
+            let accounts = read_accounts(answers, &join.checked.source, &join.credentials.password);
+            (join.target.tls == SourceTls::Kerberos, accounts.await)
+        }
+        None => {
+            let accounts = preview_as_bind_account(answers, directory).await?;
+            (directory.tls == DirectoryTls::Kerberos, Ok(accounts))
+        }
+    };
+    Ok(Some(DirectoryPreview { is_sealed, accounts }))
+}
+
+/// Reads the accounts of a directory that is not joined with a machine account.
+pub(crate) async fn preview_as_bind_account(
+    answers: &Answers,
+    directory: &DirectoryAnswers,
+) -> Result<SourcePreview, DirectoryJoinError> {
+    let spec = source_spec_without_secret(directory, DomainId(new_id()));
+    read_accounts(answers, &spec, &directory.bind_password).await.map_err(|error| {
+        let (message, remedy) = (error.to_string(), error.remedy().to_owned());
+        DirectoryJoinError { message, remedy, field: String::new(), certificate: None }
+    })
+}
+
+async fn read_accounts(
+    answers: &Answers,
+    spec: &SourceSpec,
+    password: &Password,
+) -> Result<SourcePreview, SourceError> {
+    let users = answers.users.iter().chain([&answers.administrator]).map(|user| &user.name);
+    let groups = answers.groups.iter().map(|group| &group.name);
+    let names = users.chain(groups).chain(answers.aliases.iter().map(|alias| &alias.name));
+    let local_names = names.filter_map(|name| name::local(name)).collect();
+    let domain = NewDomain { name: answers.domain.to_ascii_lowercase(), local_names };
+    preview(spec, &SourceOptions::default(), domain, password.expose()).await.map(Into::into)
 }
 
 /// Returns the connection parameters of the directory. If no trusted CA issued its certificate, the

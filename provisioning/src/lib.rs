@@ -27,7 +27,7 @@ pub use apply::{
     source_spec,
 };
 pub use check::{CheckOutcome, PreflightCheck, PreflightChecker};
-pub use directory::{DirectoryJoinError, probe_directory};
+pub use directory::{DirectoryJoinError, DirectoryPreview, preview_directory};
 pub use join::{ClusterJoiner, JoinOutcome, join};
 pub use password::Password;
 pub use posthouse_jobs::NodeState;

@@ -53,9 +53,9 @@ pub enum SetupAbortedError {
     Io(#[from] io::Error),
 }
 
-/// A callback that checks whether the directory in the answers can be joined; see
-/// [`crate::probe_directory`].
-pub type DirectoryProbe<'a> = &'a dyn Fn(&Answers) -> Result<(), DirectoryJoinError>;
+/// A callback that checks the directory in the answers, and returns the lines of its preview; see
+/// [`crate::preview_directory`].
+pub type DirectoryProbe<'a> = &'a dyn Fn(&Answers) -> Result<Vec<String>, DirectoryJoinError>;
 
 /// Prompts for all answers. `machine` is the system's host name.
 pub fn prompt_answers(
@@ -98,7 +98,7 @@ fn prompt_new_domain(
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
     answers.block_lists = prompt_block_lists(console)?;
-    answers.directory = directory::prompt_directory(console, &answers.host, probe_directory)?;
+    answers.directory = directory::prompt_directory(console, &answers, probe_directory)?;
     console.print_line("")?;
     console.print_line(&format!("Host name      {}", answers.host))?;
     console.print_line(&format!("Mail domain    {}", answers.domain))?;

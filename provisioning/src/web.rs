@@ -21,8 +21,8 @@ use tokio::sync::watch;
 
 use crate::{
     ApplyError, ClusterJoiner, DirectoryJoinError, NodeOpener, PreflightChecker,
-    apply::source_spec_without_secret, apply_with_progress, directory::preview_join, join,
-    parse_invite_code,
+    apply_with_progress, directory::preview_as_bind_account, join, parse_invite_code,
+    preview_directory,
 };
 pub use restorer::{RestoreProgress, Restorer};
 use session::{LoginResult, SetupSession};
@@ -271,22 +271,9 @@ async fn test_directory(
     Json(request): Json<DirectoryRequest>,
 ) -> Result<Response, SetupApiError> {
     authorise(&setup, &headers)?;
-    let mail_domain = request.mail_domain.clone();
-    let answers = request.into_answers();
-    let spec = source_spec_without_secret(
-        &answers,
-        posthouse_directory::DomainId(posthouse_directory::new_id()),
-    );
-    let options = posthouse_sources::SourceOptions::default();
-    let password = answers.bind_password.expose();
-    match posthouse_sources::preview(&spec, &options, &mail_domain, password).await {
-        Ok(preview) => Ok(Json(posthouse_api_types::SourcePreview::from(preview)).into_response()),
-        Err(error) => {
-            let (message, remedy) = (error.to_string(), error.remedy());
-            let status = StatusCode::UNPROCESSABLE_ENTITY;
-            Err(SetupApiError::new(status, "directory", &message, remedy))
-        }
-    }
+    let (answers, directory) = request.into_preview_answers();
+    let preview = preview_as_bind_account(&answers, &directory).await;
+    Ok(Json(preview.map_err(|cause| directory_error(&cause))?).into_response())
 }
 
 async fn apply_answers(
@@ -329,7 +316,7 @@ async fn probe_directory_join(
     Json(request): Json<ProbeRequest>,
 ) -> Result<Json<ProbeResponse>, SetupApiError> {
     authorise(&setup, &headers)?;
-    match preview_join(&request.into_answers()).await {
+    match preview_directory(&request.into_answers()).await {
         Ok(preview) => Ok(Json(ProbeResponse::ready(preview))),
         Err(DirectoryJoinError { certificate: Some(presented), .. }) => {
             Ok(Json(ProbeResponse::untrusted_certificate(*presented)))

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, AccountId, Document};
+use posthouse_directory::{Account, AccountId, Actor, Change, Document};
 use uuid::Uuid;
 
 use crate::{
     AuthError, Authenticator, Identity, LoginOrigin, Mechanism, Passkey, PasskeyAssertion,
-    PasskeyRegistration, verify::passkey::rejected,
+    PasskeyRegistration, sasl::password, verify::passkey::rejected,
 };
 
 const CHALLENGE_PURPOSE: &str = "passkey challenge";
@@ -51,7 +51,8 @@ impl Authenticator {
         registration: PasskeyRegistration,
     ) -> Result<Passkey, AuthError> {
         let challenge = registration.response.challenge("webauthn.create", host)?;
-        let passkey = Passkey::new(name, host, registration, self.inner.now())?;
+        let mut passkey = Passkey::new(name, host, registration, self.inner.now())?;
+        passkey.password_generation = self.inner.password_generation(account);
         self.consume_challenge(&challenge, Some(account)).await?;
         Ok(passkey)
     }
@@ -85,9 +86,39 @@ impl Authenticator {
         // The signature is checked first, so that only the owner can cause a replicated write.
         passkey.verify(assertion)?;
         self.consume_challenge(&challenge, None).await?;
+        if self.inner.is_outdated(account.id, passkey.password_generation) {
+            self.renew_passkey(&account, (id, passkey), &assertion.password).await?;
+        }
         let mut identity =
             self.inner.admission.admit_federated(account, Mechanism::Passkey, origin, true)?;
         identity.grant.passkey = Some(id);
         Ok(identity)
+    }
+
+    /// Keeps an outdated passkey for a user who knows the new password. It is not simply ended like
+    /// an app password, because it may be the user's only second factor.
+    async fn renew_passkey(
+        &self,
+        account: &Arc<Account>,
+        (id, mut passkey): (Uuid, Passkey),
+        password: &str,
+    ) -> Result<(), AuthError> {
+        if password.is_empty() {
+            return Err(AuthError::OutdatedCredential);
+        }
+        password::confirm(&self.inner, account, password).await?;
+        let (directory, key) = (&self.inner.directory, (account.id.0, id));
+        // It may have been removed while the directory was verifying the password.
+        if !matches!(directory.get::<Passkey>(key), Ok(Some(_))) {
+            return Err(rejected("it is not registered"));
+        }
+        passkey.password_generation = self.inner.password_generation(account.id);
+        if directory.is_writable()
+            && let Err(error) =
+                directory.change(Actor::Account(account.id), Change::put(key, &passkey)).await
+        {
+            tracing::warn!(target: "warning", %error, "cannot renew a passkey");
+        }
+        Ok(())
     }
 }

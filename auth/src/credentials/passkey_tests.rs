@@ -51,7 +51,12 @@ impl Ceremony {
         let client_hash = digest(&SHA256, &response.client_data);
         let signature = key.sign(&[&response.authenticator_data, client_hash.as_ref()].concat());
         let user_handle = account.0.as_bytes().to_vec();
-        PasskeyAssertion { response, user_handle, signature: signature.unwrap() }
+        PasskeyAssertion {
+            response,
+            user_handle,
+            signature: signature.unwrap(),
+            password: String::new().into(),
+        }
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) enum FailureCause {
     PasswordExpired,
     PasswordReported,
     OutdatedTicket,
+    OutdatedCredential,
     LockedOut,
     NotOffered,
     NtlmOnly,
@@ -84,6 +85,7 @@ impl FailureCause {
         Self::PasswordExpired,
         Self::PasswordReported,
         Self::OutdatedTicket,
+        Self::OutdatedCredential,
         Self::LockedOut,
         Self::NotOffered,
         Self::NtlmOnly,
@@ -162,7 +164,8 @@ impl FailureCause {
             Self::UnknownUser => (
                 "No user has this name.",
                 "Check the spelling. A name that exists in several domains, none of them the \
-                 primary one, needs its domain. If the user is new, check the last synchronisation of the directory connection.",
+                 primary one, needs its domain. For a directory user, check the search base, the \
+                 filter and the last synchronisation of the connection.",
             ),
             Self::NotMapped => (
                 "The ticket is valid, but its principal does not match any user.",
@@ -182,7 +185,8 @@ impl FailureCause {
             ),
             Self::Disabled => (
                 "The account is disabled.",
-                "Enable the account where it was disabled: in Posthouse or in the directory. The \
+                "Enable the account where it was disabled: in Posthouse or in the directory. \
+                 Some KDCs report a locked account in the same way; unlock it in the directory. The \
                  account of a shared mailbox stays disabled; users open it with their own \
                  credentials.",
             ),
@@ -205,6 +209,12 @@ impl FailureCause {
             Self::OutdatedTicket => (
                 "The ticket was obtained before the user's password was changed.",
                 "Have the user lock the computer and unlock it with the new password, or run kinit.",
+            ),
+            Self::OutdatedCredential => (
+                "The app password, passkey or registered certificate is older than the user's \
+                 password in the directory.",
+                "Have the user create a new app password, register the certificate again, or enter \
+                 the new password when using the passkey.",
             ),
             Self::LockedOut => (
                 "There were too many failed sign-in attempts.",
@@ -499,6 +509,7 @@ impl FailureCause {
             AuthError::PasswordExpired => Self::PasswordExpired,
             AuthError::PasswordReported => Self::PasswordReported,
             AuthError::OutdatedTicket => Self::OutdatedTicket,
+            AuthError::OutdatedCredential => Self::OutdatedCredential,
             AuthError::LockedOut(_) => Self::LockedOut,
             AuthError::NotAvailable(what) if what == "NTLM" => Self::NtlmOnly,
             AuthError::NotAvailable(_) => Self::NotOffered,

@@ -88,6 +88,7 @@ fn every_error_has_description_and_remedy() {
         AuthError::PasswordExpired,
         AuthError::PasswordReported,
         AuthError::OutdatedTicket,
+        AuthError::OutdatedCredential,
         AuthError::LockedOut(text()),
         AuthError::NotAvailable(text()),
         AuthError::Malformed(text()),

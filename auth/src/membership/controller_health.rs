@@ -10,6 +10,10 @@ use super::{CheckStatus, MachineAccount, Membership, findings::Findings};
 /// The time after which a rotation that is still pending counts as failed, in milliseconds.
 const ROTATION_GRACE_MILLIS: u64 = 30_000;
 
+pub(super) const READ_ONLY_REMEDY: &str = "Restore the connection to a writable domain controller. \
+    Without one, a read-only controller serves only the members of the Allowed RODC Password \
+    Replication Group, so add the machine account and the site's users to it.";
+
 /// Exports the state of the controllers as this node sees them, and notices when it changes.
 #[derive(Default)]
 pub struct ControllerMonitor {
@@ -98,8 +102,7 @@ fn report_controllers(kind: SourceKind, statuses: &[ControllerStatus], findings:
     let is_read_only = !working.is_empty() && working.iter().all(|state| state.is_read_only);
     if kind == SourceKind::ActiveDirectory && is_read_only && working.len() < statuses.len() {
         let detail = "only read-only domain controllers are usable, so no password can be changed";
-        let remedy = "Restore the connection to a writable domain controller.";
-        findings.add("controllers", CheckStatus::Warning, detail.to_owned(), remedy);
+        findings.add("controllers", CheckStatus::Warning, detail.to_owned(), READ_ONLY_REMEDY);
     }
 }
 

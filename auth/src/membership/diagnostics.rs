@@ -4,12 +4,13 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{SourceKind, SourceSpec, SourceTls, key};
 use posthouse_sources::{
-    BindMethod, SourceOptions, Watermark,
-    join::{self, AES_ONLY, AccountState, DomainProbe, JoinTarget, MAX_SKEW, Machine},
+    BindMethod, SourceError, SourceOptions, Watermark,
+    join::{self, AES_ONLY, AccountState, DomainProbe, JoinError, JoinTarget, MAX_SKEW, Machine},
 };
 
 use super::{
     MachineAccount, Membership,
+    controller_health::READ_ONLY_REMEDY,
     findings::{CheckStatus, DoctorFinding, Findings},
     services, trust,
 };
@@ -258,6 +259,8 @@ impl Membership {
             Err(error) => {
                 let remedy = "If the machine account was reset or deleted, join again with \
                      --replace. Otherwise, check the clocks and port 88 on the domain controllers.";
+                let is_outage = matches!(error, JoinError::Source(SourceError::Unreachable { .. }));
+                let remedy = if is_outage { READ_ONLY_REMEDY } else { remedy };
                 findings.add("account", CheckStatus::Failed, error.to_string(), remedy);
                 return;
             }

@@ -127,6 +127,12 @@ impl Membership {
     /// # Errors
     /// See [`MembershipError`].
     pub async fn preflight(&self, request: &JoinRequest) -> Result<Preflight, MembershipError> {
+        if request.target.tls == SourceTls::Kerberos
+            && !self.directory.supports_level(SourceTls::KERBEROS_LEVEL)
+        {
+            let text = "Kerberos sealing is available when all nodes have been updated";
+            return Err(MembershipError::WriteFailed(text.to_owned()));
+        }
         let (wanted, mail_domain) =
             (self.account_spec(request)?, self.mail_domain(request.mail_domain)?);
         let existing = self.source_of_domain(&request.target.domain);

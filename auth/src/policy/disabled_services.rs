@@ -69,8 +69,8 @@ pub(super) fn check_mailbox(
 ) -> Result<(), AuthError> {
     let attributes = || directory.get::<SourceAttributes>(user).ok().flatten();
     let is_refused = !matches!(service, Service::Http | Service::Ldap)
-        && attributes().is_some_and(|attributes| attributes.without_mailbox)
-        && directory.account(user).is_some_and(|account| account.addresses.is_empty());
+        && directory.account(user).is_some_and(|account| account.addresses.is_empty())
+        && attributes().is_some_and(|attributes| attributes.without_mailbox);
     if is_refused {
         return Err(AuthError::ProtocolDisabled(service.title().to_owned()));
     }

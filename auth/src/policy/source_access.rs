@@ -1,8 +1,9 @@
 //! Applies what an external directory reports about a mapped user: a new password, or an entry
 //! that is missing. It also keeps a stolen password out while Active Directory still accepts it.
 //!
-//! A new password ends what the old one has given: sessions, cached verifiers and Kerberos tickets.
-//! App passwords, passkeys and certificates do not depend on it, as with a local password.
+//! A new password ends whatever the old one could have given: sessions, cached verifiers, Kerberos
+//! tickets, and the credentials that have a [`PasswordGeneration`]. A directory does not tell a reset
+//! after a theft from a routine change.
 
 #[cfg(test)]
 mod tests;
@@ -11,23 +12,24 @@ use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, PasswordSet, SourceAccess, SourceKind,
+    AccountId, Actor, Change, ChangeError, PasswordSet, PasswordVerifier, SourceAccess,
     SourcePassword,
 };
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
 use crate::{
     AuthError, Authenticator, CredentialId, Mechanism, SessionEndReason,
-    auth_state::AuthState,
     context::AuthContext,
-    credential::{fixed, put_credential},
+    credential::{PasswordGeneration, fixed, put_credential},
     grant::SessionGrant,
-    verify::password::{VerifyError, account_source, by_kerberos, text::Password},
 };
 
 /// Why a user is refused whose entry cannot be found.
 const MISSING: &str = "it is missing from the directory, and its removal is not confirmed yet";
+/// Why a user is refused whose entry does not show whether it is disabled.
+const UNREADABLE: &str = "its state in the directory cannot be read";
+/// How long such a user's session lasts, which is the default lifetime of a Kerberos ticket.
+const UNCHECKED_SESSION: Duration = Duration::from_hours(10);
 /// The ephemeral space of the users who have changed their password here within the grace period.
 const OWN_CHANGE_SPACE: &str = "own-password-change";
 /// How far a domain controller's clock may be ahead, which is the limit of Kerberos.
@@ -35,8 +37,6 @@ const MAX_CLOCK_SKEW: Duration = Duration::from_mins(5);
 /// How long after a report every change counts as its remedy, because a reset is often followed by
 /// the user's own change.
 const REMEDY_PERIOD: Duration = Duration::from_hours(24);
-/// How long a login waits for a KDC to tell the new password from the previous one.
-const KDC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The record that a mapped user's password was reported as stolen.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -46,9 +46,16 @@ pub struct ReportedPassword {
     at: Timestamp,
 }
 
+/// The last password that Open Directory has accepted. It never authenticates a user.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ObservedPassword {
+    pub(crate) verifier: PasswordVerifier,
+    pub(crate) password: SourcePassword,
+}
+
 /// What a stolen password is still good for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum StolenPassword {
+pub(crate) enum StolenPassword {
     /// It has not been replaced.
     Current,
     /// It has been replaced, but a domain controller may still accept it.
@@ -62,12 +69,47 @@ impl AuthContext {
         let pending = self.blocks.new_password(account);
         let stored = self.directory.source_access(account);
         let password = pending.into_iter().chain(stored.password).max_by_key(|one| one.changes);
-        SourceAccess { password, ..stored }
+        let observed =
+            || Some(self.credential::<ObservedPassword>(account, fixed::OBSERVED)?.password);
+        SourceAccess { password: password.or_else(observed), ..stored }
     }
 
     /// Returns how often the user's password has changed in the source.
     pub(crate) fn password_changes(&self, account: AccountId) -> u64 {
         self.source_access(account).password.map_or(0, |password| password.changes)
+    }
+
+    pub(crate) fn password_generation(&self, account: AccountId) -> PasswordGeneration {
+        PasswordGeneration(self.password_changes(account))
+    }
+
+    /// Returns whether the password has changed since a credential was created.
+    pub(crate) fn is_outdated(&self, account: AccountId, created: PasswordGeneration) -> bool {
+        self.outdated_since(account, created).is_some()
+    }
+
+    /// Returns the time to show as the end of an outdated credential.
+    pub(crate) fn outdated_since(
+        &self,
+        account: AccountId,
+        created: PasswordGeneration,
+    ) -> Option<Timestamp> {
+        let password = self.source_access(account).password?;
+        (created.0 < password.changes).then(|| password.noticed.unwrap_or_default())
+    }
+
+    /// Returns when a login must be repeated, because the sync could not end its session in time.
+    pub(crate) fn valid_until(
+        &self,
+        account: AccountId,
+        mechanism: Mechanism,
+    ) -> Option<Timestamp> {
+        let (access, now) = (self.source_access(account), self.now());
+        // NTLM may have used the previous password, and clients repeat it without asking the user.
+        let grace_end = access.password.and_then(|password| password.noticed);
+        let grace_end = grace_end.map(|noticed| noticed.after(SourcePassword::GRACE_PERIOD));
+        let grace_end = grace_end.filter(|end| mechanism == Mechanism::Ntlm && now < *end);
+        grace_end.or(access.is_state_unreadable.then(|| now.after(UNCHECKED_SESSION)))
     }
 
     /// Returns the change that starts the grace period before the sync reports the new password.
@@ -81,13 +123,13 @@ impl AuthContext {
         }
     }
 
-    fn has_new_password(&self, account: AccountId) -> bool {
+    pub(crate) fn has_new_password(&self, account: AccountId) -> bool {
         let known = self.source_access(account).password;
         known.is_some_and(|known| known.is_in_grace_period(self.now()))
             || self.directory.ephemeral(OWN_CHANGE_SPACE, account.0.as_bytes()).is_some()
     }
 
-    fn stolen_password(&self, account: AccountId) -> Option<StolenPassword> {
+    pub(crate) fn stolen_password(&self, account: AccountId) -> Option<StolenPassword> {
         let password = self.source_access(account).password?;
         let report: ReportedPassword = match self.try_credential(account, fixed::REPORTED) {
             Ok(report) => report?,
@@ -102,11 +144,17 @@ impl AuthContext {
             .then_some(StolenPassword::InGracePeriod)
     }
 
-    /// Refuses a user whose entry is missing.
-    pub(crate) fn check_not_missing(&self, account: AccountId) -> Result<(), AuthError> {
-        match self.source_access(account).missing_since {
-            Some(_) => Err(AuthError::Disabled(MISSING.to_owned())),
-            None => Ok(()),
+    /// Refuses a credential that the directory does not check, unless the user is known to be enabled
+    /// there.
+    pub(crate) fn check_known_enabled(&self, account: AccountId) -> Result<(), AuthError> {
+        match self.source_access(account) {
+            SourceAccess { missing_since: Some(_), .. } => {
+                Err(AuthError::Disabled(MISSING.to_owned()))
+            }
+            SourceAccess { is_state_unreadable: true, .. } => {
+                Err(AuthError::Disabled(UNREADABLE.to_owned()))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -117,13 +165,13 @@ impl AuthContext {
         mechanism: Mechanism,
         credential: Option<CredentialId>,
     ) -> Result<(), AuthError> {
-        // The directory has just accepted such a login, so the entry still exists.
         let by_password = credential.is_none() && mechanism.is_password_based();
-        if !by_password {
-            self.check_not_missing(account)?;
-        }
         let by_ticket =
             matches!(mechanism, Mechanism::Gssapi | Mechanism::GssSpnego | Mechanism::Negotiate);
+        // The directory has just accepted a password. A ticket can be older than the entry's removal.
+        if !(by_password || (by_ticket && self.source_access(account).missing_since.is_none())) {
+            self.check_known_enabled(account)?;
+        }
         match self.stolen_password(account) {
             Some(StolenPassword::Current) if by_password || by_ticket => {
                 Err(AuthError::PasswordReported)
@@ -152,9 +200,13 @@ impl AuthContext {
 
     /// Checks a session against what the source has reported since the login.
     pub(crate) fn check_source_grant(&self, grant: &SessionGrant) -> Result<(), SessionEndReason> {
-        let SourceAccess { password, missing_since } = self.source_access(grant.account);
+        let SourceAccess { password, missing_since, is_state_unreadable } =
+            self.source_access(grant.account);
         if missing_since.is_some() && missing_since != grant.missing_since {
             return Err(SessionEndReason::Disabled(MISSING.to_owned()));
+        }
+        if grant.valid_until.map_or(is_state_unreadable, |end| end <= self.now()) {
+            return Err(SessionEndReason::Unconfirmed);
         }
         let Some(password) = password else { return Ok(()) };
         let is_own_change = |at: Timestamp| {
@@ -170,55 +222,6 @@ impl AuthContext {
     }
 }
 
-impl AuthState {
-    /// Refuses the previous password, which Active Directory accepts in a bind for an hour after a
-    /// change. Its KDC never does.
-    pub(crate) async fn check_password_is_current(
-        &self,
-        account: &Account,
-        password: &Password,
-    ) -> Result<(), VerifyError> {
-        let has_grace_period = self.has_new_password(account.id)
-            && account_source(self, account)
-                .is_some_and(|source| source.kind == SourceKind::ActiveDirectory);
-        if !has_grace_period {
-            return Ok(());
-        }
-        match self.ask_kdc(account, password).await {
-            Some(Ok(())) => Ok(()),
-            Some(Err(wrong @ VerifyError::Rejected(AuthError::WrongPassword))) => Err(wrong),
-            _ if self.stolen_password(account.id).is_some() => {
-                Err(VerifyError::Rejected(AuthError::PasswordReported))
-            }
-            // Without a KDC, a routine change must not lock the user out for an hour.
-            _ => Ok(()),
-        }
-    }
-
-    async fn ask_kdc(
-        &self,
-        account: &Account,
-        password: &Password,
-    ) -> Option<Result<(), VerifyError>> {
-        let (source, principal) =
-            (account_source(self, account)?, account.user()?.principals.first()?);
-        let (pool, deadline) = (&self.directories.controllers, Instant::now() + KDC_TIMEOUT);
-        let password = password.as_sent();
-        let Some(acceptor) = self.keytabs.acceptor() else {
-            return Some(
-                by_kerberos::check_password(pool, &source, principal, password, deadline).await,
-            );
-        };
-        let verified =
-            by_kerberos::verify_password(pool, &source, principal, password, acceptor, deadline);
-        // A KDC that has not replicated the change still accepts the previous password.
-        Some(verified.await.and_then(|client| {
-            let is_current = self.check_ticket_password(account.id, client.password_set);
-            is_current.map_err(|_| VerifyError::Rejected(AuthError::WrongPassword))
-        }))
-    }
-}
-
 impl Authenticator {
     /// Returns what the source has reported about a user, as this node enforces it.
     pub fn source_access(&self, account: AccountId) -> SourceAccess {
@@ -231,7 +234,7 @@ impl Authenticator {
     }
 
     /// Refuses a mapped user's current password from now on, and erases its cached verifier. Only
-    /// the latter happens if the source does not tell when a password is replaced.
+    /// the latter happens if a replacement of the password could not be noticed.
     pub async fn report_password(
         &self,
         actor: Actor,

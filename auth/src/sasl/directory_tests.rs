@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use ldap3_proto::LdapResultCode;
-use posthouse_directory::{Account, AccountKind, AccountOrigin, SourceId, SourceKind, key};
+use posthouse_directory::{
+    Account, AccountKind, AccountOrigin, Actor, SourceId, SourceKind, SourceSpec, key,
+};
 
 use crate::{
-    Authenticator, Service,
+    Authenticator, Identity, Service,
     fake::{MemoryDirectory, authenticator, mapped, origin},
     fake_ldap::{FakeEntry, FakeLdapServer},
 };
@@ -77,6 +79,37 @@ async fn hidden_key_is_confirmed_once_by_bind_account() {
     assert_eq!(fixture.login("anna", "right").await.as_deref(), Ok("anna"));
     assert_eq!(fixture.server.binds(), [ANNA]);
     assert_eq!(fixture.login("anna", "wrong").await, Err("wrong_password"));
+}
+
+#[tokio::test]
+async fn another_accepted_password_is_a_new_one_only_in_open_directory() {
+    for (kind, is_noticed) in [(SourceKind::OpenDirectory, true), (SourceKind::Ldap, false)] {
+        let fixture = Fixture::new(kind, vec![anna()]).await;
+        fixture.map("anna", uuid(ENTRY_UUID), ANNA, "anna@ad.example.test");
+        let (auth, from) = (&fixture.auth, origin(Service::Imap, true));
+        let login = |password| auth.verify_password("anna", password, &from);
+        let continues = |session: &Identity| auth.inner.validate_grant(&session.grant).is_ok();
+        let first = login("right").await.unwrap();
+        auth.inner.verifier_cache.invalidate(first.account.id).await;
+        assert!(continues(&login("right").await.unwrap()) && continues(&first), "{kind:?}");
+
+        auth.report_password(Actor::System("test".into()), first.account.id).await.unwrap();
+        assert_eq!(login("right").await.is_err(), is_noticed, "{kind:?}");
+        fixture.server.with(|state| state.entries[0].password = "changed".to_owned());
+        assert!(continues(&login("changed").await.unwrap()), "{kind:?}");
+        assert_eq!(continues(&first), !is_noticed, "{kind:?}");
+    }
+}
+
+#[tokio::test]
+async fn rejected_bind_account_is_not_tried_again_by_lookups() {
+    let fixture = Fixture::new(SourceKind::Ldap, vec![anna()]).await;
+    let mut spec = fixture.server.source(&fixture.auth, SourceKind::Ldap);
+    spec.bind_secret = fixture.auth.seal(SourceSpec::SECRET_CONTEXT, b"outdated");
+    for _ in 0..3 {
+        assert!(fixture.auth.inner.open_lookup(&spec).await.is_err());
+    }
+    assert_eq!(fixture.server.binds(), ["reader"]);
 }
 
 #[tokio::test]

@@ -34,7 +34,12 @@ async fn authenticate(
     let (account, id) =
         result.map_err(|_| CertificateLoginError { reason: AuthError::Busy, account: None })??;
     let failed = |reason| CertificateLoginError { reason, account: Some(account.clone()) };
-    inner.certificates.check_revocation(origin, &inner.kerberos_pool).await.map_err(failed)?;
+    let registered = id.map(|id| (account.id, id));
+    inner
+        .certificates
+        .check_revocation(origin, registered, &inner.kerberos_pool)
+        .await
+        .map_err(failed)?;
     let (authenticated, external) = (account.clone(), Mechanism::External);
     let identity = inner
         .admission

@@ -249,6 +249,10 @@ async fn verify_password(
                 fail_after_dummy_hash(inner, password, AuthError::NotAllowedHere(text)).await
             );
         }
+        AppPasswordMatch::Outdated => {
+            let reason = AuthError::OutdatedCredential;
+            return Err(fail_after_dummy_hash(inner, password, reason).await);
+        }
         AppPasswordMatch::Unknown => {
             return Err(fail_after_dummy_hash(inner, password, AuthError::WrongPassword).await);
         }
@@ -257,12 +261,26 @@ async fn verify_password(
     verify_account_password(inner, account, password, is_password_change).await
 }
 
+/// Verifies the password of a user who has already presented a passkey. It may have expired.
+pub(crate) async fn confirm(
+    inner: &Arc<AuthState>,
+    account: &Arc<Account>,
+    password: &str,
+) -> Result<(), AuthError> {
+    let queue = inner.attempt_queue("", Some(account)).ok_or(AuthError::Busy)?;
+    let _permit = queue.acquire().await.map_err(|_| AuthError::Busy)?;
+    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
+        return Err(AuthError::LockedOut("too many failures for this account".to_owned()));
+    }
+    verify_account_password(inner, account.clone(), &Password::new(password)?, true).await.map(drop)
+}
+
 /// Verifies the account's own password, either locally or with its external directory.
 async fn verify_account_password(
     inner: &Arc<AuthState>,
     account: Arc<Account>,
     password: &Password,
-    is_password_change: bool,
+    may_have_expired: bool,
 ) -> Result<VerifiedPassword, AuthError> {
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
@@ -280,10 +298,11 @@ async fn verify_account_password(
         (AccountOrigin::Mapped { .. }, AccountState::Enabled) => {
             match verify_upstream(inner, &account, password).await {
                 Ok(()) => {
+                    inner.observe_password(&account, password).await;
                     inner.verifier_cache.store(&account, password);
                     Ok((account, None))
                 }
-                Err(VerifyError::Rejected(AuthError::PasswordExpired)) if is_password_change => {
+                Err(VerifyError::Rejected(AuthError::PasswordExpired)) if may_have_expired => {
                     Ok((account, None))
                 }
                 // The cached verifier is used only if the directory gave no response.

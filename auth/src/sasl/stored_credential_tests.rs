@@ -210,10 +210,11 @@ async fn cached_verifier_ends_with_a_new_password_or_a_missing_entry() {
             noticed: None,
             replaced: None,
         }),
-        missing_since: None,
+        ..SourceAccess::default()
     };
     let outage = OutageFixture::new(SourceKind::ActiveDirectory, "").await;
-    let missing = SourceAccess { missing_since: Some(outage.auth.inner.now()), password: None };
+    let missing =
+        SourceAccess { missing_since: Some(outage.auth.inner.now()), ..SourceAccess::default() };
     for (access, expected) in [
         (password(0), Ok(())),
         (password(1), Err("directory_down")),

@@ -374,6 +374,7 @@ mod tests {
             password_changes: 0,
             own_password_change: None,
             missing_since: None,
+            valid_until: None,
         }
     }
 

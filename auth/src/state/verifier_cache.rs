@@ -54,7 +54,7 @@ impl VerifierCache {
 
     /// Returns the lifetime of this account's verifier, from its source's options or else the
     /// global setting. Zero disables caching.
-    fn ttl(&self, account: &Account) -> Duration {
+    pub(crate) fn ttl(&self, account: &Account) -> Duration {
         let options = account_source(&self.ctx, account);
         let options = options.and_then(|source| source_options(&self.ctx, &source).ok());
         // Caching is disabled if the source is missing or its options are unreadable.
@@ -64,6 +64,19 @@ impl VerifierCache {
         Duration::from_secs(hours.saturating_mul(3_600))
     }
 
+    fn tag(&self, account: AccountId, password: &Password) -> [u8; 16] {
+        let context = context(account, self.ctx.password_changes(account));
+        let mut tag = hmac::Context::with_key(&self.key);
+        [&context, "\n", password.as_sent()].iter().for_each(|part| tag.update(part.as_bytes()));
+        tag.sign().as_ref().first_chunk().copied().unwrap_or_default()
+    }
+
+    /// Returns whether this node has recently stored a verifier of this password.
+    pub(crate) fn is_fresh(&self, account: AccountId, password: &Password) -> bool {
+        let (tag, now) = (self.tag(account, password), self.ctx.now());
+        self.fresh.lock().get(&account).is_some_and(|(known, until)| *known == tag && *until > now)
+    }
+
     /// Stores, in the background, a verifier for a password that the directory has accepted.
     pub(crate) fn store(self: &Arc<Self>, account: &Arc<Account>, password: &Password) {
         let ttl = self.ttl(account);
@@ -71,22 +84,16 @@ impl VerifierCache {
             return;
         }
         let now = self.ctx.now();
+        if self.is_fresh(account.id, password) {
+            return;
+        }
         let context = context(account.id, self.ctx.password_changes(account.id));
-        let mut tag = hmac::Context::with_key(&self.key);
-        [&context, "\n", password.as_sent()].iter().for_each(|part| tag.update(part.as_bytes()));
-        let tag = tag.sign();
-        let mut short = [0; 16];
-        short.copy_from_slice(tag.as_ref().get(..16).unwrap_or(&[0; 16]));
         {
             let mut fresh = self.fresh.lock();
-            let known = fresh.get(&account.id);
-            if known.is_some_and(|(tag, until)| *tag == short && *until > now) {
-                return;
-            }
             if fresh.len() >= MAX_ENTRIES {
                 fresh.clear();
             }
-            fresh.insert(account.id, (short, now.after(ttl / 4)));
+            fresh.insert(account.id, (self.tag(account.id, password), now.after(ttl / 4)));
         }
         let (cached, id, password) = (self.clone(), account.id, password.clone());
         tokio::spawn(async move {
@@ -112,7 +119,7 @@ impl VerifierCache {
     /// verifier.
     pub(crate) async fn verify(&self, account: &Account, password: &Password) -> Option<bool> {
         let ttl = self.ttl(account);
-        if ttl.is_zero() || self.ctx.check_not_missing(account.id).is_err() {
+        if ttl.is_zero() || self.ctx.check_known_enabled(account.id).is_err() {
             return None;
         }
         let sealed = self.ctx.directory.ephemeral(SPACE, account.id.0.as_bytes())?;

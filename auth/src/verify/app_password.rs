@@ -18,7 +18,9 @@ use zeroize::Zeroizing;
 use crate::{
     Service,
     context::AuthContext,
-    credential::{CredentialId, credential_id, document_key, fixed, put_credential},
+    credential::{
+        CredentialId, PasswordGeneration, credential_id, document_key, fixed, put_credential,
+    },
     hourly_throttle::HourlyThrottle,
 };
 
@@ -64,6 +66,8 @@ pub struct StoredAppPassword {
     services: Vec<String>,
     #[serde(default)]
     created: u64,
+    #[serde(default, skip_serializing_if = "PasswordGeneration::is_first")]
+    password_generation: PasswordGeneration,
 }
 
 /// A type tag that distinguishes app passwords from other credentials.
@@ -106,6 +110,8 @@ pub(crate) enum AppPasswordMatch {
     Valid(CredentialId),
     /// The password is one of the account's app passwords, but for other services.
     OtherService,
+    /// The password was one of the account's app passwords until the account password changed.
+    Outdated,
     /// The password has the format of an app password but matches none of the account's.
     Unknown,
     /// The password does not have the format of an app password.
@@ -177,11 +183,12 @@ impl AuthContext {
         documents.into_iter().filter_map(read).collect()
     }
 
-    /// Returns the app passwords of an account, newest first.
+    /// Returns the valid app passwords of an account, newest first.
     pub(crate) fn app_passwords(&self, account: AccountId) -> Vec<AppPassword> {
         let mut list: Vec<_> = self
             .app_documents(account)
             .into_iter()
+            .filter(|(_, document)| !self.is_outdated(account, document.password_generation))
             .map(|(id, document)| AppPassword {
                 id,
                 name: document.name,
@@ -216,9 +223,9 @@ impl AuthContext {
                  activesync, ews or nntp",
             ));
         }
-        if self.app_documents(account).len() >= MAX_PER_ACCOUNT {
-            return Err(invalid("the account already has 50 app passwords; revoke one first"));
-        }
+        let mut changes = self
+            .make_room_for_app_password(account)
+            .ok_or_else(|| invalid("the account already has 50 app passwords; revoke one first"))?;
         let (id, text) = (CredentialId(Uuid::new_v4()), generate());
         let document = StoredAppPassword {
             kind: CredentialKind::AppPassword,
@@ -226,6 +233,7 @@ impl AuthContext {
             verifier: self.app_verifier(account, &text),
             services,
             created: self.now().0,
+            password_generation: self.password_generation(account),
         };
         let change = put_credential(account, id, Some(&document))
             .ok_or_else(|| invalid("cannot encode the app password as JSON"))?;
@@ -233,8 +241,22 @@ impl AuthContext {
             "created the app password {name:?} for {}",
             self.account_name(account)
         ));
-        self.directory.change(actor, Change::All(vec![change, audit_entry])).await?;
+        changes.extend([change, audit_entry]);
+        self.directory.change(actor, Change::All(changes)).await?;
         Ok((id, grouped(&text)))
+    }
+
+    /// Returns the changes that keep an account within its limit, or `None` if that is impossible.
+    /// Outdated app passwords stay until then, so that a client that still sends one causes no lockout.
+    fn make_room_for_app_password(&self, account: AccountId) -> Option<Vec<Change>> {
+        let all = self.app_documents(account);
+        if all.len() < MAX_PER_ACCOUNT {
+            return Some(Vec::new());
+        }
+        let outdated =
+            all.iter().filter(|(_, one)| self.is_outdated(account, one.password_generation));
+        let (oldest, _) = outdated.min_by_key(|(_, one)| one.created)?;
+        Some(vec![put_credential::<StoredAppPassword>(account, *oldest, None)?])
     }
 
     /// Revokes an app password on all nodes, which ends the sessions that were authenticated with
@@ -270,6 +292,9 @@ impl AuthContext {
         // hash of a guess.
         let found = all.into_iter().find(|(_, document)| document.verifier == verifier);
         let Some((id, document)) = found else { return AppPasswordMatch::Unknown };
+        if self.is_outdated(account, document.password_generation) {
+            return AppPasswordMatch::Outdated;
+        }
         let listed = (document.services.is_empty() && service != Service::Http)
             || document.services.iter().any(|word| word == service.keyword());
         if listed { AppPasswordMatch::Valid(id) } else { AppPasswordMatch::OtherService }

@@ -15,7 +15,7 @@ mod verify;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
-use posthouse_directory::{Account, key};
+use posthouse_directory::{Account, AccountId, key};
 
 pub(crate) use registry::is_certificate;
 use registry::{Fingerprint, FingerprintCache};
@@ -120,9 +120,13 @@ impl ClientCertificates {
         let (leaf, _) =
             chain.split().ok_or_else(none).map_err(CertificateLoginError::without_account)?;
         match self.find_registered(&Fingerprint::from_der(leaf)) {
-            Some((account, id)) => {
+            Some((account, id, stored)) => {
                 let failed =
                     |reason| CertificateLoginError { reason, account: Some(account.clone()) };
+                if self.outdated_since(account.id, &stored).is_some() {
+                    let by_ca = self.authenticate_by_ca(origin, leaf);
+                    return Ok((by_ca.map_err(|_| failed(AuthError::OutdatedCredential))?, None));
+                }
                 verify::check_validity_period(leaf, self.ctx.now()).map_err(failed)?;
                 Ok((account, Some(id)))
             }
@@ -139,6 +143,7 @@ impl ClientCertificates {
     pub(crate) async fn check_revocation(
         &self,
         origin: &LoginOrigin,
+        registered: Option<(AccountId, CredentialId)>,
         pool: &BlockingPool,
     ) -> Result<(), AuthError> {
         let cas = self.cas.read().verifier.clone();
@@ -149,7 +154,11 @@ impl ClientCertificates {
         // Users can register certificates that they made themselves. Their URLs are never fetched.
         let shared = issued.clone();
         let is_trusted = pool.run(move || shared.0.is_issuer_of(&shared.1, now)).await;
-        if !is_trusted.map_err(|_| AuthError::Busy)? {
+        let is_trusted = is_trusted.map_err(|_| AuthError::Busy)?;
+        if let Some((account, id)) = registered {
+            self.check_issuer_is_kept(account, id, is_trusted).await?;
+        }
+        if !is_trusted {
             return Ok(());
         }
         let mut problems = Vec::new();
@@ -187,14 +196,17 @@ impl ClientCertificates {
     }
 
     /// Returns the account and credential id if the certificate is registered.
-    fn find_registered(&self, fingerprint: &Fingerprint) -> Option<(Arc<Account>, CredentialId)> {
+    fn find_registered(
+        &self,
+        fingerprint: &Fingerprint,
+    ) -> Option<(Arc<Account>, CredentialId, RegisteredCertificate)> {
         let (account, id) = self.registry.find(&*self.ctx.directory, fingerprint)?;
         // The cache may be stale, so the current document is checked.
         let stored: RegisteredCertificate = self.ctx.credential(account, id)?;
         if !stored.has_fingerprint(fingerprint) {
             return None;
         }
-        Some((self.ctx.directory.account(account)?, id))
+        Some((self.ctx.directory.account(account)?, id, stored))
     }
 }
 

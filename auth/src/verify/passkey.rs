@@ -10,8 +10,9 @@ use ring::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use x509_parser::{prelude::FromDer, x509::SubjectPublicKeyInfo};
+use zeroize::Zeroizing;
 
-use crate::AuthError;
+use crate::{AuthError, credential::PasswordGeneration};
 
 /// The supported COSE algorithms in order of preference: ES256, EdDSA and RS256.
 pub const PASSKEY_ALGORITHMS: [i32; 3] = [-7, -8, -257];
@@ -31,6 +32,9 @@ pub struct Passkey {
     algorithm: i32,
     /// A SubjectPublicKeyInfo in DER.
     public_key: Vec<u8>,
+    /// It advances when the passkey is used together with a later password.
+    #[serde(default, skip_serializing_if = "PasswordGeneration::is_first")]
+    pub(crate) password_generation: PasswordGeneration,
 }
 
 impl Document for Passkey {
@@ -60,6 +64,9 @@ pub struct PasskeyAssertion {
     /// The id of the account, as the authenticator has stored it.
     pub user_handle: Vec<u8>,
     pub signature: Vec<u8>,
+    /// The account password, if the user has entered it. A passkey needs it once after each change
+    /// of the password in an external directory.
+    pub password: Zeroizing<String>,
 }
 
 #[derive(Deserialize)]
@@ -123,7 +130,16 @@ impl Passkey {
             return Err(rejected("its type of key is not supported"));
         }
         let (name, host) = (name.to_owned(), host.to_owned());
-        Ok(Self { name, host, credential_id, created, algorithm, public_key: der })
+        let password_generation = PasswordGeneration::default();
+        Ok(Self {
+            name,
+            host,
+            credential_id,
+            created,
+            algorithm,
+            public_key: der,
+            password_generation,
+        })
     }
 
     /// Verifies the signature. The signature counter is ignored, because synchronised passkeys do

@@ -6,6 +6,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::PasswordSet;
 
 use crate::{
+    SourceError,
     ad::{self, LdapEntry},
     attributes,
     options::{EffectiveOptions, Field, expiry, parse_generalized_time},
@@ -57,16 +58,12 @@ pub(crate) fn password_set(entry: &LdapEntry) -> Option<PasswordSet> {
 pub(crate) async fn look_up_users(
     reader: &mut SourceReader,
     missing: Vec<Vec<u8>>,
-    source: &str,
-) -> Lookups {
+) -> Result<Lookups, SourceError> {
     let keys: Vec<&[u8]> = missing.iter().map(Vec::as_slice).collect();
-    let mut found = reader.look_up(&keys).await.unwrap_or_else(|error| {
-        tracing::warn!(target: "warning", source, %error, "cannot look up the missing users");
-        FoundEntries::new()
-    });
+    let mut found = reader.look_up(&keys).await?;
     let with_result = |key: Vec<u8>| {
         let access = found.remove(&key).filter(|one| one.is_disabled || !one.is_state_unreadable);
         (key, access)
     };
-    missing.into_iter().map(with_result).collect()
+    Ok(missing.into_iter().map(with_result).collect())
 }

@@ -63,7 +63,8 @@ pub use kerberos::{ClientName, KDC_PORT, Ticket, TicketError};
 pub use locate::{Controller, controllers as locate_controllers};
 pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
 pub use preview::{
-    EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry, preview_in,
+    EntryPreview, NewDomain, PreviewRow, SyncPreview, check_account_states, preview, preview_entry,
+    preview_in,
 };
 pub use state_reader::{ReportedState, StateQuery, StateReader};
 pub use statistics::PreviewStatistic;

@@ -81,8 +81,12 @@ pub struct PlanConfig {
     /// [`MAX_REPLICATION_LAG`]. The current server may lack changes that were read before the
     /// switch.
     pub since_failover: Option<Duration>,
+    /// [`SyncPlan::unseen`] of the last listing since that switch, if there was one.
+    pub unseen: Option<HashSet<Vec<u8>>>,
     /// Whether the cluster level allows mail attributes to be stored.
     pub mail_attributes: bool,
+    /// Whether the cluster level allows [`SourceAccess`] to be stored.
+    pub stores_access: bool,
     pub now: Timestamp,
 }
 
@@ -155,6 +159,9 @@ pub struct WithheldRemovals {
 pub struct SyncPlan {
     /// The desired state of each new or changed account.
     pub changed: PackedList<Account>,
+    /// After a listing, the keys of the accounts that are kept because the server may not have
+    /// received them yet.
+    pub unseen: Option<HashSet<Vec<u8>>>,
     /// The ids of all accounts that were read.
     pub mapped: Vec<AccountId>,
     /// The ids of the new accounts.
@@ -255,10 +262,13 @@ impl PlanConfig {
 
     /// Returns the access of a user whose entry exists.
     fn access_after_read(&self, known: SourceAccess, set: Option<PasswordSet>) -> SourceAccess {
+        if !self.stores_access {
+            return known;
+        }
         let may_lag = self.since_failover.is_some();
         let read =
             set.map(|set| SourcePassword::after_read(known.password, set, self.now, may_lag));
-        SourceAccess { password: read.or(known.password), missing_since: None }
+        SourceAccess { password: read.or(known.password), missing_since: None, ..known }
     }
 
     /// Returns whether the server shows the account as it was before it was disabled, because the

@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Directory, Domain, SourceSpec,
-    SyncConflict, SyncDryRun, SyncOmissions, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Directory, Domain, DomainId,
+    SourceSpec, SyncConflict, SyncDryRun, SyncOmissions, User, new_id,
 };
 
 use crate::{
@@ -105,24 +105,54 @@ pub struct FieldPreview {
     pub values: Vec<String>,
 }
 
-/// Reads a source and shows what would be mapped into `mail_domain` of a cluster that has not been
-/// set up yet. It writes nothing.
+/// The mail domain that a setup will create.
+#[derive(Clone, Debug)]
+pub struct NewDomain {
+    pub name: String,
+    /// The names of its local accounts, with which the source's may conflict.
+    pub local_names: Vec<String>,
+}
+
+impl From<&str> for NewDomain {
+    fn from(name: &str) -> Self {
+        Self { name: name.to_owned(), local_names: Vec::new() }
+    }
+}
+
+impl NewDomain {
+    fn dry_run(self, id: DomainId) -> SyncDryRun {
+        let local_user = |name: String| Account {
+            id: AccountId(new_id()),
+            domain: id,
+            display_name: name.clone(),
+            name,
+            addresses: Vec::new(),
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
+            published: true,
+            description: String::new(),
+            kind: AccountKind::User(User::default()),
+            created: Timestamp(0),
+            changed: Timestamp(0),
+        };
+        let (name, aliases, description) = (self.name, Vec::new(), String::new());
+        let domain = Domain { id, name, aliases, primary: true, description };
+        SyncDryRun::in_new_domain(domain, self.local_names.into_iter().map(local_user).collect())
+    }
+}
+
+/// Reads a source and shows what would be mapped into a cluster that has not been set up yet. It
+/// writes nothing.
 pub async fn preview(
     spec: &SourceSpec,
     options: &SourceOptions,
-    mail_domain: &str,
+    domain: impl Into<NewDomain>,
     password: &str,
 ) -> Result<SyncPreview, SourceError> {
-    let options = validated(spec, options)?;
-    let dry_run = SyncDryRun::in_new_domain(Domain {
-        id: spec.domain,
-        name: mail_domain.to_owned(),
-        aliases: Vec::new(),
-        primary: true,
-        description: String::new(),
-    });
-    let accounts = ClusterAccounts::none(spec, &options, mail_domain);
-    with_timeout(spec, read_preview(spec, &options, (accounts, dry_run), password)).await
+    let (options, domain) = (validated(spec, options)?, domain.into());
+    let cluster =
+        (ClusterAccounts::none(spec, &options, &domain.name), domain.dry_run(spec.domain));
+    with_timeout(spec, read_preview(spec, &options, cluster, password)).await
 }
 
 /// Reads a source and shows what a sync would make of it, given the accounts and domains that
@@ -300,7 +330,9 @@ pub(crate) fn plan_preview(
         removals_confirmed: false,
         confirmed_at: None,
         since_failover: None,
+        unseen: None,
         mail_attributes: true,
+        stores_access: true,
         now: Timestamp(0),
     };
     let read = ReadResult { entries, is_full: true, ..ReadResult::default() };
@@ -334,10 +366,24 @@ async fn read_preview(
     omissions.dynamic_groups = completion::read_dynamic_groups(&mut reader).await?;
     if let SourceReader::ActiveDirectory(reader) = &mut reader {
         omissions.skipped_accounts.extend(reader.read_system_accounts().await?);
+        preview.warnings.extend(groups_outside_base(reader.read_groups_outside_base().await?));
     }
     preview.omissions = omissions.into_bounded();
     preview.add_accounts(spec, plan, &dry_run);
     Ok(preview)
+}
+
+fn groups_outside_base(mut addresses: Vec<String>) -> Option<String> {
+    addresses.sort();
+    let count = addresses.len();
+    addresses.truncate(MAX_VALUES);
+    (count > 0).then(|| {
+        format!(
+            "the search base leaves out groups that receive mail ({count}, such as {}); widen it, \
+             and select the users with a filter instead",
+            addresses.join(", ")
+        )
+    })
 }
 
 fn preview_row(account: &Account, mail_domain: &str, spec: &SourceSpec) -> PreviewRow {

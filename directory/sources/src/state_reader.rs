@@ -77,15 +77,16 @@ impl StateReader {
         let mut reader = SourceReader::open(spec, &options, password, preferred).await?;
         self.controller = Some(reader.controller().clone());
         reader.set_known_keys(ids.keys().map(|key| key.to_vec()).collect());
-        let mut found = Vec::new();
+        let (mut found, mut watermark) = (Vec::new(), self.watermark.clone());
         if query.changed
             && let Some(entries) = self.read_changes(&mut reader, spec).await?
         {
             found.extend(entries.mapped.drain().filter_map(|entry| user_access(&entry, &ids)));
             wanted.extend(missing_keys(&mut reader, unlisted).await?);
-            self.watermark = reader.watermark();
+            watermark = reader.watermark();
         }
-        let lookups = look_up_users(&mut reader, wanted, &spec.name).await.into_iter();
+        let lookups = look_up_users(&mut reader, wanted).await?.into_iter();
+        self.watermark = watermark;
         let absent = EntryAccess { is_disabled: true, ..EntryAccess::default() };
         found.extend(lookups.filter_map(|(key, access)| {
             Some((*ids.get(key.as_slice())?, access.unwrap_or(absent)))

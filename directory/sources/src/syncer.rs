@@ -97,6 +97,8 @@ struct SyncState {
     has_read_states: bool,
     /// When the sync first used a different server than before.
     failover_at: Option<Instant>,
+    /// See [`crate::plan::PlanConfig::unseen`].
+    unseen: Option<HashSet<Vec<u8>>>,
     ignored: listing::IgnoredEntries,
     indirect: indirect::IndirectState,
     /// The keys of the accounts whose mail attributes refer to unknown accounts.

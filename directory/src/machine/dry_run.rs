@@ -41,9 +41,10 @@ pub struct PredictedSync {
 }
 
 impl SyncDryRun {
-    /// Starts from a cluster that has nothing but this domain.
-    pub fn in_new_domain(domain: Domain) -> Self {
-        let (accounts, extra_addresses, problems) = Default::default();
+    /// Starts from a cluster that has nothing but this domain and these accounts.
+    pub fn in_new_domain(domain: Domain, accounts: Vec<Account>) -> Self {
+        let accounts = accounts.into_iter().map(|one| AccountEntry::new(one, &[])).collect();
+        let (extra_addresses, problems) = Default::default();
         Self { level: LEVEL, domains: vec![domain], accounts, extra_addresses, problems }
     }
 

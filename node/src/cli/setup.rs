@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
 use clap::Args;
-use posthouse_cli::say;
+use posthouse_cli::{say, source_preview_lines};
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{
-    Answers, PreflightCheck, PreflightChecker, apply_with_progress, probe_directory, terminal,
+    Answers, ApplyError, DirectoryAnswers, DirectoryJoinError, PreflightCheck, PreflightChecker,
+    apply_with_progress, preview_directory, terminal,
 };
 
 use crate::{
@@ -23,11 +24,15 @@ use crate::{
 Examples:
   posthouse setup --data /var/lib/posthouse
   posthouse setup --data /var/lib/posthouse --answers answers.toml
+  posthouse setup --answers answers.toml --dry-run
   posthouse setup --example                  print an example answers file")]
 pub(crate) struct SetupArguments {
     /// Read the answers from this file (TOML) instead of prompting for them.
     #[arg(long)]
     answers: Option<PathBuf>,
+    /// Validate the answers file and preview its directory, without changing anything.
+    #[arg(long, requires = "answers")]
+    dry_run: bool,
     /// Ports that the node will use; see `posthouse run --help`.
     #[arg(long, value_enum, default_value_t)]
     listen: PortProfile,
@@ -43,6 +48,9 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     if arguments.example {
         say!("{}", EXAMPLE.trim_end());
         return Ok(());
+    }
+    if let Some(file) = arguments.answers.as_deref().filter(|_| arguments.dry_run) {
+        return dry_run(&read_answers(file)?).await;
     }
     let mut config = NodeConfig::load(data)?;
     if !config.host.is_empty() {
@@ -85,7 +93,37 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     say!("{} is set up.", answers.host);
     print_outcome(&outcome);
     print_start_hint(&layout);
+    // Nobody reads the warnings of a script.
+    let joins = answers.directory.as_ref().is_some_and(DirectoryAnswers::creates_machine_account);
+    if joins && outcome.joined.is_none() && arguments.answers.is_some() {
+        bail!("the node is set up, but has not joined the Active Directory domain");
+    }
     Ok(())
+}
+
+async fn dry_run(answers: &Answers) -> Result<()> {
+    let problems = answers.problems();
+    if !problems.is_empty() {
+        return Err(ApplyError::Invalid(problems).into());
+    }
+    for line in preview_lines(answers).await? {
+        say!("{line}");
+    }
+    say!("The answers file is valid.");
+    Ok(())
+}
+
+/// Checks the directory in the answers, and describes what it would provide.
+async fn preview_lines(answers: &Answers) -> Result<Vec<String>, DirectoryJoinError> {
+    let Some(preview) = preview_directory(answers).await? else { return Ok(Vec::new()) };
+    let mut lines = match preview.accounts {
+        Ok(accounts) => source_preview_lines(&accounts),
+        Err(error) => vec![format!("The accounts cannot be shown: {error}")],
+    };
+    if preview.is_sealed {
+        lines.insert(0, "The connection is encrypted with Kerberos instead of TLS.".to_owned());
+    }
+    Ok(lines)
 }
 
 /// The data directory and the systemd unit of the Debian package.
@@ -114,7 +152,7 @@ async fn prompt_for_answers(
     let runtime = tokio::runtime::Handle::current();
     let prompting = tokio::task::spawn_blocking(move || {
         terminal::show_checks(&mut terminal::Terminal, &checks)?;
-        let probe_directory = |answers: &Answers| runtime.block_on(probe_directory(answers));
+        let probe_directory = |answers: &Answers| runtime.block_on(preview_lines(answers));
         terminal::prompt_answers(&mut terminal::Terminal, &host, &probe_directory)
     });
     Ok(prompting.await??)

@@ -45,6 +45,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<auth::stored::AppPassword>("/app password"),
             json::<auth::RegisteredCertificate>("/certificate"),
             json::<auth::stored::NtHash>("/nt hash"),
+            json::<auth::stored::ObservedPassword>("/observed password"),
             json::<auth::stored::PasswordRecord>("/password"),
             json::<auth::stored::ReportedPassword>("/reported password"),
             json::<auth::stored::ScramKeys>("/scram"),

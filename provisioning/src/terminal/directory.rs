@@ -13,7 +13,7 @@ const JOIN_LATER_HINT: &str =
 /// administrator skips it.
 pub(super) fn prompt_directory(
     console: &mut dyn Console,
-    host: &str,
+    answers: &Answers,
     probe: DirectoryProbe<'_>,
 ) -> Result<Option<DirectoryAnswers>, SetupAbortedError> {
     if !confirm(console, "Synchronise accounts from Active Directory?", false)? {
@@ -34,7 +34,9 @@ pub(super) fn prompt_directory(
             ..DirectoryAnswers::default()
         };
         prompt_credentials(console, &mut directory)?;
-        if let Some(ready) = probe_interactively(console, host, directory, probe)? {
+        prompt_scope(console, &mut directory)?;
+        let answers = Answers { directory: Some(directory), ..answers.clone() };
+        if let Some(ready) = probe_interactively(console, answers, probe)? {
             return Ok(Some(ready));
         }
         if !confirm(console, "Try again?", true)? {
@@ -70,19 +72,35 @@ fn prompt_credentials(
     Ok(())
 }
 
-/// Probes the directory, and asks the administrator to accept an untrusted certificate or the
-/// takeover of an existing account. Returns `None` if these answers do not work.
+/// Prompts for the part of the directory whose users get a mailbox.
+fn prompt_scope(
+    console: &mut dyn Console,
+    directory: &mut DirectoryAnswers,
+) -> Result<(), SetupAbortedError> {
+    let text = "Search base, such as OU=Staff,DC=ad,DC=example,DC=test (empty: the whole domain)";
+    directory.base = prompt_with_default(console, text, "")?;
+    let text = "LDAP filter for users, such as (mail=*) (empty: all users)";
+    directory.user_filter = prompt_with_default(console, text, "")?;
+    Ok(())
+}
+
+/// Probes the directory, and asks the administrator to accept an untrusted certificate, the takeover
+/// of an existing account, and the preview. Returns `None` if these answers are not to be used.
 fn probe_interactively(
     console: &mut dyn Console,
-    host: &str,
-    directory: DirectoryAnswers,
+    mut answers: Answers,
     probe: DirectoryProbe<'_>,
 ) -> Result<Option<DirectoryAnswers>, SetupAbortedError> {
-    let mut answers =
-        Answers { host: host.to_owned(), directory: Some(directory), ..Answers::default() };
     loop {
         console.print_line("Checking the directory ...")?;
-        let Err(error) = probe(&answers) else { return Ok(answers.directory) };
+        let error = match probe(&answers) {
+            Ok(preview) => {
+                preview.iter().try_for_each(|line| console.print_line(line))?;
+                let is_accepted = confirm(console, "Synchronise these accounts?", true)?;
+                return Ok(answers.directory.filter(|_| is_accepted));
+            }
+            Err(error) => error,
+        };
         let Some(directory) = &mut answers.directory else { return Ok(None) };
         if let Some(certificate) = error.certificate.as_ref().filter(|_| directory.ca.is_empty()) {
             if !confirm_certificate(console, certificate)? {

@@ -1,6 +1,7 @@
 use std::collections::VecDeque;
 
 use super::*;
+use crate::DirectoryAnswers;
 
 struct ScriptedConsole {
     answers: VecDeque<&'static str>,
@@ -127,8 +128,9 @@ fn directory_can_be_joined_or_only_read() {
     for (last, joins) in
         [(["", "", "admin-secret"], true), (["n", "reader", "reader-secret"], false)]
     {
-        let lines = [&["ad.example.test", "dc1.ad.example.test"][..], &last].concat();
-        let (answers, shown) = run_with(&with_directory(&lines), &|_| Ok(()));
+        let lines =
+            [&["ad.example.test", "dc1.ad.example.test"][..], &last, &["", "", ""]].concat();
+        let (answers, shown) = run_with(&with_directory(&lines), &|_| Ok(Vec::new()));
         let answers = answers.unwrap();
         assert_eq!(answers.problems(), [], "{shown}");
         assert!(!answers.block_lists, "the terms are not accepted by default");
@@ -138,6 +140,25 @@ fn directory_can_be_joined_or_only_read() {
         let user = directory.join.map(|join| join.user);
         assert_eq!(user.as_deref(), joins.then_some("Administrator"));
         assert!(!shown.contains("secret"), "{shown}");
+    }
+}
+
+#[test]
+fn scope_can_be_narrowed_after_the_preview() {
+    let probe = |answers: &Answers| {
+        let DirectoryAnswers { base, user_filter, .. } = answers.directory.as_ref().unwrap();
+        Ok(vec![format!(
+            "for {}@{}: [{base}] [{user_filter}]",
+            answers.administrator.name, answers.domain
+        )])
+    };
+    let whole = &["ad.example.test", "", "", "", "secret", "", "", "n", "y"][..];
+    let narrow = &["", "", "", "", "secret", "OU=Staff", "(mail=*)", "y"][..];
+    let (answers, shown) = run_with(&with_directory(&[whole, narrow].concat()), &probe);
+    let directory = answers.unwrap().directory.unwrap();
+    assert_eq!((directory.base.as_str(), directory.user_filter.as_str()), ("OU=Staff", "(mail=*)"));
+    for preview in ["for admin@example.test: [] []", "[OU=Staff] [(mail=*)]"] {
+        assert!(shown.contains(preview), "{shown}");
     }
 }
 
@@ -168,13 +189,13 @@ fn directory_is_probed_until_it_can_be_joined() {
         } else if !join.replace {
             Err(error("there is an account", "directory.join.computer"))
         } else {
-            Ok(())
+            Ok(Vec::new())
         }
     };
     // The first attempt has a wrong password. The second uses another user with the correct
     // password and takes over the account.
-    let first = ["ad.example.test", "", "", "", "wrong", "yes", ""];
-    let second = ["", "dc1, dc2", "", "joiner", "right", "y", "y"];
+    let first = &["ad.example.test", "", "", "", "wrong", "", "", "yes", ""][..];
+    let second = &["", "dc1, dc2", "", "joiner", "right", "", "", "y", "y", ""][..];
     let (answers, output) = run_with(&with_directory(&[first, second].concat()), &probe);
     let directory = answers.unwrap().directory.unwrap();
     assert_eq!((directory.domain.as_str(), directory.controllers.len()), ("ad.example.test", 2));
@@ -186,7 +207,7 @@ fn directory_is_probed_until_it_can_be_joined() {
     }
 
     // A certificate is accepted only after an explicit yes.
-    let declined = ["ad.example.test", "", "", "", "wrong", "", "n"];
+    let declined = ["ad.example.test", "", "", "", "wrong", "", "", "", "n"];
     let (answers, output) = run_with(&with_directory(&declined), &probe);
     assert!(answers.unwrap().directory.is_none());
     assert!(output.contains("posthouse directory join"), "{output}");

@@ -7,8 +7,8 @@ use posthouse_sources::join::CertificateInfo;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Answers, CheckOutcome, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind, DirectoryTls,
-    JoinOutcome, Password, PreflightCheck, SetupOutcome, UserAnswers, directory::JoinPreview,
+    Answers, CheckOutcome, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind, DirectoryPreview,
+    DirectoryTls, JoinOutcome, Password, PreflightCheck, SetupOutcome, UserAnswers,
     hostname::HostnameSuggestion,
 };
 
@@ -109,7 +109,10 @@ impl From<&PreflightCheck> for CheckResponse {
 pub(super) struct DirectoryRequest {
     /// The mail domain into which accounts would be mapped. It is used only for the preview.
     #[serde(default)]
-    pub(super) mail_domain: String,
+    mail_domain: String,
+    /// The name of the first administrator. It is used only for the preview.
+    #[serde(default)]
+    administrator: String,
     #[serde(default)]
     kind: DirectoryKind,
     directory_domain: String,
@@ -131,6 +134,17 @@ pub(super) struct DirectoryRequest {
 }
 
 impl DirectoryRequest {
+    /// Returns the answers on which a preview depends, apart from the directory's.
+    pub(super) fn into_preview_answers(self) -> (Answers, DirectoryAnswers) {
+        let name = self.administrator.trim().to_owned();
+        let answers = Answers {
+            domain: self.mail_domain.trim().to_ascii_lowercase(),
+            administrator: UserAnswers { name, ..UserAnswers::default() },
+            ..Answers::default()
+        };
+        (answers, self.into_answers())
+    }
+
     pub(super) fn into_answers(self) -> DirectoryAnswers {
         DirectoryAnswers {
             kind: self.kind,
@@ -165,12 +179,9 @@ pub(super) struct ProbeRequest {
 
 impl ProbeRequest {
     pub(super) fn into_answers(self) -> Answers {
-        Answers {
-            host: self.host.trim().to_ascii_lowercase(),
-            domain: self.directory.mail_domain.trim().to_ascii_lowercase(),
-            directory: Some(self.directory.into_answers()),
-            ..Answers::default()
-        }
+        let (answers, directory) = self.directory.into_preview_answers();
+        let host = self.host.trim().to_ascii_lowercase();
+        Answers { host, directory: Some(directory), ..answers }
     }
 }
 
@@ -195,11 +206,11 @@ pub(super) struct ProbeResponse {
 }
 
 impl ProbeResponse {
-    pub(super) fn ready(join: Option<JoinPreview>) -> Self {
+    pub(super) fn ready(join: Option<DirectoryPreview>) -> Self {
         let ready = Self { ready: true, ..Self::default() };
-        let Some(JoinPreview { is_sealed: sealed, accounts }) = join else { return ready };
+        let Some(DirectoryPreview { is_sealed: sealed, accounts }) = join else { return ready };
         match accounts {
-            Ok(preview) => Self { sealed, preview: Some(preview.into()), ..ready },
+            Ok(preview) => Self { sealed, preview: Some(preview), ..ready },
             Err(error) => Self { sealed, preview_problem: Some(error.to_string()), ..ready },
         }
     }

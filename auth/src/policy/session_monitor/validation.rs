@@ -29,6 +29,9 @@ pub enum SessionEndReason {
     /// The password was changed after the login.
     #[error("the password was changed")]
     PasswordChanged,
+    /// The external directory must confirm the user by another login.
+    #[error("the directory must confirm the user again")]
+    Unconfirmed,
     /// The app password or registered certificate used for the login was revoked.
     #[error("the app password was revoked")]
     CredentialRevoked,
@@ -65,6 +68,7 @@ impl SessionEndReason {
             Self::Expired => "the account has expired",
             Self::StaleConfiguration => "the server is temporarily unavailable, try again later",
             Self::PasswordChanged => "the password was changed, sign in again",
+            Self::Unconfirmed => "the session has expired, sign in again",
             Self::CredentialRevoked => "the app password was revoked",
             Self::SignedOut => "all sessions of the account were ended, sign in again",
             Self::NotAllowedHere => "the service is no longer allowed from this address",

@@ -1,11 +1,14 @@
 use std::sync::Arc;
 
-use posthouse_directory::{SourceAttributes, SourceId, SourcePassword, new_id};
+use posthouse_directory::{
+    Account, AccountKind, Rights, SourceAttributes, SourceId, SourcePassword, key, new_id,
+};
 use tempfile::TempDir;
+use zeroize::Zeroizing;
 
 use super::*;
 use crate::{
-    BlockKind, Identity, Service,
+    ApiTokenError, BlockKind, Identity, NewApiToken, Service,
     directory_access::DirectoryAccess,
     fake::{MemoryDirectory, authenticator, mapped, origin},
 };
@@ -45,7 +48,7 @@ impl Fixture {
 
     async fn sync(&self, set: PasswordSet, ago: u64) {
         let password = Some(self.after_read(set, ago));
-        self.store(SourceAccess { password, missing_since: None }).await;
+        self.store(SourceAccess { password, ..SourceAccess::default() }).await;
     }
 
     fn login(&self, mechanism: Mechanism, app_password: bool) -> Result<Identity, AuthError> {
@@ -88,6 +91,70 @@ async fn new_password_ends_sessions_and_tickets_but_the_first_read_does_not() {
 }
 
 #[tokio::test]
+async fn new_password_ends_app_passwords_and_api_tokens() {
+    let fixture = Fixture::new().await;
+    let (auth, anna, from) = (&fixture.auth, fixture.anna.id, origin(Service::Imap, true));
+    let mut administrator = Account::clone(&fixture.anna);
+    if let AccountKind::User(user) = &mut administrator.kind {
+        user.rights = Rights::Full;
+    }
+    fixture.fake.put(administrator);
+    fixture.fake.set(key::LOCKOUT_ACCOUNT, 2);
+    let create = async |name: &str| {
+        let (name, networks) = (name.to_owned(), Vec::new());
+        let password = auth.create_app_password(actor(), anna, &name, Vec::new()).await.unwrap().1;
+        let token = NewApiToken { name, role: Rights::Full, networks, valid_days: 1 };
+        (password, auth.create_api_token(actor(), anna, token).await.unwrap().1)
+    };
+    let errors = async |(password, token): &(Zeroizing<String>, Zeroizing<String>)| {
+        let by_password = auth.verify_password("anna", password, &from).await;
+        (by_password.err(), auth.verify_api_token(token, &from).err())
+    };
+    let old = create("old").await;
+    fixture.sync(at(10), 0).await;
+    assert_eq!(errors(&old).await, (None, None), "the first read is no change");
+    fixture.sync(at(20), 0).await;
+    // A device that keeps trying does not lock the account.
+    for _ in 0..3 {
+        let outdated = (Some(AuthError::OutdatedCredential), Some(ApiTokenError::Outdated));
+        assert_eq!(errors(&old).await, outdated);
+    }
+    assert!(auth.app_passwords(anna).is_empty());
+    assert!(auth.api_tokens(anna)[0].expires <= auth.inner.now());
+    assert_eq!(errors(&create("new").await).await, (None, None));
+}
+
+#[tokio::test]
+async fn outdated_app_passwords_make_room_for_new_ones() {
+    let fixture = Fixture::new().await;
+    let create = || fixture.auth.create_app_password(actor(), fixture.anna.id, "phone", Vec::new());
+    fixture.sync(at(10), 0).await;
+    for time in [20, 30] {
+        for _ in 0..50 {
+            create().await.unwrap();
+        }
+        assert!(create().await.is_err());
+        fixture.sync(at(time), 0).await;
+    }
+}
+
+#[tokio::test]
+async fn ntlm_login_in_the_valid_untils_with_it() {
+    for (mechanism, changed_ago, ends) in
+        [(Mechanism::Ntlm, 0, true), (Mechanism::Ntlm, HOUR, false), (Mechanism::Plain, 0, false)]
+    {
+        let fixture = Fixture::new().await;
+        fixture.sync(at(10), 0).await;
+        fixture.sync(at(20), changed_ago).await;
+        let mut session = fixture.login(mechanism, false).unwrap();
+        assert!(fixture.continues(&session));
+        // An hour passes.
+        session.grant.valid_until.iter_mut().for_each(|end| end.0 -= HOUR);
+        assert_eq!(fixture.continues(&session), !ends, "{mechanism:?} {changed_ago}");
+    }
+}
+
+#[tokio::test]
 async fn session_survives_only_its_own_password_change() {
     for (changes, survives) in [
         (&[at(HOUR)][..], true),
@@ -117,7 +184,7 @@ async fn pending_password_change_applies_before_the_sync_has_stored_it() {
     fixture.auth.blocks().merge(vec![block.clone()]).await.unwrap();
     let later = fixture.login(Mechanism::Plain, false).unwrap();
     assert!(!fixture.continues(&earlier) && fixture.continues(&later));
-    fixture.store(SourceAccess { password: Some(password), missing_since: None }).await;
+    fixture.store(SourceAccess { password: Some(password), ..SourceAccess::default() }).await;
     fixture.fake.change(actor(), block.settle()).await.unwrap();
     fixture.auth.blocks().remove_settled().await.unwrap();
     assert!(!fixture.continues(&earlier) && fixture.continues(&later));
@@ -127,7 +194,8 @@ async fn pending_password_change_applies_before_the_sync_has_stored_it() {
 async fn missing_user_is_admitted_only_by_the_directory() {
     let fixture = Fixture::new().await;
     let earlier = fixture.login(Mechanism::Plain, false).unwrap();
-    let missing = |since| SourceAccess { password: None, missing_since: Some(Timestamp(since)) };
+    let missing =
+        |since| SourceAccess { missing_since: Some(Timestamp(since)), ..SourceAccess::default() };
     fixture.store(missing(1)).await;
     assert_eq!(fixture.admitted(), [true, true, false, false, false]);
     let later = fixture.login(Mechanism::Plain, false).unwrap();
@@ -135,6 +203,18 @@ async fn missing_user_is_admitted_only_by_the_directory() {
     fixture.store(SourceAccess::default()).await;
     assert!(fixture.continues(&earlier) && fixture.admitted() == [true; 5]);
     fixture.store(missing(2)).await;
+    assert!(!fixture.continues(&later));
+}
+
+#[tokio::test]
+async fn user_with_an_unreadable_state_is_admitted_only_by_the_directory_and_for_a_limited_time() {
+    let fixture = Fixture::new().await;
+    let earlier = fixture.login(Mechanism::Plain, false).unwrap();
+    fixture.store(SourceAccess { is_state_unreadable: true, ..SourceAccess::default() }).await;
+    assert_eq!(fixture.admitted(), [true, true, true, false, false]);
+    let mut later = fixture.login(Mechanism::Gssapi, false).unwrap();
+    assert!(!fixture.continues(&earlier) && fixture.continues(&later));
+    later.grant.valid_until.iter_mut().for_each(|end| end.0 -= 10 * HOUR);
     assert!(!fixture.continues(&later));
 }
 

@@ -14,7 +14,11 @@ use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
 
 use super::{ClientCertificates, verify};
-use crate::{AuthError, CredentialId, credential, directory_access::DirectoryAccess};
+use crate::{
+    AuthError, CredentialId,
+    credential::{self, PasswordGeneration},
+    directory_access::DirectoryAccess,
+};
 
 /// The type tag that identifies a credential document as a certificate.
 const KIND: &str = "certificate";
@@ -64,6 +68,14 @@ pub struct RegisteredCertificate {
     pub registered: u64,
     /// The expiry time. It is missing if an older release registered the certificate.
     pub ends: Option<u64>,
+    /// Whether an administrator registered it, so that it does not depend on the user's password.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    by_administrator: bool,
+    /// Whether a login has shown that a trusted CA issued it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_trusted_issuer: bool,
+    #[serde(skip_serializing_if = "PasswordGeneration::is_first")]
+    password_generation: PasswordGeneration,
 }
 
 impl RegisteredCertificate {
@@ -170,12 +182,61 @@ impl ClientCertificates {
         account: AccountId,
     ) -> Vec<(CredentialId, RegisteredCertificate)> {
         let of = registered(&*self.ctx.directory, account.0.as_bytes());
-        of.map(|((_, id), stored)| (id, stored)).collect()
+        of.map(|((_, id), stored)| (id, self.with_effective_end(account, stored))).collect()
+    }
+
+    /// Returns when a change of the owner's password has ended a registration.
+    pub(super) fn outdated_since(
+        &self,
+        account: AccountId,
+        stored: &RegisteredCertificate,
+    ) -> Option<Timestamp> {
+        let since = self.ctx.outdated_since(account, stored.password_generation);
+        since.filter(|_| !stored.by_administrator)
+    }
+
+    /// Remembers that a registered certificate has a trusted issuer, and requires that from then on.
+    /// Otherwise a client could evade the revocation check by omitting an intermediate CA.
+    pub(super) async fn check_issuer_is_kept(
+        &self,
+        account: AccountId,
+        id: CredentialId,
+        is_trusted: bool,
+    ) -> Result<(), AuthError> {
+        let stored: RegisteredCertificate = (self.ctx.credential(account, id))
+            .ok_or_else(|| verify::certificate_error("it is no longer registered"))?;
+        if stored.has_trusted_issuer && !is_trusted {
+            return Err(verify::certificate_error(
+                "its chain no longer leads to a trusted CA, so its revocation cannot be checked",
+            ));
+        }
+        let directory = &self.ctx.directory;
+        if is_trusted && !stored.has_trusted_issuer && directory.is_writable() {
+            let stored = RegisteredCertificate { has_trusted_issuer: true, ..stored };
+            let change =
+                Change::All(Vec::from_iter(credential::put_credential(account, id, Some(&stored))));
+            if let Err(error) =
+                directory.change(Actor::System("authentication".to_owned()), change).await
+            {
+                tracing::debug!(target: "debug", %error, "cannot record a certificate's issuer");
+            }
+        }
+        Ok(())
+    }
+
+    fn with_effective_end(
+        &self,
+        account: AccountId,
+        stored: RegisteredCertificate,
+    ) -> RegisteredCertificate {
+        let outdated = self.outdated_since(account, &stored).map(|Timestamp(at)| at);
+        RegisteredCertificate { ends: outdated.into_iter().chain(stored.ends).min(), ..stored }
     }
 
     /// Returns the registered certificates of all accounts.
     pub(crate) fn all(&self) -> Vec<((AccountId, CredentialId), RegisteredCertificate)> {
-        registered(&*self.ctx.directory, &[]).collect()
+        let all = registered(&*self.ctx.directory, &[]);
+        all.map(|(ids, stored)| (ids, self.with_effective_end(ids.0, stored))).collect()
     }
 
     /// Registers a certificate (PEM or DER) for an account. Anyone who holds its private key can
@@ -216,7 +277,9 @@ impl ClientCertificates {
         let fingerprint = Fingerprint::from_der(&der);
         let directory = &self.ctx.directory;
         if read(&**directory).contains_key(&fingerprint.to_base64()) {
-            return Err(invalid("the certificate is already registered".to_owned()));
+            return Err(invalid(
+                "the certificate is already registered; remove it first".to_owned(),
+            ));
         }
         if self.for_account(account).len() >= MAX_PER_ACCOUNT {
             return Err(invalid(format!(
@@ -228,7 +291,17 @@ impl ClientCertificates {
         let kind = KIND.to_owned();
         let fingerprint = fingerprint.to_base64();
         let (subject, ends) = (summary.subject, Some(summary.not_after));
-        let stored = RegisteredCertificate { kind, fingerprint, label, subject, registered, ends };
+        let stored = RegisteredCertificate {
+            kind,
+            fingerprint,
+            label,
+            subject,
+            registered,
+            ends,
+            has_trusted_issuer: false,
+            by_administrator: registrar == Registrar::Administrator,
+            password_generation: self.ctx.password_generation(account),
+        };
         let id = CredentialId(posthouse_directory::new_id());
         let change = credential::put_credential(account, id, Some(&stored))
             .ok_or_else(|| invalid("cannot encode the certificate record".to_owned()))?;

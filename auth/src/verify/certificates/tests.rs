@@ -5,7 +5,10 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::SeqCst},
 };
 
-use posthouse_directory::{AccountState, Actor, DocumentSpace, Rights, SourceId, key, new_id};
+use posthouse_directory::{
+    AccountState, Actor, DocumentSpace, PasswordSet, Rights, SourceAccess, SourceAttributes,
+    SourceId, SourcePassword, key, new_id,
+};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair,
     KeyUsagePurpose, OtherNameValue, SanType,
@@ -127,6 +130,55 @@ async fn certificate_needs_a_current_list_of_its_ca_that_does_not_revoke_it() {
     auth.inner.certificates.revocation_lists.expire();
     assert_eq!((outcome(&own).await.as_str(), server.requests.load(SeqCst)), ("anna", 0));
     assert!(outcome(&revoked).await.contains(is_revoked), "registration does not override the CA");
+}
+
+#[tokio::test]
+async fn omitting_the_intermediate_does_not_evade_revocation() {
+    let (fake, auth, _folder, root) = setup().await;
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(rcgen::DnType::CommonName, "Issuing CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let issuer = CertifiedIssuer::signed_by(params, KeyPair::generate().unwrap(), &root.0);
+    let (issuer, (server, url)) = (TestCa(issuer.unwrap()), ListServer::start().await);
+    *server.body.lock() = revocation_list(&issuer, 3000);
+    let mut params = params_with_names(vec![address("anna@example.test")]);
+    params.crl_distribution_points = vec![rcgen::CrlDistributionPoint { uris: vec![url] }];
+    let (leaf, anna) = (issuer.issue(params), fake.login("anna").unwrap().id);
+    auth.register_certificate(Actor::Account(anna), anna, &leaf, "", ADMIN).await.unwrap();
+    assert!(login(&auth, &leaf, "").await.is_ok(), "the issuer is not known yet");
+
+    let certificate = ClientChain::new(&[leaf.clone(), issuer.0.der().clone()]);
+    let tls = TlsSessionInfo { certificate, ..TlsSessionInfo::default() };
+    let mut exchange = auth.start("EXTERNAL", origin(Service::Imap, false).with_tls(tls)).unwrap();
+    assert!(matches!(exchange.step(b"").await, Step::Done { .. }));
+    let refusal = login(&auth, &leaf, "").await.unwrap_err().to_string();
+    assert!(refusal.contains("no longer leads to a trusted CA"), "{refusal}");
+}
+
+#[tokio::test]
+async fn new_directory_password_ends_only_the_users_own_registrations() {
+    let (fake, auth, _folder, ca) = setup().await;
+    let (anna, other_ca) = (fake.login("anna").unwrap().id, TestCa::new());
+    let mut cases = Vec::new();
+    for (issuer, registrar, expected) in [
+        (&other_ca, Registrar::Owner, Some(AuthError::OutdatedCredential)),
+        (&other_ca, ADMIN, None),
+        (&ca, Registrar::Owner, None),
+    ] {
+        let leaf = issuer.issue(params_with_names(vec![address("anna@example.test")]));
+        auth.register_certificate(Actor::Account(anna), anna, &leaf, "", registrar).await.unwrap();
+        assert!(login(&auth, &leaf, "").await.is_ok());
+        cases.push((leaf, expected));
+    }
+    let set = PasswordSet::MustChange;
+    let password = Some(SourcePassword { set, changes: 1, noticed: None, replaced: None });
+    let access = SourceAccess { password, ..SourceAccess::default() };
+    let attributes = SourceAttributes { access, ..SourceAttributes::default() };
+    fake.change(Actor::Account(anna), attributes.set(anna)).await.unwrap();
+    for (leaf, expected) in cases {
+        assert_eq!(login(&auth, &leaf, "").await.err(), expected);
+    }
 }
 
 fn params_with_names(names: Vec<SanType>) -> CertificateParams {

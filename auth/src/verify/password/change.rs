@@ -18,7 +18,7 @@ use super::{
     directories::{account_source, source_options},
     entry::UserEntry,
     lookup::{self, read},
-    mapped::{is_verified_by_kdc, primary_principal},
+    mapped::{self, is_verified_by_kdc, primary_principal},
     ppolicy,
     text::Password,
     verify_error::VerifyError,
@@ -27,6 +27,7 @@ use crate::{AuthError, error::escaped, verify::kerberos::kpasswd};
 
 /// The timeout of a password change, across all controllers.
 const TIMEOUT: Duration = Duration::from_secs(15);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// ERROR_INVALID_PASSWORD and ERROR_PASSWORD_RESTRICTION (MS-ERREF §2.2), as they appear at the
 /// start of Active Directory's messages.
 const INVALID_PASSWORD: &str = "00000056";
@@ -94,28 +95,41 @@ pub(crate) async fn change(
     let (source, way) = source.zip(change_method(directories, account)).ok_or_else(not_allowed)?;
     let changed = async {
         let _permit = directories.controllers.permit(deadline).await?;
-        match way {
-            ChangeMethod::Kerberos => change_by_kerberos(directories, account, old, new).await,
-            ChangeMethod::UnicodePwd | ChangeMethod::UnicodePwdOrKerberos => {
-                let bind = bind_as_user(directories, &source, account, old).await;
-                if bind.is_err() && way == ChangeMethod::UnicodePwdOrKerberos {
-                    return change_by_kerberos(directories, account, old, new).await;
-                }
-                change_by_unicode_pwd(directories, account, old, new, bind?).await
+        let bind = match way {
+            ChangeMethod::Kerberos => None,
+            ChangeMethod::UnicodePwd => {
+                Some(bind_as_user(directories, &source, account, old).await?)
+            }
+            ChangeMethod::UnicodePwdOrKerberos => {
+                bind_as_user(directories, &source, account, old).await.ok()
             }
             ChangeMethod::Modify => {
-                change_by_password_modify(directories, &source, account, old, new, deadline).await
+                let changed =
+                    change_by_password_modify(directories, &source, account, old, new, deadline);
+                return changed.await.map(|()| ChangedBy::Ldap);
             }
+        };
+        match bind {
+            Some(UserBind { entry, ldap: Some(ldap) }) => {
+                change_by_unicode_pwd(ldap, &entry, old, new).await.map(|()| ChangedBy::Ldap)
+            }
+            _ => change_by_kerberos(directories, account, old, new).await.map(|()| ChangedBy::Kdc),
         }
     };
     let timed_out = |_| {
         let text = "the directory did not respond in time; the password may have been changed";
         Err(VerifyError::Unreachable(text.to_owned()))
     };
-    timeout_at(deadline, Box::pin(changed))
-        .await
-        .unwrap_or_else(timed_out)
-        .map_err(VerifyError::into_auth_error)
+    let changed = timeout_at(deadline, Box::pin(changed)).await.unwrap_or_else(timed_out);
+    match changed.map_err(VerifyError::into_auth_error)? {
+        ChangedBy::Ldap => Ok(()),
+        ChangedBy::Kdc => confirm_change(directories, account, old, new).await,
+    }
+}
+
+enum ChangedBy {
+    Ldap,
+    Kdc,
 }
 
 async fn change_by_kerberos(
@@ -129,6 +143,25 @@ async fn change_by_kerberos(
     let work =
         directories.kdc_pool.run(move || kpasswd::change(&name, old.as_sent(), new.as_sent()));
     work.await.map_err(|_| VerifyError::NotSent(AuthError::Busy))?
+}
+
+/// Proves that the real directory has made a change. Neither a KDC's report that a password has
+/// expired nor its reply to the change is authenticated, so a spoofed KDC could fake both.
+async fn confirm_change(
+    directories: &ExternalDirectories,
+    account: &Account,
+    old: &Password,
+    new: &Password,
+) -> Result<(), AuthError> {
+    // The nearest controller may not have replicated the change yet.
+    for password in [new, old] {
+        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+        if Box::pin(mapped::verify(directories, account, password, deadline)).await.is_ok() {
+            return Ok(());
+        }
+    }
+    let text = "the password was changed at the KDC, but the new one cannot be verified yet";
+    Err(AuthError::DirectoryDown(text.to_owned()))
 }
 
 async fn change_by_password_modify(
@@ -159,15 +192,11 @@ async fn change_by_password_modify(
 }
 
 async fn change_by_unicode_pwd(
-    directories: &ExternalDirectories,
-    account: &Account,
+    mut ldap: Ldap,
+    entry: &UserEntry,
     old: &Password,
     new: &Password,
-    UserBind { entry, ldap }: UserBind,
 ) -> Result<(), VerifyError> {
-    let Some(mut ldap) = ldap else {
-        return change_by_kerberos(directories, account, old, new).await;
-    };
     let one =
         |password: &Password| HashSet::from([encode_unicode_pwd(password.as_sent()).to_vec()]);
     let changes = || {

@@ -37,7 +37,7 @@ pub(super) enum Attempt<T> {
     Final(Result<T, VerifyError>),
     /// The controller works, but another one may know more.
     Undecided(VerifyError),
-    /// The controller has failed, and is skipped until it responds again.
+    /// The controller has failed. Its LDAP service is skipped until it responds again.
     Failed(VerifyError),
 }
 
@@ -149,13 +149,15 @@ impl ControllerPool {
             let error = match outcome {
                 Attempt::Final(result) => return result,
                 Attempt::Undecided(error) => error,
+                // A KDC that accepts connections may have failed only for this user: a read-only
+                // controller must forward the request unless it has the user's keys.
+                Attempt::Failed(error) if port == Some(KDC_PORT) => error,
                 Attempt::Failed(error) => {
                     open_breaker(&self.breakers, &source, &controller, &error);
                     error
                 }
             };
-            // A response outranks the failure to reach another controller.
-            earlier = earlier.filter(|e| !matches!(e, VerifyError::Unreachable(_))).or(Some(error));
+            earlier = earlier.into_iter().chain([error]).min_by_key(rank);
         }
     }
 
@@ -249,6 +251,16 @@ impl ControllerPool {
     }
 }
 
+/// Orders the failures of one request. A controller's answer comes first, because the cached verifier
+/// must not override it.
+fn rank(error: &VerifyError) -> u8 {
+    match error {
+        VerifyError::Unreachable(_) => 2,
+        VerifyError::NoResponse(_) => 1,
+        _ => 0,
+    }
+}
+
 async fn try_connect<C>(
     breakers: CircuitBreakers,
     source: Arc<SourceSpec>,
@@ -327,6 +339,7 @@ mod tests {
             (&[("near", "hangs")], Ok("next".to_owned())),
             (&[("near", "fails"), ("next", "is stale")], Ok("far".to_owned())),
             (&[("near", "rejects")], rejected()),
+            (&[("near", "hangs"), ("next", "is stale"), ("far", "fails")], rejected()),
             (&[("near", "fails"), ("next", "is stale"), ("far", "fails")], rejected()),
         ] {
             assert_eq!(ask(&ControllerPool::default(), script).await, expected, "{script:?}");

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, SourceId};
+use posthouse_directory::AccountId;
 
 use super::entry::UserEntry;
 
@@ -21,10 +21,6 @@ pub(crate) struct EntryCache {
     pub(super) confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
     /// For each moved entry, its bind name at the last sync and its current name.
     pub(super) moved: Mutex<HashMap<AccountId, (String, String)>>,
-    /// For each source, the encrypted password of its bind account if the directory rejected it,
-    /// and the time until which it is not retried. This prevents unauthenticated clients from
-    /// getting the bind account locked.
-    pub(super) refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
 }
 
 pub(super) fn insert_bounded<T>(map: &Mutex<HashMap<AccountId, T>>, account: AccountId, value: T) {

@@ -22,8 +22,6 @@ use crate::{AuthError, machine_account::bind_password};
 
 /// How long a confirmed entry is trusted without another lookup.
 const CONFIRMATION_TTL: Duration = Duration::from_secs(3_600);
-/// How long a rejected password of a source's bind account is not retried.
-const BIND_FAILURE_BACKOFF: Duration = Duration::from_secs(300);
 
 /// Returns the account's entry with its most recently known bind name.
 pub(super) fn user_entry(
@@ -198,17 +196,8 @@ pub(super) async fn bind_as_source(
     connection: &mut UnboundConnection,
 ) -> Result<Option<Ldap>, SourceError> {
     let Some(password) = bind_password(&directories.ctx, source) else { return Ok(None) };
-    let (now, refused) = (directories.ctx.now(), &directories.entry_cache.refused);
-    let known = refused.lock().get(&source.id).cloned();
-    if known.is_some_and(|(secret, until)| secret == source.bind_secret && until > now) {
-        return Err(SourceError::WrongPassword);
-    }
-    let bound = connection.bind(&source.bind_name, &password).await.inspect_err(|error| {
-        if *error == SourceError::WrongPassword && !error.should_fail_over_for(&source.bind_name) {
-            let until = now.after(BIND_FAILURE_BACKOFF);
-            refused.lock().insert(source.id, (source.bind_secret.clone(), until));
-        }
-    });
+    let bind = connection.bind(&source.bind_name, &password);
+    let bound = directories.ctx.unless_refused(source, bind).await;
     Ok(Some(bound?.ldap))
 }
 

@@ -37,8 +37,8 @@ impl UnreadableStates {
         (*count > 0).then(|| {
             format!(
                 "userAccountControl cannot be read for {count} of the users, such as {example}. \
-                 Users who are disabled in Active Directory may still be able to sign in, and new \
-                 users stay disabled. Add the bind account (after a join, the computer account of \
+                 They can sign in only with their password or Kerberos, and new users stay \
+                 disabled. Add the bind account (after a join, the computer account of \
                  Posthouse) to the group Pre-Windows 2000 Compatible Access, or allow it to read \
                  all properties of these users."
             )

@@ -4,7 +4,7 @@ use ldap3::Scope;
 use posthouse_directory::{ExchangeDynamicGroup, SkipReason, SkippedAccount};
 
 use super::{AdReader, LdapEntry, query::NORMAL_USER, reader::PAGE_SIZE};
-use crate::{SourceError, attributes, connection::SearchParams};
+use crate::{SourceError, attributes, connection::SearchParams, dn};
 
 const DYNAMIC_GROUP_CLASS: &str = "msExchDynamicDistributionList";
 const MANAGED_SERVICE_ACCOUNTS: &str =
@@ -34,6 +34,26 @@ impl AdReader {
         };
         self.connection.search(search, PAGE_SIZE, record).await?;
         Ok(groups)
+    }
+
+    /// Returns the addresses of the groups that the search base leaves out.
+    pub(crate) async fn read_groups_outside_base(&mut self) -> Result<Vec<String>, SourceError> {
+        let (domain, base) = (self.naming_context().to_owned(), self.base().to_owned());
+        let search = SearchParams {
+            base: &domain,
+            scope: Scope::Subtree,
+            filter: "(&(objectClass=group)(|(mail=*)(proxyAddresses=*)))",
+            attributes: &["mail", "proxyAddresses"],
+            controls: &[],
+        };
+        let mut addresses = Vec::new();
+        let record = |entry: LdapEntry| {
+            if !dn::is_in_subtree(&entry.dn, &base) {
+                addresses.extend(attributes::addresses(&entry, &self.options).into_iter().next());
+            }
+        };
+        self.connection.search(search, PAGE_SIZE, record).await?;
+        Ok(addresses)
     }
 
     /// Reads the built-in and managed service accounts below the search base.

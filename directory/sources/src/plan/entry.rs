@@ -123,8 +123,10 @@ impl<'a> EntryPlanner<'a> {
         let (source_mail, complete) = resolver.resolve(&entry.mail);
         let (sid, access) = match &entry.kind {
             MappedKind::User(user) => {
-                let known = self.previous.access(id);
-                (user.sid.clone(), self.builder.config.access_after_read(known, user.password_set))
+                let config = self.builder.config;
+                let is_state_unreadable = config.stores_access && user.is_state_unreadable;
+                let known = SourceAccess { is_state_unreadable, ..self.previous.access(id) };
+                (user.sid.clone(), config.access_after_read(known, user.password_set))
             }
             _ => (entry.mail.group_sid.clone(), SourceAccess::default()),
         };

@@ -63,8 +63,10 @@ pub(super) fn plan_removals(
             planner.set_access(account.id, access, plan);
         } else if existing.is_some() || deleted.contains(key) {
             missing.counted += usize::from(counts);
-            // A lagging server may not have a recently created or changed account yet.
+            // A lagging server may not have a recently created or changed account yet, unless it has
+            // listed that account before.
             let is_recent = !deleted.contains(key)
+                && config.unseen.as_ref().is_none_or(|unseen| unseen.contains(key))
                 && (config.may_be_unreplicated(account.changed)
                     || config.may_be_unreplicated(account.created));
             match (counts && !planner.is_shut_out(&account), is_recent) {
@@ -74,6 +76,8 @@ pub(super) fn plan_removals(
             }
         }
     }
+    let key = |entry: &&AccountEntry| source_key(&entry.view()).map(<[u8]>::to_vec);
+    plan.unseen = existing.map(|_| missing.recent.iter().filter_map(key).collect());
     let (removed, kept) = planner.apply_threshold(missing, plan);
     for account in removed.into_iter().map(AccountEntry::view) {
         let cause = match source_key(&account).is_some_and(exists) {
@@ -181,7 +185,6 @@ impl<'a> RemovalPlanner<'a> {
         let known = self.previous.access(account.id);
         let access = match found {
             Some(found) => self.config.access_after_read(known, found.password_set),
-            None if self.config.may_be_unreplicated(account.created) => known,
             None => {
                 let since = known.missing_since.unwrap_or(self.config.now);
                 SourceAccess { missing_since: Some(since), ..known }
@@ -197,7 +200,7 @@ impl<'a> RemovalPlanner<'a> {
     }
 
     fn set_access(&self, account: AccountId, access: SourceAccess, plan: &mut SyncPlan) {
-        if self.config.mail_attributes && access != self.previous.access(account) {
+        if self.config.stores_access && access != self.previous.access(account) {
             let known = self.previous.source_mail.get(&account).cloned().unwrap_or_default();
             let source_mail = SourceAttributes { access, ..known };
             plan.mail.push(MailChange {

@@ -25,7 +25,9 @@ fn mapping() -> PlanConfig {
         removals_confirmed: false,
         confirmed_at: None,
         since_failover: None,
+        unseen: None,
         mail_attributes: true,
+        stores_access: true,
         now: NOW,
     }
 }
@@ -734,6 +736,22 @@ fn lagging_controller_neither_removes_nor_reenables_accounts() {
     };
     assert_eq!([1, 5].map(|hours| gone(&lags, hours, &[])), [0, 1]);
     assert_eq!((gone(&mapping(), 1, &[]), gone(&lags, 1, &[key(1)])), (1, 1));
+    // The user is kept, but cannot use what the directory does not confirm.
+    let lookups = [(key(1), None)].into();
+    let read = ReadResult { lookups, ..full(users(20).split_off(1)) };
+    let mut previous = aged(1, AccountState::Enabled);
+    let new =
+        Account { created: Timestamp(NOW.0 - hour), ..previous.accounts[0].account().unwrap() };
+    previous.accounts[0] = packed(new);
+    let plan =
+        |read: &ReadResult| plan_sync(&lags, &previous, read, &mut || panic!("nobody is new"));
+    let first = plan(&read);
+    assert_eq!(first.mail[0].source_mail.access.missing_since, Some(NOW));
+    // A server that has listed the account once does not lag behind it.
+    let listed = plan(&full(users(20)));
+    for (unseen, expected) in [(first.unseen, 0), (listed.unseen, 1)] {
+        assert_eq!(gone(&PlanConfig { unseen, ..lags.clone() }, 1, &[]), expected);
+    }
     let back = |mapping: &PlanConfig, changed: u64| {
         let mut entries = users(20);
         entries[0].changed = Some(Timestamp(NOW.0 - changed * hour));
@@ -917,5 +935,8 @@ fn unreadable_state_neither_enables_nor_disables_a_user() {
         assert_eq!(anna.state, after, "{before:?}");
         assert_eq!(anna.user().unwrap().expires, before.map(|_| NOW));
         assert!(plan.warnings[0].contains("userAccountControl"), "{:?}", plan.warnings);
+        let plan =
+            plan_sync(&mapping(), &previous, &full(vec![unreadable()]), &mut AccountId::default);
+        assert!(plan.mail[0].source_mail.access.is_state_unreadable);
     }
 }

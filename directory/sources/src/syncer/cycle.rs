@@ -8,7 +8,7 @@ use std::{
 
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountStates,
-    SourceSpec, SourceState, new_id,
+    SourceAccess, SourceSpec, SourceState, new_id,
 };
 use tokio::time::Instant;
 
@@ -84,7 +84,7 @@ impl SyncerInner {
             return Ok(status);
         }
         if reader.server_changed() {
-            state.failover_at = Some(Instant::now());
+            (state.failover_at, state.unseen) = (Some(Instant::now()), None);
         }
         let known = self.directory.accounts_of(spec.id);
         reader.set_known_keys(listing::account_keys(&known));
@@ -104,7 +104,7 @@ impl SyncerInner {
             .await?;
         if !plan.keys_to_look_up.is_empty() {
             let keys = std::mem::take(&mut plan.keys_to_look_up);
-            result.lookups = look_up_users(&mut reader, keys, &spec.name).await;
+            result.lookups = look_up_users(&mut reader, keys).await?;
             plan = self.plan(&config, spec, &result);
         }
         if !plan.keys_to_verify.is_empty() {
@@ -286,7 +286,9 @@ impl SyncerInner {
                 .failover_at
                 .map(|since| since.elapsed())
                 .filter(|ago| *ago < MAX_REPLICATION_LAG),
+            unseen: state.unseen.clone(),
             mail_attributes: options.supports_mail_attributes(),
+            stores_access: self.directory.supports_level(SourceAccess::LEVEL),
             now: self.directory.environment().clock.now(),
         }
     }
@@ -424,6 +426,7 @@ impl SyncState {
         let still_withheld = self.withheld.filter(|_| !status.full && selective);
         self.withheld = plan.withheld.or(still_withheld);
         status.withheld = self.withheld;
+        self.unseen = plan.unseen.clone().or(self.unseen.take());
         let problems = [self.withheld.map(confirmation_message), plan.unreadable_states.problem()];
         status.problem = problems.into_iter().flatten().collect::<Vec<_>>().join(" ");
         status.changed = plan.changed.len();

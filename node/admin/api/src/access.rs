@@ -142,7 +142,7 @@ fn authenticate_api_token(
     require_current_configuration(context)?;
     let (token, owner) = context.auth.verify_api_token(text, &peer.origin()).map_err(|error| {
         let remedy = match error {
-            ApiTokenError::Unknown | ApiTokenError::Expired => {
+            ApiTokenError::Unknown | ApiTokenError::Expired | ApiTokenError::Outdated => {
                 "Create a new token under Authentication › API tokens."
             }
             ApiTokenError::Network(_) => "Connect from one of the token's networks.",

@@ -89,12 +89,34 @@ fn branch_with_only_a_read_only_controller_joins_and_changes_passwords() {
         let preloaded = preload.output().await?;
         ensure!(preloaded.status.success(), "{}", output_to_string(&preloaded));
         lab.set_wan_down(true).await?;
+        // The controller cannot verify Dave, which must not make it count as failed for others.
+        let dave = &lab.account("dave").password;
+        ensure!(Imap::login(node.port("imaps"), &node.ca(), "dave", dave).is_err());
+        let skips =
+            |line: &str| line.contains("cannot use domain controller") && line.contains("rodc");
+        ensure!(!node.log().lines().any(skips), "{}", node.log());
         Imap::login(node.port("imaps"), &node.ca(), "alice", &lab.account("alice").password)?;
         node.json(["source", "sync", &lab.dns_domain])?;
         let refused = output_to_string(&node.command(["directory", "rotate-key"])?);
         ensure!(refused.contains("is not responding"), "{refused}");
         let findings = doctor(&node)?.to_string();
         ensure!(findings.contains("only read-only domain controllers"), "{findings}");
+        Ok(())
+    });
+}
+
+#[test]
+fn user_who_is_deleted_after_a_change_of_controller_is_disabled() {
+    lab::run_company(Site::Headquarters, &[Controller::Dc1], |lab| async move {
+        let node = joined_node(&lab).await?;
+        lab.start(Controller::Dc2).await?;
+        lab.replicate(Controller::Dc1, Controller::Dc2).await?;
+        lab.stop(Controller::Dc1).await?;
+        node.json(["source", "sync", &lab.dns_domain])?;
+        lab.admin_on(Controller::Dc2, &[AdminOp::Delete { name: "dave".into() }]).await?;
+        node.json(["source", "sync", &lab.dns_domain])?;
+        let dave = node.json(["user", "show", "dave"])?;
+        ensure!(dave["directory_state"] == "removed", "{dave}");
         Ok(())
     });
 }

@@ -6,6 +6,7 @@ use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     lab::{AdLab, AdminOp},
     node::TestNode,
+    wire::Imap,
 };
 use serde_json::{Value, json};
 
@@ -47,7 +48,7 @@ fn expect(node: &TestNode, lab: &AdLab, has_alert: bool, users: &[(&str, bool)])
 }
 
 #[test]
-fn unreadable_account_state_is_reported_and_changes_no_access() {
+fn unreadable_account_state_is_reported_and_enables_or_disables_nobody() {
     run_both(|lab| async move {
         release_spns(&lab).await?;
         lab.admin(&["stays", "left", "leaves"].map(add_user)).await?;
@@ -67,6 +68,11 @@ fn unreadable_account_state_is_reported_and_changes_no_access() {
         apply_remedy(&lab).await?;
         let known = [("stays", true), ("left", false), ("leaves", true)];
         expect(&node, &lab, false, &known)?;
+        let created = node.json(["auth", "app-password", "add", "stays", "phone"])?;
+        let password = created["password"].as_str().context("no app password")?;
+        let works = |node: &TestNode| {
+            Imap::login(node.port("imaps"), &node.ca(), "stays", password).is_ok()
+        };
 
         // As after an update, the node starts with a watermark and no record of the problem.
         node.stop()?;
@@ -74,6 +80,7 @@ fn unreadable_account_state_is_reported_and_changes_no_access() {
         node.spawn()?;
         wait(TIMEOUT, || node.json(["source", "sync", &lab.dns_domain]))?;
         expect(&node, &lab, true, &known)?;
+        ensure!(!works(&node), "the user may have been disabled");
         lab.admin(&[add_user("hired"), AdminOp::Disable { name: "leaves".into() }]).await?;
         expect(&node, &lab, true, &[("stays", true), ("left", false), ("hired", false)])?;
 
@@ -82,6 +89,8 @@ fn unreadable_account_state_is_reported_and_changes_no_access() {
         apply_remedy(&lab).await?;
         node.spawn()?;
         wait(TIMEOUT, || node.json(["source", "sync", &lab.dns_domain]))?;
-        expect(&node, &lab, false, &[("stays", true), ("leaves", false), ("hired", true)])
+        expect(&node, &lab, false, &[("stays", true), ("leaves", false), ("hired", true)])?;
+        ensure!(works(&node), "the state is readable again");
+        Ok(())
     });
 }

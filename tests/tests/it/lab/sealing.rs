@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::{output_to_string, wait_for_mapped_user},
     lab::{self, AdLab},
-    node::TestNode,
+    node::{TestNode, server_binary},
     wire::Imap,
 };
 use serde_json::{Value, json};
@@ -43,13 +43,50 @@ fn administrator_in_protected_users_joins() {
         let wrong = output_to_string(&join(&node, &lab, ("protected-admin", "wrong"), &[])?);
         ensure!(wrong.contains("rejected the name or password"), "{wrong}");
         let password = lab.account("protected-admin").password.as_str();
-        let joined = join(&node, &lab, ("protected-admin", password), &[])?;
+        if !lab.has_tls {
+            let other = join(&node, &lab, ("OTHER\\protected-admin", password), &[])?;
+            ensure!(output_to_string(&other).contains("as user@domain"), "{other:?}");
+        }
+        let joined = join(&node, &lab, ("EXAMPLE\\protected-admin", password), &[])?;
         ensure!(joined.status.success(), "{}", output_to_string(&joined));
         let expected = if lab.has_tls { "ldaps" } else { "kerberos" };
         ensure!(source(&node)?["tls"] == expected, "{}", source(&node)?);
         wait_for_mapped_user(&node, "alice").await?;
         Imap::login(node.port("imaps"), &node.ca(), "alice", &lab.account("alice").password)?;
         ensure!(Imap::login(node.port("imaps"), &node.ca(), "alice", "wrong").is_err());
+        Ok(())
+    });
+}
+
+#[test]
+fn answers_file_is_previewed_without_any_change() {
+    lab::run_without_tls(|lab| async move {
+        release_spns(&lab).await?;
+        let folder = tempfile::tempdir()?;
+        let (file, data) = (folder.path().join("answers.toml"), folder.path().join("data"));
+        let joining = format!(
+            "[directory]\ndomain = '{}'\nbase = 'OU=People'\n\
+             [directory.join]\nuser = 'Administrator'\npassword = '{}'\n",
+            lab.dns_domain, lab.admin_password
+        );
+        let conflict = "Conflicts that would arise";
+        for (administrator, directory, succeeds, shown, absent) in [
+            ("admin", joining.clone(), true, "encrypted with Kerberos", conflict),
+            ("alice", joining, true, conflict, "FAIL"),
+            ("admin", lab.answers(), true, "dave@example.test", conflict),
+            ("no name", lab.answers(), false, "administrator.name", "is valid"),
+        ] {
+            let own = format!("host = '{}'\ndomain = 'example.test'\n", lab.mail_host);
+            let own = format!("{own}[administrator]\nname = '{administrator}'\n");
+            std::fs::write(&file, own + &directory)?;
+            let mut setup = std::process::Command::new(server_binary());
+            setup.args(["setup", "--dry-run", "--answers"]).arg(&file).arg("--data").arg(&data);
+            let output = setup.output()?;
+            let text = output_to_string(&output);
+            ensure!(output.status.success() == succeeds, "{text}");
+            ensure!(text.contains(shown) && !text.contains(absent), "{text}");
+        }
+        ensure!(!data.exists() && !has_computer_account(&lab).await?);
         Ok(())
     });
 }
@@ -104,6 +141,7 @@ fn join_previews_and_keeps_its_scope() {
         let preview: Value =
             serde_json::from_slice(&preview.stdout).with_context(|| output_to_string(&preview))?;
         ensure!(preview["users"] == 1 && preview.to_string().contains("dave"), "{preview}");
+        ensure!(preview["warnings"].to_string().contains("sales@example.test"), "{preview}");
         ensure!(!has_computer_account(&lab).await? && node.json(["source", "list"])? == json!([]));
 
         join_as_administrator(&node, &lab, &["--base", relative])?;

@@ -78,7 +78,7 @@ fn users_who_were_disabled_and_moved_need_no_confirmation_but_shared_mailboxes_d
 #[test]
 fn suspension_ends_when_the_entry_is_listed_or_read() {
     let mut previous = known_with_states(users(1));
-    let access = SourceAccess { missing_since: Some(NOW), password: None };
+    let access = SourceAccess { missing_since: Some(NOW), ..SourceAccess::default() };
     let suspended = SourceAttributes { access, ..SourceAttributes::default() };
     previous.source_mail.insert(previous.accounts[0].id(), suspended);
     let listed = ReadResult { listed_keys: Some([key(1)].into()), ..ReadResult::default() };

@@ -12,7 +12,8 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use posthouse_api_macros::operation;
 use posthouse_api_types::PasskeyView;
 use posthouse_auth::{
-    AuthenticatorResponse, PASSKEY_ALGORITHMS, Passkey, PasskeyAssertion, PasskeyRegistration,
+    AuthError, AuthenticatorResponse, PASSKEY_ALGORITHMS, Passkey, PasskeyAssertion,
+    PasskeyRegistration,
 };
 use posthouse_directory::{Account, AccountId, Change, new_id};
 use posthouse_http::Peer;
@@ -86,6 +87,10 @@ pub(crate) struct PasskeyLoginInput {
     user_handle: String,
     /// The signature.
     signature: String,
+    /// The account password. It is required once after it has changed in an external directory; the
+    /// sign-in fails with `password_required` until then.
+    #[serde(default)]
+    password: String,
     /// Whether this is a public computer, as for a sign-in with a password.
     public: Option<bool>,
     /// Whether to stay signed in, as for a sign-in with a password.
@@ -140,13 +145,27 @@ async fn sign_in_with_passkey(
         response: input.response.into(),
         user_handle: decode(&input.user_handle),
         signature: decode(&input.signature),
+        password: input.password.into(),
     };
     let identity = context.auth.verify_passkey(&host(&context), &assertion, &peer.origin()).await;
-    let remedy =
-        "The passkey may have been removed. Sign in another way, or ask your administrator.";
-    let identity = identity.map_err(|reason| login_error(&reason).remedy(remedy))?;
+    let identity = identity.map_err(|reason| passkey_error(&reason))?;
     let client = session_client(&context, &peer, input.public, input.stay_signed_in);
     start_session(&context, client, &headers, identity).await
+}
+
+fn passkey_error(reason: &AuthError) -> Problem {
+    match reason {
+        AuthError::OutdatedCredential => {
+            Problem::new(StatusCode::UNAUTHORIZED, "password_required", "your password has changed")
+                .remedy(
+                    "Enter the new password, and use the passkey again. This is needed only once.",
+                )
+        }
+        AuthError::WrongPassword => login_error(reason),
+        _ => login_error(reason).remedy(
+            "The passkey may have been removed. Sign in another way, or ask your administrator.",
+        ),
+    }
 }
 
 /// Starts the registration of a passkey for the caller, whose identity must be confirmed.

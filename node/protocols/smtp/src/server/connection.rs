@@ -357,6 +357,7 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
             Reply::AccountDisabled
         }
         SessionEndReason::PasswordChanged
+        | SessionEndReason::Unconfirmed
         | SessionEndReason::CredentialRevoked
         | SessionEndReason::PasskeyRemoved
         | SessionEndReason::SecondFactorRequired

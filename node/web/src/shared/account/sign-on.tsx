@@ -55,7 +55,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
     },
   });
   const ticket = useMutation({ mutationFn: () => byTicket(device), onSuccess: props.done, onError: (error) => needsSecondStep(error) && setRefusal(error) });
-  const passkey = useMutation({ mutationFn: () => signInWithPasskey(device), onSuccess: props.done, onError: setRefusal });
+  const passkey = useMutation({ mutationFn: () => signInWithPasskey(device, password), onSuccess: props.done, onError: setRefusal });
   const provider = useMutation({ mutationFn: () => startOidc(device), onError: setRefusal });
   const offersPasskey = canUsePasskeys(methods.passkey_host);
   const reset = () => {

@@ -14007,6 +14007,11 @@ export interface components {
         };
         /** @description A sign-in with a passkey. */
         PasskeyLoginInput: {
+            /**
+             * @description The account password. It is required once after it has changed in an external directory; the
+             *     sign-in fails with `password_required` until then.
+             */
+            password?: string;
             /** @description Whether this is a public computer, as for a sign-in with a password. */
             public?: boolean | null;
             /** @description The authenticator's response. */

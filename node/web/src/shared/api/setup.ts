@@ -85,7 +85,7 @@ export interface SetupDirectoryJoin {
 }
 
 /** POST /api/v1/setup/directory-look → SetupLook. Nothing is made. 422 with cause, remedy and `field` (`directory.join.password`). */
-export interface SetupLookRequest { host: string; directory: SetupDirectoryJoin & { mail_domain: string } }
+export interface SetupLookRequest { host: string; directory: SetupDirectoryJoin & { mail_domain: string; administrator: string } }
 export interface SetupLook {
   /** It can be joined. */
   ready: boolean;

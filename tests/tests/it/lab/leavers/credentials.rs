@@ -170,6 +170,18 @@ impl UserCredentials {
         Ok(results)
     }
 
+    /// Signs in with the passkey and this password, and returns the body of the response.
+    pub(super) fn use_passkey(&self, office: &Office, password: &str) -> Result<String> {
+        let (session, passkey) = self.web.as_ref().context("no passkey")?;
+        let mut body = passkey.assertion(session)?;
+        body["password"] = password.into();
+        let tls = TlsClientConfig::new(&office.node.ca(), None)?;
+        let mut channel = TlsChannel::open(office.node.port("https"), &tls)?;
+        let headers = ["X-Posthouse-Request: 1", "Content-Type: application/json"];
+        let request = "PUT /api/v1/session/passkey";
+        Ok(http_request(&mut channel, request, &headers, &body.to_string())?.body)
+    }
+
     fn try_without_sasl(
         &self,
         office: &Office,

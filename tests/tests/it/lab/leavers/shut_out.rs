@@ -19,9 +19,8 @@ use super::{
 };
 
 const NEW_PASSWORD: &str = "Brand-New-2027-x";
-/// The credentials that do not depend on the password. IMAP LOGIN is tried with an app password.
-const INDEPENDENT: &[&str] =
-    &["AppPassword", "IMAP LOGIN", "Certificate", "AccessToken", "OpenID", "passkey", "calendar"];
+/// The credentials that a CA or an identity provider vouches for, and a published calendar.
+const INDEPENDENT: &[&str] = &["Certificate", "AccessToken", "OpenID", "calendar"];
 
 fn source(office: &Office, command: &str) -> Result<Value> {
     office.cli(&format!("source {command} {}", office.lab.dns_domain))
@@ -158,6 +157,15 @@ fn new_password_ends_what_the_old_one_has_given() {
         ensure!(farewell.contains("the password was changed"), "{farewell}");
         expect_access(&office, &rita, INDEPENDENT)?;
         ensure!(can_sign_in(&office, "rita", NEW_PASSWORD));
+        for (password, expected) in [
+            ("", "password_required"),
+            (PASSWORD, "sign_on_failed"),
+            (NEW_PASSWORD, "rita"),
+            ("", "rita"),
+        ] {
+            let response = rita.use_passkey(&office, password)?;
+            ensure!(response.contains(expected), "{password:?}: {response}");
+        }
 
         // The thief has never signed in here, so Posthouse does not know the stolen password.
         change(&office, &[add("victim")]).await?;

@@ -35,7 +35,7 @@ function Join({ answers, set, error: refused }: StepProps) {
   const [more, setMore] = useState(false);
   const { directory, membership } = answers;
   const look = useMutation({
-    mutationFn: () => request<SetupLook>("post", "/setup/directory-look", { host: answers.host.trim(), directory: { ...toMembership(answers), mail_domain: answers.mail_domain.trim() } } satisfies SetupLookRequest),
+    mutationFn: () => request<SetupLook>("post", "/setup/directory-look", { host: answers.host.trim(), directory: { ...toMembership(answers), mail_domain: answers.mail_domain.trim(), administrator: answers.name } } satisfies SetupLookRequest),
     onSuccess: (found) => {
       if (found.ready) set({ ...answers, membership: { ...membership, found: JSON.stringify(toMembership(answers)) } });
     },
@@ -95,7 +95,7 @@ function Join({ answers, set, error: refused }: StepProps) {
 function Read({ answers, set, error }: StepProps) {
   const by = (changed: Partial<MembershipForm>) => set({ ...answers, membership: { ...answers.membership, ...changed } });
   const test = useMutation({
-    mutationFn: () => request<SetupPreview>("post", "/setup/directory-test", { ...directoryInput(answers.directory), mail_domain: answers.mail_domain.trim() } satisfies SetupDirectory & { mail_domain: string }),
+    mutationFn: () => request<SetupPreview>("post", "/setup/directory-test", { ...directoryInput(answers.directory), mail_domain: answers.mail_domain.trim(), administrator: answers.name } satisfies SetupDirectory & { mail_domain: string; administrator: string }),
   });
   return (
     <>

@@ -1,0 +1,101 @@
+//! Tells a mapped user's new password from the previous one during a login.
+
+use std::time::Duration;
+
+use posthouse_directory::{Account, Actor, PasswordSet, SourceAccess, SourceKind, SourcePassword};
+use tokio::time::Instant;
+
+use crate::{
+    AuthError,
+    auth_state::AuthState,
+    credential::{fixed, put_credential},
+    policy::source_access::ObservedPassword,
+    verify::password::{VerifyError, account_source, by_kerberos, text::Password},
+};
+
+/// How long a login waits for a KDC to tell the new password from the previous one.
+const KDC_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl AuthState {
+    /// Refuses the previous password, which Active Directory accepts in a bind for an hour after a
+    /// change. Its KDC never does.
+    pub(crate) async fn check_password_is_current(
+        &self,
+        account: &Account,
+        password: &Password,
+    ) -> Result<(), VerifyError> {
+        let has_grace_period = self.has_new_password(account.id)
+            && account_source(self, account)
+                .is_some_and(|source| source.kind == SourceKind::ActiveDirectory);
+        if !has_grace_period {
+            return Ok(());
+        }
+        match self.ask_kdc(account, password).await {
+            Some(Ok(())) => Ok(()),
+            Some(Err(wrong @ VerifyError::Rejected(AuthError::WrongPassword))) => Err(wrong),
+            _ if self.stolen_password(account.id).is_some() => {
+                Err(VerifyError::Rejected(AuthError::PasswordReported))
+            }
+            // Without a KDC, a routine change must not lock the user out for an hour.
+            _ => Ok(()),
+        }
+    }
+
+    async fn ask_kdc(
+        &self,
+        account: &Account,
+        password: &Password,
+    ) -> Option<Result<(), VerifyError>> {
+        let (source, principal) =
+            (account_source(self, account)?, account.user()?.principals.first()?);
+        let (pool, deadline) = (&self.directories.controllers, Instant::now() + KDC_TIMEOUT);
+        let password = password.as_sent();
+        let Some(acceptor) = self.keytabs.acceptor() else {
+            return Some(
+                by_kerberos::check_password(pool, &source, principal, password, deadline).await,
+            );
+        };
+        let verified =
+            by_kerberos::verify_password(pool, &source, principal, password, acceptor, deadline);
+        // A KDC that has not replicated the change still accepts the previous password.
+        Some(verified.await.and_then(|client| {
+            let is_current = self.check_ticket_password(account.id, client.password_set);
+            is_current.map_err(|_| VerifyError::Rejected(AuthError::WrongPassword))
+        }))
+    }
+
+    /// Notices a new password in Open Directory, which publishes no time of the last change. It shows
+    /// when the directory accepts another password than at the previous login. Other LDAP directories
+    /// are excluded, because their users can have several valid passwords.
+    pub(crate) async fn observe_password(&self, account: &Account, password: &Password) {
+        if !self.is_observed(account) || self.verifier_cache.is_fresh(account.id, password) {
+            return;
+        }
+        let known: Option<ObservedPassword> = self.credential(account.id, fixed::OBSERVED);
+        if let Some(known) = &known
+            && !matches!(self.hasher.verify(Some(&known.verifier), password).await, Ok(false))
+        {
+            return;
+        }
+        let (known, now) = (known.map(|known| known.password), self.now());
+        let observed = ObservedPassword {
+            verifier: self.hasher.hash(password.as_sent()).await,
+            password: SourcePassword::after_read(known, PasswordSet::At(now), now, false),
+        };
+        let Some(change) = put_credential(account.id, fixed::OBSERVED, Some(&observed)) else {
+            return;
+        };
+        let actor = Actor::System("authentication".to_owned());
+        if let Err(error) = self.directory.change(actor, change).await {
+            tracing::warn!(target: "warning", %error, "cannot record a new password");
+        }
+    }
+
+    /// An administrator who has turned off cached credentials expects that no verifier is stored.
+    fn is_observed(&self, account: &Account) -> bool {
+        account_source(self, account).is_some_and(|source| source.kind == SourceKind::OpenDirectory)
+            && self.directory.supports_level(SourceAccess::LEVEL)
+            && self.directory.is_writable()
+            && !self.verifier_cache.ttl(account).is_zero()
+    }
+}
