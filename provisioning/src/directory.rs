@@ -63,6 +63,13 @@ impl From<JoinError> for DirectoryJoinError {
     }
 }
 
+impl From<SourceError> for DirectoryJoinError {
+    fn from(error: SourceError) -> Self {
+        let (message, remedy) = (error.to_string(), error.remedy().to_owned());
+        Self { message, remedy, field: String::new(), certificate: None }
+    }
+}
+
 /// Checks that the directory in the answers has a trusted certificate and, if a join is requested,
 /// that it can be joined.
 async fn check_directory(answers: &Answers) -> Result<Option<PreparedJoin>, DirectoryJoinError> {
@@ -85,7 +92,7 @@ pub struct DirectoryPreview {
     /// Whether the connection would use Kerberos sealing instead of TLS.
     pub is_sealed: bool,
     /// The accounts that would be synchronised, or why they cannot be shown. That does not prevent
-    /// a join: a large domain may merely take too long to read.
+    /// the setup: a large domain may merely take too long to read.
     pub accounts: Result<SourcePreview, SourceError>,
 }
 
@@ -103,10 +110,12 @@ pub async fn preview_directory(
             let accounts = read_accounts(answers, &join.checked.source, &join.credentials.password);
             (join.target.tls == SourceTls::Kerberos, accounts.await)
         }
-        None => {
-            let accounts = preview_as_bind_account(answers, directory).await?;
-            (directory.tls == DirectoryTls::Kerberos, Ok(accounts))
-        }
+        None => match preview_as_bind_account(answers, directory).await {
+            Err(error) if !matches!(error, SourceError::Interrupted { .. }) => {
+                return Err(error.into());
+            }
+            accounts => (directory.tls == DirectoryTls::Kerberos, accounts),
+        },
     };
     Ok(Some(DirectoryPreview { is_sealed, accounts }))
 }
@@ -115,12 +124,9 @@ pub async fn preview_directory(
 pub(crate) async fn preview_as_bind_account(
     answers: &Answers,
     directory: &DirectoryAnswers,
-) -> Result<SourcePreview, DirectoryJoinError> {
+) -> Result<SourcePreview, SourceError> {
     let spec = source_spec_without_secret(directory, DomainId(new_id()));
-    read_accounts(answers, &spec, &directory.bind_password).await.map_err(|error| {
-        let (message, remedy) = (error.to_string(), error.remedy().to_owned());
-        DirectoryJoinError { message, remedy, field: String::new(), certificate: None }
-    })
+    read_accounts(answers, &spec, &directory.bind_password).await
 }
 
 async fn read_accounts(

@@ -273,7 +273,7 @@ async fn test_directory(
     authorise(&setup, &headers)?;
     let (answers, directory) = request.into_preview_answers();
     let preview = preview_as_bind_account(&answers, &directory).await;
-    Ok(Json(preview.map_err(|cause| directory_error(&cause))?).into_response())
+    Ok(Json(preview.map_err(|cause| directory_error(&cause.into()))?).into_response())
 }
 
 async fn apply_answers(

@@ -86,8 +86,16 @@ impl Authenticator {
         // The signature is checked first, so that only the owner can cause a replicated write.
         passkey.verify(assertion)?;
         self.consume_challenge(&challenge, None).await?;
-        if self.inner.is_outdated(account.id, passkey.password_generation) {
-            self.renew_passkey(&account, (id, passkey), &assertion.password).await?;
+        let is_outdated = self.inner.is_outdated(account.id, passkey.password_generation);
+        // It is not simply refused like an app password, because it may be the only second factor.
+        if is_outdated || self.inner.source_access(account.id).is_state_unreadable {
+            if assertion.password.is_empty() {
+                return Err(AuthError::OutdatedCredential);
+            }
+            password::confirm(&self.inner, &account, &assertion.password).await?;
+        }
+        if is_outdated {
+            self.renew_passkey(&account, id, passkey).await?;
         }
         let mut identity =
             self.inner.admission.admit_federated(account, Mechanism::Passkey, origin, true)?;
@@ -95,18 +103,13 @@ impl Authenticator {
         Ok(identity)
     }
 
-    /// Keeps an outdated passkey for a user who knows the new password. It is not simply ended like
-    /// an app password, because it may be the user's only second factor.
+    /// Keeps an outdated passkey for a user who has proved the new password.
     async fn renew_passkey(
         &self,
-        account: &Arc<Account>,
-        (id, mut passkey): (Uuid, Passkey),
-        password: &str,
+        account: &Account,
+        id: Uuid,
+        mut passkey: Passkey,
     ) -> Result<(), AuthError> {
-        if password.is_empty() {
-            return Err(AuthError::OutdatedCredential);
-        }
-        password::confirm(&self.inner, account, password).await?;
         let (directory, key) = (&self.inner.directory, (account.id.0, id));
         // It may have been removed while the directory was verifying the password.
         if !matches!(directory.get::<Passkey>(key), Ok(Some(_))) {

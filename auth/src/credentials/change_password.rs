@@ -95,6 +95,7 @@ impl Authenticator {
         inner.verifier_cache.invalidate(account.id).await;
         // The remembered wrong passwords are cleared, because one of them may be the new password.
         inner.upstream.reset(account.id).await;
+        inner.observe_password(&account, &new).await;
         inner.verifier_cache.store(&account, &new);
         let audit_entry =
             Change::Audit(format!("changed the password of {} in the directory", account.name));

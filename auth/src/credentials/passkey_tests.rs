@@ -1,6 +1,6 @@
 //! Tests passkeys with a software authenticator, across two nodes.
 
-use posthouse_directory::{AccountId, Actor, Change, new_id};
+use posthouse_directory::{AccountId, Actor, Change, SourceAccess, SourceAttributes, new_id};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use rcgen::{KeyPair, PublicKeyData, SigningKey};
 use ring::digest::{SHA256, digest};
@@ -107,6 +107,13 @@ async fn assertion_must_be_fresh_verified_and_for_this_site() {
             assert!(recorded.contains(expected), "{recorded}");
         }
 
+        let access = SourceAccess { is_state_unreadable: true, ..SourceAccess::default() };
+        for (access, is_admitted) in [(access, false), (SourceAccess::default(), true)] {
+            let attributes = SourceAttributes { access, ..SourceAttributes::default() };
+            fake.change(actor.clone(), attributes.set(anna.id)).await.unwrap();
+            let result = auth.verify_passkey(HOST, &sign(begin(None)), &web).await;
+            assert_eq!(result.is_ok(), is_admitted, "without a password: {access:?}");
+        }
         let token = auth.create_session(&identity, web.address.into()).await.unwrap();
         assert!(auth.session(&token, web.address).is_some());
         fake.change(actor, Change::remove::<Passkey>(id)).await.unwrap();

@@ -12,8 +12,7 @@ use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, PasswordSet, PasswordVerifier, SourceAccess,
-    SourcePassword,
+    AccountId, Actor, Change, ChangeError, PasswordSet, SourceAccess, SourcePassword,
 };
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +48,8 @@ pub struct ReportedPassword {
 /// The last password that Open Directory has accepted. It never authenticates a user.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ObservedPassword {
-    pub(crate) verifier: PasswordVerifier,
+    /// The encrypted verifier, in base64.
+    pub(crate) verifier: String,
     pub(crate) password: SourcePassword,
 }
 
@@ -168,8 +168,11 @@ impl AuthContext {
         let by_password = credential.is_none() && mechanism.is_password_based();
         let by_ticket =
             matches!(mechanism, Mechanism::Gssapi | Mechanism::GssSpnego | Mechanism::Negotiate);
-        // The directory has just accepted a password. A ticket can be older than the entry's removal.
-        if !(by_password || (by_ticket && self.source_access(account).missing_since.is_none())) {
+        // The directory has just accepted a password, which a passkey also needs while the state is
+        // unreadable. A ticket can be older than the entry's removal.
+        let is_confirmed = (by_ticket || mechanism == Mechanism::Passkey)
+            && self.source_access(account).missing_since.is_none();
+        if !by_password && !is_confirmed {
             self.check_known_enabled(account)?;
         }
         match self.stolen_password(account) {

@@ -102,6 +102,20 @@ async fn another_accepted_password_is_a_new_one_only_in_open_directory() {
 }
 
 #[tokio::test]
+async fn report_in_open_directory_ends_without_cached_credentials() {
+    let fixture = Fixture::new(SourceKind::OpenDirectory, vec![anna()]).await;
+    fixture.map("anna", uuid(ENTRY_UUID), ANNA, "anna@ad.example.test");
+    let (auth, from) = (&fixture.auth, origin(Service::Imap, true));
+    let anna = auth.verify_password("anna", "right", &from).await.unwrap().account;
+    auth.report_password(Actor::System("test".into()), anna.id).await.unwrap();
+    // Turning off cached credentials must not make the report permanent.
+    fixture.fake.set(key::CACHED_PASSWORDS_HOURS, 0);
+    fixture.server.with(|state| state.entries[0].password = "changed".to_owned());
+    assert!(auth.is_password_reported(anna.id));
+    assert_eq!(fixture.login("anna", "changed").await.as_deref(), Ok("anna"));
+}
+
+#[tokio::test]
 async fn rejected_bind_account_is_not_tried_again_by_lookups() {
     let fixture = Fixture::new(SourceKind::Ldap, vec![anna()]).await;
     let mut spec = fixture.server.source(&fixture.auth, SourceKind::Ldap);

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use posthouse_directory::{Account, Actor, PasswordSet, SourceAccess, SourceKind, SourcePassword};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_directory::{
+    Account, Actor, PasswordSet, PasswordVerifier, SourceAccess, SourceKind, SourcePassword,
+};
 use tokio::time::Instant;
 
 use crate::{
@@ -31,7 +34,7 @@ impl AuthState {
             return Ok(());
         }
         match self.ask_kdc(account, password).await {
-            Some(Ok(())) => Ok(()),
+            Some(Ok(()) | Err(VerifyError::Rejected(AuthError::PasswordExpired))) => Ok(()),
             Some(Err(wrong @ VerifyError::Rejected(AuthError::WrongPassword))) => Err(wrong),
             _ if self.stolen_password(account.id).is_some() => {
                 Err(VerifyError::Rejected(AuthError::PasswordReported))
@@ -72,14 +75,19 @@ impl AuthState {
             return;
         }
         let known: Option<ObservedPassword> = self.credential(account.id, fixed::OBSERVED);
-        if let Some(known) = &known
-            && !matches!(self.hasher.verify(Some(&known.verifier), password).await, Ok(false))
-        {
+        let context = format!("observed password {}", account.id.0);
+        let is_new = match &known {
+            Some(known) => self.differs(&context, known, password).await,
+            // An administrator who has turned off cached credentials expects no new verifiers.
+            None => !self.verifier_cache.ttl(account).is_zero(),
+        };
+        if !is_new {
             return;
         }
         let (known, now) = (known.map(|known| known.password), self.now());
+        let PasswordVerifier(verifier) = self.hasher.hash(password.as_sent()).await;
         let observed = ObservedPassword {
-            verifier: self.hasher.hash(password.as_sent()).await,
+            verifier: STANDARD.encode(self.vault.seal(&context, verifier.as_bytes())),
             password: SourcePassword::after_read(known, PasswordSet::At(now), now, false),
         };
         let Some(change) = put_credential(account.id, fixed::OBSERVED, Some(&observed)) else {
@@ -91,11 +99,16 @@ impl AuthState {
         }
     }
 
-    /// An administrator who has turned off cached credentials expects that no verifier is stored.
+    async fn differs(&self, context: &str, known: &ObservedPassword, password: &Password) -> bool {
+        let sealed = STANDARD.decode(&known.verifier).unwrap_or_default();
+        let Some(verifier) = self.vault.unseal(context, &sealed) else { return false };
+        let verifier = PasswordVerifier(String::from_utf8_lossy(&verifier).into_owned());
+        matches!(self.hasher.verify(Some(&verifier), password).await, Ok(false))
+    }
+
     fn is_observed(&self, account: &Account) -> bool {
         account_source(self, account).is_some_and(|source| source.kind == SourceKind::OpenDirectory)
             && self.directory.supports_level(SourceAccess::LEVEL)
             && self.directory.is_writable()
-            && !self.verifier_cache.ttl(account).is_zero()
     }
 }

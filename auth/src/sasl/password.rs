@@ -303,6 +303,7 @@ async fn verify_account_password(
                     Ok((account, None))
                 }
                 Err(VerifyError::Rejected(AuthError::PasswordExpired)) if may_have_expired => {
+                    inner.observe_password(&account, password).await;
                     Ok((account, None))
                 }
                 // The cached verifier is used only if the directory gave no response.
@@ -325,8 +326,11 @@ async fn verify_upstream(
     let likely_correct =
         async { inner.verifier_cache.verify(account, password).await == Some(true) };
     let bind = |deadline| async move {
-        mapped::verify(&inner.directories, account, password, deadline).await?;
-        inner.check_password_is_current(account, password).await
+        let verified = mapped::verify(&inner.directories, account, password, deadline).await;
+        if matches!(verified, Ok(()) | Err(VerifyError::Rejected(AuthError::PasswordExpired))) {
+            inner.check_password_is_current(account, password).await?;
+        }
+        verified
     };
     inner.upstream.attempt(account, password.as_sent().as_bytes(), likely_correct, bind).await
 }

@@ -60,7 +60,14 @@ pub(crate) async fn look_up_users(
     missing: Vec<Vec<u8>>,
 ) -> Result<Lookups, SourceError> {
     let keys: Vec<&[u8]> = missing.iter().map(Vec::as_slice).collect();
-    let mut found = reader.look_up(&keys).await?;
+    let mut found = match reader.look_up(&keys).await {
+        // A bind account that is confined to the search base gets this answer every time.
+        Err(error @ (SourceError::NoSuchBase(_) | SourceError::Refused { .. })) => {
+            tracing::warn!(target: "warning", %error, "cannot look up the missing users");
+            FoundEntries::new()
+        }
+        found => found?,
+    };
     let with_result = |key: Vec<u8>| {
         let access = found.remove(&key).filter(|one| one.is_disabled || !one.is_state_unreadable);
         (key, access)

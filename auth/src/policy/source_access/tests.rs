@@ -211,7 +211,7 @@ async fn user_with_an_unreadable_state_is_admitted_only_by_the_directory_and_for
     let fixture = Fixture::new().await;
     let earlier = fixture.login(Mechanism::Plain, false).unwrap();
     fixture.store(SourceAccess { is_state_unreadable: true, ..SourceAccess::default() }).await;
-    assert_eq!(fixture.admitted(), [true, true, true, false, false]);
+    assert_eq!(fixture.admitted(), [true, true, true, false, true]);
     let mut later = fixture.login(Mechanism::Gssapi, false).unwrap();
     assert!(!fixture.continues(&earlier) && fixture.continues(&later));
     later.grant.valid_until.iter_mut().for_each(|end| end.0 -= 10 * HOUR);

@@ -26,6 +26,8 @@ const KIND: &str = "certificate";
 const MAX_LABEL_CHARS: usize = 100;
 /// The maximum number of certificates per account.
 const MAX_PER_ACCOUNT: usize = 20;
+/// The cluster level from which a trusted issuer is recorded.
+const ISSUER_LEVEL: u32 = 68;
 
 /// The SHA-256 fingerprint of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -211,7 +213,8 @@ impl ClientCertificates {
             ));
         }
         let directory = &self.ctx.directory;
-        if is_trusted && !stored.has_trusted_issuer && directory.is_writable() {
+        let can_write = directory.is_writable() && directory.supports_level(ISSUER_LEVEL);
+        if is_trusted && !stored.has_trusted_issuer && can_write {
             let stored = RegisteredCertificate { has_trusted_issuer: true, ..stored };
             let change =
                 Change::All(Vec::from_iter(credential::put_credential(account, id, Some(&stored))));

@@ -4,7 +4,8 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::{output_to_string, wait_for_mapped_user},
     lab::{self, AdLab},
-    node::{TestNode, server_binary},
+    node::{NodeOptions, TestNode, server_binary},
+    sasl::{TlsChannel, TlsClientConfig, http_request},
     wire::Imap,
 };
 use serde_json::{Value, json};
@@ -54,6 +55,35 @@ fn administrator_in_protected_users_joins() {
         wait_for_mapped_user(&node, "alice").await?;
         Imap::login(node.port("imaps"), &node.ca(), "alice", &lab.account("alice").password)?;
         ensure!(Imap::login(node.port("imaps"), &node.ca(), "alice", "wrong").is_err());
+        Ok(())
+    });
+}
+
+/// A KDC whose tickets the keytab cannot verify is indistinguishable from a spoofed one.
+#[test]
+fn expired_password_opens_a_session_only_if_the_kdc_is_authentic() {
+    lab::run_without_tls(|lab| async move {
+        for (name, keytab, expected) in
+            [("oldpass", &lab.old_keytab, 503), ("mustchange", &lab.keytab, 200)]
+        {
+            let extra_answers =
+                lab.answers().replace(&*lab.keytab.to_string_lossy(), &keytab.to_string_lossy());
+            let node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+            wait_for_mapped_user(&node, name).await?;
+            let mapping = node.scratch().join("mapping.json");
+            std::fs::write(&mapping, r#"{"password_change": "kerberos"}"#)?;
+            node.json(["source", "mapping", &lab.dns_domain, "--set", &mapping.to_string_lossy()])?;
+            let old = &lab.account(name).password;
+            let form = json!({ "name": name, "password": old, "new_password": "Chosen-2027-x" });
+            let tls = TlsClientConfig::new(&node.ca(), None)?;
+            let mut channel = TlsChannel::open(node.port("https"), &tls)?;
+            let headers = ["X-Posthouse-Request: 1", "Content-Type: application/json"];
+            let response =
+                http_request(&mut channel, "POST /api/v1/session", &headers, &form.to_string())?;
+            ensure!(response.status == expected, "{name}: {}\n{}", response.body, node.log());
+            // The KDC has made the change in both cases.
+            lab.kinit_with(&format!("{name}@{}", lab.dns_domain), "Chosen-2027-x").await?;
+        }
         Ok(())
     });
 }

@@ -155,12 +155,12 @@ async fn sign_in_with_passkey(
 
 fn passkey_error(reason: &AuthError) -> Problem {
     match reason {
-        AuthError::OutdatedCredential => {
-            Problem::new(StatusCode::UNAUTHORIZED, "password_required", "your password has changed")
-                .remedy(
-                    "Enter the new password, and use the passkey again. This is needed only once.",
-                )
-        }
+        AuthError::OutdatedCredential => Problem::new(
+            StatusCode::UNAUTHORIZED,
+            "password_required",
+            "the passkey needs your current password",
+        )
+        .remedy("Enter your password, and use the passkey again."),
         AuthError::WrongPassword => login_error(reason),
         _ => login_error(reason).remedy(
             "The passkey may have been removed. Sign in another way, or ask your administrator.",

@@ -47,7 +47,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
       if (needsSecondStep(error)) setRefusal(error);
       if (problem === "second_factor") setAsksForCode(true);
       else if (problem === "password_expired") setExpired((error as Problem).remedy);
-      else if (problem !== "invalid") {
+      else if (problem !== "invalid" && problem !== "second_step_passkey") {
         setAsksForCode(false);
         setExpired(null);
         setPassword("");
