@@ -84,7 +84,7 @@ async fn listen(
     spec: &SourceSpec,
     slot: &SourceSlot,
 ) -> Result<(), SourceError> {
-    let preferred = slot.status.lock().controller.clone();
+    let mut preferred = slot.status.lock().controller.clone();
     let mut changes = {
         let Some(inner) = inner.upgrade() else { return Ok(()) };
         let password = (inner.options.unseal)(spec).ok_or(SourceError::NoPassword)?;
@@ -92,8 +92,7 @@ async fn listen(
     };
     let end = Instant::now() + CONNECTION_LIFETIME;
     let mut idle_syncs = 0u32;
-    // The listener follows the sync to another controller, because only its changes can be read.
-    while Instant::now() < end && slot.status.lock().controller == preferred {
+    while Instant::now() < end && !has_moved(slot, &mut preferred) {
         match timeout(CHECK_INTERVAL, changes.next()).await {
             Ok(changed) => changed?,
             Err(_) => match current_spec(inner, spec.id) {
@@ -119,6 +118,16 @@ async fn listen(
         sleep(delay_after(&status, idle_syncs)).await;
     }
     Ok(())
+}
+
+/// Returns whether the sync has left the controller `known`. The listener then follows it, because
+/// only that controller's changes can be read. The first sync's choice is no move.
+fn has_moved(slot: &SourceSlot, known: &mut String) -> bool {
+    let current = slot.status.lock().controller.clone();
+    if known.is_empty() {
+        known.clone_from(&current);
+    }
+    !current.is_empty() && current != *known
 }
 
 /// Returns the time for which notifications wait after a sync. `idle_syncs` counts the consecutive
