@@ -212,6 +212,9 @@ fn update_with_idle_phone(cluster: &mut TestCluster) -> Result<()> {
     check_settings(&Client::new(cluster.node(3), "dora", DOMAIN)?, "old")
 }
 
+/// The level at which settings and client states moved from the directory to the mailboxes.
+const MAILBOX_DOCUMENTS_LEVEL: u64 = 48;
+
 fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
     let workloads = WorkloadKind::named(OLD_WORKLOADS)?;
     let options = LoadOptions { organizers: 1, workloads, ..LoadOptions::default() };
@@ -232,7 +235,10 @@ fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
         cluster.wait_until_healthy()?;
     }
     wait(TIMEOUT, || (level(cluster)? >= LEVEL.into()).then_some(()).context("the old level"))?;
-    wait_for_migration(cluster)?;
+    // Later releases have always kept these documents in the mailboxes.
+    if old_level < MAILBOX_DOCUMENTS_LEVEL {
+        wait_for_migration(cluster)?;
+    }
     load.wait_for(1000, TIMEOUT * 3)?;
     load.wait_for_phone(&phone, 20)?;
     let phone_actions = load.phone_actions();
