@@ -25,6 +25,7 @@ mod domain_limits;
 mod dynamic_group;
 mod entry;
 mod etrn;
+mod feature;
 mod floating_address;
 mod forced_removal;
 mod former_address;
@@ -90,6 +91,7 @@ pub use entry::{
     GroupView, ResourceView, UserView,
 };
 pub use etrn::EtrnServer;
+pub use feature::Feature;
 pub use floating_address::FloatingAddresses;
 pub use forced_removal::ForcedRemoval;
 pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddresses};
