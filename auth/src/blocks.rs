@@ -42,7 +42,7 @@ pub enum BlockKind {
     DisabledInSource { changed: Option<Timestamp> },
     /// The sessions from before this session epoch have been ended.
     SignOut { epoch: u64 },
-    /// A server of the account's source has reported a new password. Requires level 68.
+    /// A server of the account's source has reported a new password. Requires `Feature::AccountStates`.
     NewPassword { password: SourcePassword },
 }
 
@@ -97,9 +97,6 @@ pub struct Blocks {
 }
 
 impl Blocks {
-    /// The cluster level from which all nodes enforce blocks.
-    pub const LEVEL: u32 = 47;
-
     /// Loads the blocks and puts them in force. An unreadable file is an error, because ignoring it
     /// would admit the blocked users.
     pub(crate) fn open(directory: Arc<dyn DirectoryAccess>, folder: &Path) -> Result<Self, String> {

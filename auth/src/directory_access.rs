@@ -6,14 +6,11 @@ use std::sync::Arc;
 use posthouse_cluster::{Environment, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
+    DocumentKey, DocumentSpace, Feature, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
     UnreadableDocument,
 };
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
-
-/// The cluster feature level from which the directory can store documents (JSON records).
-const MIN_LEVEL_DOCUMENTS: u32 = 4;
 
 pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the environment that supervises background jobs.
@@ -72,13 +69,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the users and groups that are delegates of a shared mailbox, according to the
     /// directory that defines the mailbox.
     fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
-    /// Returns whether documents can be stored, which requires a sufficient cluster level or a
-    /// single node.
-    fn supports_documents(&self) -> bool {
-        self.supports_level(MIN_LEVEL_DOCUMENTS)
-    }
-    /// See [`Directory::supports_level`].
-    fn supports_level(&self, level: u32) -> bool;
+    /// See [`Directory::supports`].
+    fn supports(&self, feature: Feature) -> bool;
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
     /// Returns whether a write can currently succeed, which requires a quorum.
     fn is_writable(&self) -> bool;
@@ -239,8 +231,8 @@ impl DirectoryAccess for Directory {
         self.shared_mailbox_members(mailbox)
     }
 
-    fn supports_level(&self, level: u32) -> bool {
-        self.supports_level(level)
+    fn supports(&self, feature: Feature) -> bool {
+        self.supports(feature)
     }
 
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>> {

@@ -330,7 +330,7 @@ impl DirectoryAccess for MemoryDirectory {
         self.delegates.lock().get(&mailbox).cloned().unwrap_or_default()
     }
 
-    fn supports_level(&self, _: u32) -> bool {
+    fn supports(&self, _: posthouse_directory::Feature) -> bool {
         true
     }
 

@@ -73,15 +73,6 @@ impl Service {
         }
     }
 
-    /// Returns the minimum cluster level at which the keyword may be stored.
-    pub const fn level(self) -> u32 {
-        match self {
-            Self::Nntp => 24,
-            Self::Ews => 28,
-            _ => 1,
-        }
-    }
-
     /// Returns whether this is IMAP, POP3 or SMTP submission.
     pub(crate) const fn is_mail_protocol(self) -> bool {
         matches!(self, Self::Imap | Self::Pop3 | Self::Submission)

@@ -55,9 +55,6 @@ fn cipher(key: &[u8]) -> Option<LessSafeKey> {
 }
 
 impl Vault {
-    /// The cluster level from which all nodes can decrypt with a later key.
-    pub(crate) const ROTATION_LEVEL: u32 = 68;
-
     /// Reads the root key in `folder`, or generates one if there is none.
     pub(crate) fn open(folder: &Path, directory: Arc<dyn DirectoryAccess>) -> Result<Self, String> {
         Ok(Self { root: root_key::open(folder)?, directory })

@@ -253,13 +253,9 @@ impl<'a> DomainBuilder<'a> {
         }
     }
 
-    /// Changes a setting, unless `max_level` keeps the node below the level of that setting.
     fn set(&mut self, name: &str, value: impl Into<serde_json::Value>) {
         let value = Some(value.into().to_string());
-        let change = Change::Set(SettingChange { name: name.to_owned(), value });
-        if self.parts.directory.supports_level(change.level()) {
-            self.changes.push(change);
-        }
+        self.changes.push(Change::Set(SettingChange { name: name.to_owned(), value }));
     }
 
     async fn add_user(&mut self, answers: &UserAnswers, rights: Rights, domain: &str) {

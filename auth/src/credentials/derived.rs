@@ -46,15 +46,12 @@ const BACKFILL_FNS: &[BackfillFn] =
 
 /// Returns the changes that store the credentials missing for a local password that has just been
 /// verified. They are missing if an older release set the password or the settings have changed
-/// since. The result is empty until the cluster supports documents.
+/// since.
 pub(crate) async fn backfill(
     ctx: &Arc<AuthContext>,
     account: &Account,
     password: &Password,
 ) -> Vec<Change> {
-    if !ctx.directory.supports_documents() {
-        return Vec::new();
-    }
     let (ctx, account, password) = (ctx.clone(), account.clone(), password.clone());
     let complete = move || {
         BACKFILL_FNS.iter().filter_map(|complete| complete(&ctx, &account, &password)).collect()

@@ -32,9 +32,6 @@ impl NewPassword {
         let before = account.clone();
         let AccountKind::User(user) = &mut account.kind else { return Vec::new() };
         user.password = Some(self.verifier.clone());
-        if !self.ctx.directory.supports_documents() {
-            return Vec::new();
-        }
         let record = self.ctx.new_record(&before, account, self.must_change);
         let derived = self.derived.iter().flat_map(|derived| derived.changes(&self.ctx, account));
         record.into_iter().chain(derived).collect()

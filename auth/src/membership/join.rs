@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_directory::{
-    Actor, Change, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
+    Actor, Change, DomainId, Feature, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
 use posthouse_sources::join::{
     self, AccountSpec, DirectoryCredentials, JoinResult, JoinScope, JoinTarget, MAX_HOSTS, Machine,
@@ -128,7 +128,7 @@ impl Membership {
     /// See [`MembershipError`].
     pub async fn preflight(&self, request: &JoinRequest) -> Result<Preflight, MembershipError> {
         if request.target.tls == SourceTls::Kerberos
-            && !self.directory.supports_level(SourceTls::KERBEROS_LEVEL)
+            && !self.directory.supports(Feature::KerberosSealing)
         {
             let text = "Kerberos sealing is available when all nodes have been updated";
             return Err(MembershipError::WriteFailed(text.to_owned()));
@@ -178,11 +178,6 @@ impl Membership {
         request: JoinRequest,
     ) -> Result<JoinReport, MembershipError> {
         let wanted = self.account_spec(&request)?;
-        if !self.auth.inner.directory.supports_documents() {
-            let text =
-                "some nodes of the cluster run a version that does not support machine accounts";
-            return Err(MembershipError::WriteFailed(text.to_owned()));
-        }
         let JoinTarget { domain, .. } = &request.target;
         tracing::info!(target: "config", domain, account = wanted.account, by = ?request.administrator.user,
             "joining Active Directory domain");

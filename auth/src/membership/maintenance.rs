@@ -1,13 +1,12 @@
 //! Periodic maintenance of machine accounts, which runs on the leader of the directory group.
 
 use posthouse_cluster::Backoff;
-use posthouse_directory::{Actor, SourceId, key};
+use posthouse_directory::{Actor, Feature, SourceId, key};
 use posthouse_sources::join::{self, AccountSpec, DirectoryCredentials, JoinTarget};
 
 use super::{
     MachineAccount, Membership, MembershipError, run_to_completion, service_list, services,
 };
-use crate::vault::Vault;
 
 /// The backoff after failed maintenance of a machine account.
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
@@ -55,7 +54,7 @@ impl Membership {
     /// Replaces the vault key if a removed node knows it. A failed write is repeated in the next
     /// run.
     async fn rotate_vault_key(&self) {
-        if !self.directory.supports_level(Vault::ROTATION_LEVEL) {
+        if !self.directory.supports(Feature::VaultRotation) {
             return;
         }
         if let Err(error) = self.auth.rotate_vault_key(self.directory.removed_nodes().len()).await {

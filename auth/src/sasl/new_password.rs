@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{
-    Account, Actor, PasswordSet, PasswordVerifier, SourceAccess, SourceKind, SourcePassword,
+    Account, Actor, Feature, PasswordSet, PasswordVerifier, SourceKind, SourcePassword,
 };
 use tokio::time::Instant;
 
@@ -108,7 +108,7 @@ impl AuthState {
 
     fn is_observed(&self, account: &Account) -> bool {
         account_source(self, account).is_some_and(|source| source.kind == SourceKind::OpenDirectory)
-            && self.directory.supports_level(SourceAccess::LEVEL)
+            && self.directory.supports(Feature::SourceAccess)
             && self.directory.is_writable()
     }
 }

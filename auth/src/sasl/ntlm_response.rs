@@ -6,7 +6,7 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use posthouse_directory::{Account, AccountOrigin, AccountState, key};
+use posthouse_directory::{Account, AccountOrigin, AccountState, Feature, key};
 use posthouse_netlogon::NetworkLogon;
 use rand::Rng;
 use tokio::time::Instant;
@@ -84,14 +84,12 @@ pub(crate) async fn verify(
 
 /// The service classes that mail clients name in a response, such as `imap`, `POP3` or `SMTPSVC`.
 const MAIL_TARGETS: &[&str] = &["imap", "pop", "smtp", "sieve"];
-/// The cluster level from which mail clients have their own setting.
-const MAIL_BINDING_LEVEL: u32 = 68;
 
 /// Returns the requirements on a connection. Mail clients have their own, because few of them
 /// support channel binding.
 fn policy(inner: &AuthState, origin: &LoginOrigin) -> NtlmPolicy {
     let (setting, unbound_targets) = match origin.service.is_mail_protocol()
-        && inner.directory.supports_level(MAIL_BINDING_LEVEL)
+        && inner.directory.supports(Feature::NtlmMailBinding)
     {
         true => (key::NTLM_MAIL_REQUIRE_BINDING, MAIL_TARGETS),
         false => (key::NTLM_REQUIRE_BINDING, &[][..]),

@@ -7,7 +7,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace, Feature,
 };
 use ring::digest::{SHA256, digest};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -26,8 +26,6 @@ const KIND: &str = "certificate";
 const MAX_LABEL_CHARS: usize = 100;
 /// The maximum number of certificates per account.
 const MAX_PER_ACCOUNT: usize = 20;
-/// The cluster level from which a trusted issuer is recorded.
-const ISSUER_LEVEL: u32 = 68;
 
 /// The SHA-256 fingerprint of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -213,7 +211,7 @@ impl ClientCertificates {
             ));
         }
         let directory = &self.ctx.directory;
-        let can_write = directory.is_writable() && directory.supports_level(ISSUER_LEVEL);
+        let can_write = directory.is_writable() && directory.supports(Feature::CertificateIssuer);
         if is_trusted && !stored.has_trusted_issuer && can_write {
             let stored = RegisteredCertificate { has_trusted_issuer: true, ..stored };
             let change =

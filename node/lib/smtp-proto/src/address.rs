@@ -94,16 +94,6 @@ impl Address {
         self.is_quoted() || is_dot_string(&self.local)
     }
 
-    /// Returns the address with the local part quoted if its dots require it, for parsers that
-    /// accept only the strict syntax.
-    pub fn to_strict_string(&self) -> String {
-        if self.is_strict() {
-            self.to_string()
-        } else {
-            format!("\"{}\"@{}", self.local, self.domain)
-        }
-    }
-
     /// Returns whether the next hop must support SMTPUTF8.
     pub fn needs_utf8(&self) -> bool {
         !self.local.is_ascii()

@@ -191,9 +191,6 @@ fn addresses_are_canonicalised() {
         let read = Address::parse(given).map(|path| path.address.to_string());
         assert_eq!(read.as_deref(), form, "{given:?}");
     }
-    for (given, strict) in [("ken.@x.test", "\"ken.\"@x.test"), ("ken@x.test", "ken@x.test")] {
-        assert_eq!(Address::parse(given).unwrap().address.to_strict_string(), strict);
-    }
     // Senders that encode the recipient and a key in the return path (VERP) use long local parts.
     assert!(Address::parse(&format!("{}@x.test", "a".repeat(247))).is_some());
     assert!(Address::parse(&format!("{}@x.test", "a".repeat(248))).is_none());

@@ -9,7 +9,7 @@ use axum::{
     http::{Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Identity, Service};
+use posthouse_auth::Identity;
 use posthouse_directory::{Directory, key};
 
 use crate::{
@@ -36,7 +36,7 @@ pub fn router(server: Arc<Ews>) -> Router {
 }
 
 pub(crate) fn is_enabled(directory: &Directory) -> bool {
-    directory.flag(key::EWS_ENABLED) && directory.supports_level(Service::Ews.level())
+    directory.flag(key::EWS_ENABLED)
 }
 
 async fn serve(State(server): State<Arc<Ews>>, request: Request) -> Response {

@@ -1,7 +1,7 @@
 //! Sets a user's password, enables, disables or signs out the user, and ends a lockout.
 
 use posthouse_api_types::{InvalidField, MustChange, NewPassword, NewState, validate};
-use posthouse_auth::{BlockKind, Blocks};
+use posthouse_auth::BlockKind;
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
     Rights, SourceState,
@@ -139,7 +139,7 @@ async fn disable(
     let Err(error) = context.directory.change(context.caller.actor.clone(), change).await else {
         return Ok(Applied::Everywhere);
     };
-    check_can_block(context, error)?;
+    check_can_block(error)?;
     if is_last_administrator(context, account) {
         return Err(ChangeRefusedError::LastAdministrator.into());
     }
@@ -152,14 +152,13 @@ pub async fn sign_out(context: &AdminContext, id: Uuid) -> Result<Applied, Accou
     let Err(error) = context.auth.sign_out(context.caller.actor.clone(), account).await else {
         return Ok(Applied::Everywhere);
     };
-    check_can_block(context, error)?;
+    check_can_block(error)?;
     block(context, account, context.auth.pending_sign_out(account)).await
 }
 
 /// Returns the error of a change unless a block can take its place.
-fn check_can_block(context: &AdminContext, error: ChangeError) -> Result<(), ChangeError> {
-    let is_refused = matches!(error, ChangeError::Refused(_));
-    if is_refused || !context.directory.supports_level(Blocks::LEVEL) { Err(error) } else { Ok(()) }
+fn check_can_block(error: ChangeError) -> Result<(), ChangeError> {
+    if matches!(error, ChangeError::Refused(_)) { Err(error) } else { Ok(()) }
 }
 
 /// Returns whether the directory would refuse to disable the account after the pending blocks.

@@ -6,9 +6,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
 use posthouse_jobs::{NodeState, fail_run, finish_run};
-use posthouse_store::{
-    CallError, MailboxId, MailboxReclaimer, Quota, Refusal, Request, StoreError,
-};
+use posthouse_store::{CallError, MailboxId, MailboxReclaimer, Quota, Refusal, StoreError};
 use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 
@@ -23,14 +21,11 @@ const PAGE_SIZE: usize = 1000;
 pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
     let mut updates = parts.directory.updates();
     let mut pending: HashSet<AccountId> = HashSet::new();
-    let (mut led, mut level): (Vec<GroupId>, _) = (Vec::new(), parts.stores.level());
+    let mut led: Vec<GroupId> = Vec::new();
     loop {
         let now = parts.stores.led_stores();
-        let before = std::mem::replace(&mut level, parts.stores.level());
-        if before != level || now.iter().any(|store| !led.contains(store)) {
-            // All accounts are checked when this node starts to lead a store or the cluster level
-            // changes. The previous leader may have left some unprovisioned, and an older release
-            // did not provision rooms.
+        if now.iter().any(|store| !led.contains(store)) {
+            // The previous leader may have left some accounts unprovisioned.
             pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
         }
         led = now;
@@ -69,12 +64,10 @@ async fn provision_pending(parts: &NodeState, led: &[GroupId], pending: &mut Has
     let ids: Vec<_> = pending.iter().copied().collect();
     for id in ids {
         let mailbox = MailboxId(id.0);
-        let account = parts.directory.account(id).filter(|account| match account.kind {
-            AccountKind::User(_) => true,
-            // A resource gets a mailbox even before its first booking, because a missing mailbox
-            // cannot be moved.
-            AccountKind::Resource(_) => parts.stores.level() >= Request::OBJECTS_LEVEL,
-            _ => false,
+        // A resource gets a mailbox even before its first booking, because a missing mailbox cannot
+        // be moved.
+        let account = parts.directory.account(id).filter(|account| {
+            matches!(account.kind, AccountKind::User(_) | AccountKind::Resource(_))
         });
         if let Some(account) = account
             && led.contains(&parts.stores.store_of(mailbox))

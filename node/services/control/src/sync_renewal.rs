@@ -1,5 +1,5 @@
 //! Renews the synchronisation states of stores that have lost changes. A request is a file named
-//! `STORE-ID`, so it survives a restart and waits for the store and for the cluster level.
+//! `STORE-ID`, so it survives a restart and waits for the store.
 
 use std::{fs, io, path::PathBuf};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
-    Actor, AuditAction, AuditDetails, AuditDraft, Change, Directory, Document, DocumentKey,
-    DocumentSpace, DocumentWrite, new_id,
+    Actor, AuditAction, AuditDraft, Change, Directory, Document, DocumentKey, DocumentSpace,
+    DocumentWrite, new_id,
 };
 use posthouse_store::{CallResult, DocumentKeys, Stores};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 pub struct PendingAudit {
     at: Timestamp,
     actor: Actor,
-    /// The entries below [`AuditDetails::LEVEL`].
+    /// Entries without details, which only earlier releases wrote.
     texts: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     actions: Vec<AuditAction>,
@@ -50,18 +50,6 @@ impl PendingAudit {
 }
 
 impl MailboxDocuments<'_> {
-    fn audit_text(self, change: AuditedChange) -> String {
-        match change {
-            AuditedChange::Note(text) => text,
-            AuditedChange::Document { space, value, .. } => {
-                let verb = if value.is_some() { "changed" } else { "removed" };
-                let address = self.directory.addresses_of(self.owner).into_iter().next();
-                let owner = address.unwrap_or_else(|| self.owner.0.to_string());
-                format!("{verb} a {} of {owner}", space.label())
-            }
-        }
-    }
-
     async fn audit_draft(self, change: AuditedChange) -> CallResult<AuditDraft> {
         match change {
             AuditedChange::Note(text) => Ok(AuditDraft::note(text)),
@@ -80,22 +68,17 @@ impl MailboxDocuments<'_> {
         actor: Actor,
         changes: Vec<AuditedChange>,
     ) -> CallResult<Option<(Vec<u8>, PendingAudit)>> {
-        let has_details = self.directory.level() >= AuditDetails::LEVEL;
-        let mut texts = Vec::new();
         let mut drafts = Vec::new();
         for change in changes {
-            match has_details {
-                true => drafts.push(self.audit_draft(change).await?),
-                false => texts.push(self.audit_text(change)),
-            }
+            drafts.push(self.audit_draft(change).await?);
         }
-        texts.dedup();
         let actions = AuditDraft::combine(drafts);
-        if texts.is_empty() && actions.is_empty() {
+        if actions.is_empty() {
             return Ok(None);
         }
         let at = self.directory.environment().clock.now();
-        Ok(Some(((self.owner.0, new_id()).encode(), PendingAudit { at, actor, texts, actions })))
+        let entries = PendingAudit { at, actor, texts: Vec::new(), actions };
+        Ok(Some(((self.owner.0, new_id()).encode(), entries)))
     }
 
     /// The change has succeeded either way, and [`forward_pending_audit`] finishes what fails here.

@@ -20,8 +20,7 @@ pub enum FilterAction {
     Accept,
     /// Deliver the message to the Junk folder.
     Junk,
-    /// Accept the message and hold it in the quarantine. While the cluster does not support the
-    /// quarantine, the message is rejected instead.
+    /// Accept the message and hold it in the quarantine.
     Hold,
     /// Reject the message, so that the sender is notified that it was not delivered.
     Reject,

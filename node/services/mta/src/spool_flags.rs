@@ -13,8 +13,7 @@ pub(crate) const FLAG_MAILBOX: u8 = 0x80;
 /// message was accepted, and the policy for leavers selected this mailbox.
 pub(crate) const FLAG_LEAVER_RESOLVED: u8 = 0x40;
 /// Used with [`FLAG_MAILBOX`]: the user has no address, and the local part is the account id.
-/// Requires level 8.
 pub(crate) const FLAG_ACCOUNT_ID: u8 = 0x20;
 /// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
-/// stored as the original recipient. Requires level 10.
+/// stored as the original recipient.
 pub(crate) const FLAG_SENT_COPY: u8 = 0x10;

@@ -185,7 +185,7 @@ async fn own_calendars(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<CalendarList>, Problem> {
-    list(&context, &MailboxAccess::for_owner(&context, &caller)?).await
+    list(&context, &MailboxAccess::for_owner(&caller)?).await
 }
 
 /// Creates a calendar, task list, notebook or address book for the caller.
@@ -196,7 +196,7 @@ async fn make_own_calendar(
     caller: Caller,
     Input(input): Input<CalendarInput>,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
-    create(&context, &MailboxAccess::for_owner(&context, &caller)?, input).await
+    create(&context, &MailboxAccess::for_owner(&caller)?, input).await
 }
 
 /// Renames one of the caller's calendars or address books.
@@ -207,7 +207,7 @@ async fn rename_own_calendar(
     PathParams(calendar): PathParams<u64>,
     Input(input): Input<CalendarName>,
 ) -> Result<Json<CalendarView>, Problem> {
-    rename(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, input).await
+    rename(&context, &MailboxAccess::for_owner(&caller)?, calendar, input).await
 }
 
 /// Removes one of the caller's calendars or address books with all its contents.
@@ -219,7 +219,7 @@ async fn remove_own_calendar(
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
-    remove(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
+    remove(&context, &MailboxAccess::for_owner(&caller)?, calendar).await
 }
 
 /// Lists a user's own and shared calendars, task lists, notebooks and address books, without their
@@ -231,7 +231,7 @@ async fn user_calendars(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<CalendarList>, Problem> {
     let owner = accounts::find(&context, &caller, "user", id)?;
-    list(&context, &MailboxAccess::for_administrator(&context, &caller, owner)?).await
+    list(&context, &MailboxAccess::for_administrator(&caller, owner)).await
 }
 
 /// Creates a calendar, task list, notebook or address book for a user.

@@ -16,7 +16,7 @@ use posthouse_api_types::{
     NewAppPassword, PendingAccessChange, UnlockInput,
 };
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
-use posthouse_directory::{Account, AccountId, Actor, Change, DocumentSpace, Relay};
+use posthouse_directory::{Account, AccountId, Actor, Change, DocumentSpace};
 use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -111,21 +111,10 @@ async fn issue_app_password(
     input: AppPasswordInput,
 ) -> Result<(StatusCode, Json<NewAppPassword>), Problem> {
     let AppPasswordInput { name, services } = input;
-    check_service_levels(context, &services)?;
     let created = context.auth.create_app_password(caller.actor.clone(), account, &name, services);
     let (id, text) = created.await?;
     let password = text.to_string();
     Ok((StatusCode::CREATED, Json(NewAppPassword { id: id.0, password })))
-}
-
-/// Refuses to store the keyword of a service that some node does not know.
-fn check_service_levels(context: &HttpContext, keywords: &[String]) -> Result<(), Problem> {
-    let mut services = keywords.iter().filter_map(|word| Service::from_keyword(word));
-    let Some(service) = services.find(|one| !context.directory.supports_level(one.level())) else {
-        return Ok(());
-    };
-    let text = format!("some nodes run a release that does not support {}", service.title());
-    Err(Problem::invalid("services", text).remedy("Update all nodes first."))
 }
 
 async fn revoke(
@@ -476,7 +465,6 @@ async fn put_rule(
     input: AccessRuleInput,
 ) -> Result<Json<AccessRuleView>, Problem> {
     let AccessRuleInput { name, services, group, networks, disabled } = input;
-    check_service_levels(context, &services)?;
     let rule = AccessRule { name: name.trim().to_owned(), services, group, networks, disabled };
     if let Some((field, problem)) = rule.problem() {
         return Err(Problem::invalid(field, problem));
@@ -491,10 +479,6 @@ async fn put_rule(
         || rule.services.iter().any(|word| word == Service::Http.keyword());
     let list = rule.networks.join(", ");
     networks::check(context, &list)?;
-    if list.contains('@') && !context.directory.supports_level(Relay::LEVEL) {
-        let text = "some nodes run a release that does not support network groups";
-        return Err(Problem::invalid("networks", text).remedy("Update all nodes first.".to_owned()));
-    }
     let expanded = context.directory.expand_network_groups(&list);
     let inside = expanded
         .split(',')

@@ -19,7 +19,7 @@ use posthouse_directory::{
 };
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
 use posthouse_mime::{compose::MimeWriter, format_date};
-use posthouse_store::{Flags, MailboxId, Message, NewItem, Request};
+use posthouse_store::{Flags, MailboxId, Message, NewItem};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -88,12 +88,7 @@ async fn make_demo_users(
             format!("the number of users must be between 1 and {MAX_DEMO_USERS}"),
         ));
     }
-    let default_count =
-        if context.stores.level() >= Request::OBJECTS_LEVEL { DEFAULT_OBJECTS } else { 0 };
-    let count = |field, wanted: Option<u32>| match wanted.unwrap_or(default_count) {
-        1.. if default_count == 0 => {
-            Err(Problem::invalid(field, "some nodes run a release that does not support calendars"))
-        }
+    let count = |field, wanted: Option<u32>| match wanted.unwrap_or(DEFAULT_OBJECTS) {
         count @ 0..=MAX_DEMO_OBJECTS => Ok(count),
         _ => Err(Problem::invalid(field, format!("the number must not exceed {MAX_DEMO_OBJECTS}"))),
     };

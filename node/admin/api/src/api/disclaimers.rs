@@ -55,10 +55,6 @@ fn exempt_senders(
     wanted: Option<&[Uuid]>,
 ) -> Result<Vec<AccountId>, Problem> {
     let Some(wanted) = wanted else { return Ok(before.exempt_senders.clone()) };
-    if !wanted.is_empty() && !context.directory.supports_level(Disclaimer::EXEMPTIONS_LEVEL) {
-        let text = "some nodes would still add the disclaimer: update all nodes first";
-        return Err(Problem::invalid("exempt_senders", text));
-    }
     validate_principals(context, caller, "exempt_senders", &before.exempt_senders, wanted)
 }
 

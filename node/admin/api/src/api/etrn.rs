@@ -54,9 +54,6 @@ fn validate_server(
     let checked =
         PollSchedule { every: input.every, at: &at, during: "" }.validate(&context.directory);
     checked.map_err(|invalid| Problem::invalid(invalid.field, invalid.message))?;
-    if !at.is_empty() && !context.directory.supports_level(EtrnServer::TIME_OF_DAY_LEVEL) {
-        return Err(Problem::invalid("at", "update all nodes before you set a time of day"));
-    }
     let during = input.during.trim().to_lowercase();
     if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
         return Err(Problem::invalid("during", format!("there is no schedule named {during}"))

@@ -181,11 +181,6 @@ async fn put_mail_rules(
     if let Some(problem) = rules.iter().find_map(MailRule::validation_error) {
         return Err(Problem::invalid("rules", &problem));
     }
-    if let Some(rule) = rules.iter().find(|rule| !context.directory.supports_level(rule.level())) {
-        let text =
-            format!("some nodes run a release that does not support the rule {:?}", rule.name);
-        return Err(Problem::invalid("rules", &text).remedy("Update all nodes first.".to_owned()));
-    }
     for condition in rules.iter().flat_map(|rule| &rule.conditions) {
         let text = &condition.text;
         if condition.tests_field("client") {

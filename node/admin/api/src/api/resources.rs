@@ -68,16 +68,13 @@ fn booking_changes(
     };
     let ask_managers = input.ask_managers.unwrap_or(before.ask_managers);
     let is_unavailable = input.unavailable.unwrap_or(before.is_unavailable);
-    if is_unavailable && !context.directory.supports_level(BookingPolicy::UNAVAILABLE_LEVEL) {
-        return Err(Problem::invalid(
-            "unavailable",
-            "some nodes would still accept bookings: update all nodes first",
-        ));
-    }
     let reason = input.unavailable_reason.as_ref().unwrap_or(&before.unavailable_reason);
     let unavailable_reason = validate::line("unavailable_reason", reason)?;
     let max_conflicts = input.max_conflicts.unwrap_or(before.max_conflicts);
-    validate_max_conflicts(context, max_conflicts)?;
+    if max_conflicts > MAX_ALLOWED_CONFLICTS {
+        let text = format!("the number of conflicts must be between 0 and {MAX_ALLOWED_CONFLICTS}");
+        return Err(Problem::invalid("max_conflicts", text));
+    }
     let after = BookingPolicy {
         window_days,
         bookers,
@@ -88,18 +85,6 @@ fn booking_changes(
     };
     let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
     Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
-}
-
-fn validate_max_conflicts(context: &HttpContext, count: u32) -> Result<(), Problem> {
-    if count > MAX_ALLOWED_CONFLICTS {
-        let text = format!("the number of conflicts must be between 0 and {MAX_ALLOWED_CONFLICTS}");
-        return Err(Problem::invalid("max_conflicts", text));
-    }
-    if count > 0 && !context.directory.supports_level(BookingPolicy::CONFLICTS_LEVEL) {
-        let text = "some nodes would still decline the whole series: update all nodes first";
-        return Err(Problem::invalid("max_conflicts", text));
-    }
-    Ok(())
 }
 
 fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> ResourceView {

@@ -230,10 +230,8 @@ async fn own_retention(
 ) -> Result<Json<RetentionRules>, Problem> {
     let account = caller.account.ok_or_else(|| Problem::not_found("user"))?;
     let rules = context.directory.retention(account.id)?;
-    // Report a recovery period of 0 days while any node runs a version without recoverable items.
-    let bin =
-        if context.stores.level() < RetentionPolicy::LEVEL { 0 } else { rules.recovery_days() };
-    Ok(Json(RetentionPolicy { recoverable_items: Some(bin), ..rules }.into()))
+    let recoverable_items = Some(rules.recovery_days());
+    Ok(Json(RetentionPolicy { recoverable_items, ..rules }.into()))
 }
 
 /// Returns the result of the last retention run.

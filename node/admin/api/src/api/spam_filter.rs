@@ -128,7 +128,7 @@ fn set_lists(
         let options = ListOptions { disabled: !enabled, score: check_score("lists", score)? };
         config.lists.insert(zone.clone(), options);
         if let Some(text) = description {
-            config.list_descriptions.insert(zone.clone(), check_description(directory, &text)?);
+            config.list_descriptions.insert(zone.clone(), validate::line("lists", &text)?);
         }
         let known = zones.entry(kind).or_default();
         if !known.contains(&zone) {
@@ -145,13 +145,6 @@ fn set_lists(
         Change::Set(SettingChange { name: kind.setting().to_owned(), value })
     };
     Ok(changed.map(to_change).collect())
-}
-
-fn check_description(directory: &Directory, text: &str) -> Result<String, Problem> {
-    if !directory.supports_level(ScoringConfig::DESCRIPTIONS_LEVEL) {
-        return Err(Problem::invalid("lists", "update all nodes before you describe a list"));
-    }
-    Ok(validate::line("lists", text)?)
 }
 
 fn check_score(field: &'static str, score: Option<i32>) -> Result<Option<i32>, Problem> {

@@ -228,17 +228,6 @@ async fn domain_administrator_cannot_reach_other_domains_through_the_help_desk()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn help_desk_role_is_stored_only_from_its_level() {
-    let node = TestNode::start().await;
-    let account = node.user("desk", Rights::HelpDesk, node.domain).await;
-    let stored = (*node.context.directory.account(account).unwrap()).clone();
-    let promotion = Change::SetRights { account, rights: Rights::HelpDesk };
-    for change in [promotion, Change::PutAccount(Box::new(stored))] {
-        assert_eq!(change.level(), 49, "{change:?}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cross_origin_writes_are_rejected() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;

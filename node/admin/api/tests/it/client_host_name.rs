@@ -71,14 +71,12 @@ async fn clients_are_given_the_client_host_name_and_the_public_url() {
 async fn missing_name_and_certificate_without_it_are_reported() {
     let node = TestNode::start().await;
     assert_eq!(finding(&node).await, None, "one node needs no client host name");
-    // Storing a setting of level 16 raises the level while the node is the only member.
-    set(&node, key::CLIENT_HOST_NAME, "").await;
     let second = NodeInfo {
         id: 2,
         host: "mail2.example.test".to_owned(),
         site: "main".to_owned(),
         key: vec![2; 32],
-        level: node.context.directory.level(),
+        level: posthouse_cluster::LEVEL,
         ..NodeInfo::default()
     };
     node.change(Change::PutNode(second)).await;

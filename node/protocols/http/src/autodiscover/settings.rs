@@ -36,9 +36,7 @@ impl ClientSettings {
     ) -> Self {
         let host = directory.host_for_clients(node_host);
         let position = directory.text(key::AUTOCONFIG_KERBEROS);
-        // Kerberos is not offered before the cluster is at the level at which an administrator can
-        // turn it off.
-        let is_offered = position != "off" && directory.supports_client_settings();
+        let is_offered = position != "off";
         let membership = Membership::new(auth.clone(), directory.clone());
         let kerberos = MAIL_SERVICES
             .into_iter()
@@ -48,9 +46,7 @@ impl ClientSettings {
         let activesync_url = directory
             .flag(key::ACTIVESYNC_ENABLED)
             .then(|| format!("{public_url}/{ACTIVESYNC_SEGMENT}"));
-        let has_ews =
-            directory.flag(key::EWS_ENABLED) && directory.supports_level(Service::Ews.level());
-        let ews_url = has_ews.then(|| format!("{public_url}{EWS_PATH}"));
+        let ews_url = directory.flag(key::EWS_ENABLED).then(|| format!("{public_url}{EWS_PATH}"));
         let prefers_kerberos = position == "first";
         let ports = directory.client_ports();
         Self { host, ports, public_url, kerberos, prefers_kerberos, activesync_url, ews_url }

@@ -47,9 +47,6 @@ impl Cluster {
         lifetime: Duration,
         independent: Option<bool>,
     ) -> Result<NewInvite, ClusterError> {
-        if independent.is_some() {
-            self.require_site_level().map_err(ClusterError::Refused)?;
-        }
         let authorities =
             self.cluster_cas().map_err(|error| ClusterError::Unavailable(format!("{error:#}")))?;
         let random = &self.parts.env.random;

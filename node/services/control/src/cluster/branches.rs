@@ -9,7 +9,7 @@ use anyhow::Context;
 use posthouse_api_types::ClusterPlan;
 use posthouse_cluster::{Timestamp, join::JoinRefusal, placement::ClusterView};
 use posthouse_datadir::{DataDirectory, write_file};
-use posthouse_directory::{Actor, Branch, Change, InviteId, NodeInfo, StoreSite};
+use posthouse_directory::{Actor, Branch, Change, InviteId, NodeInfo};
 
 use super::{Cluster, run_blocking};
 use crate::interface::ClusterError;
@@ -69,11 +69,10 @@ impl Cluster {
         .await
     }
 
-    /// Declares this node's site a branch. Returns false if the cluster is not ready for that yet.
+    /// Declares this node's site a branch. Returns false if the node is not registered yet.
     pub(super) async fn declare_own_branch(&self, branch: Branch) -> anyhow::Result<bool> {
         let directory = &self.parts.directory;
-        let own = self.own_info().filter(|_| directory.supports_level(StoreSite::LEVEL));
-        let Some(NodeInfo { id, host, site, .. }) = own else { return Ok(false) };
+        let Some(NodeInfo { id, host, site, .. }) = self.own_info() else { return Ok(false) };
         let mut view = self.placement_view().await;
         view.nodes.retain(|node| node.id.0 != id);
         if view.headquarters() == Some(site.as_str()) {
@@ -144,16 +143,5 @@ impl Cluster {
         if !view.nodes.iter().any(|node| node.site == site) {
             plan.refuses.push(format!("no node is in site {site}: check its name"));
         }
-        plan.refuses.extend(self.require_site_level().err());
-    }
-
-    pub(super) fn require_site_level(&self) -> Result<(), String> {
-        let level = StoreSite::LEVEL;
-        if self.parts.directory.supports_level(level) {
-            return Ok(());
-        }
-        Err(format!(
-            "branches and the sites of stores need feature level {level}: update all nodes first"
-        ))
     }
 }

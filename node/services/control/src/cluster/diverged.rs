@@ -7,7 +7,6 @@ use anyhow::{Context, ensure};
 use posthouse_api_types::{ClusterOrder, ClusterPlan, DivergedReplica, DivergedState, format_utc};
 use posthouse_datadir::DataDirectory;
 use posthouse_directory::{Actor, lost_audit_entries};
-use posthouse_store::Request;
 use serde::{Deserialize, Serialize};
 
 use super::{Cluster, requests::NodeRequest, run_blocking};
@@ -20,7 +19,6 @@ const MAX_LISTED_CHANGES: usize = 2000;
 const RESTORE_RUNNING: &str = "a restore from this diverged replica is running";
 const NOT_RESTORED: &str = "no complete restore has run, so this replica may have the only copy \
     of some items: restore the missing items first";
-const LEVEL_TOO_LOW: &str = "all nodes must be updated first";
 const RESYNC_WARNING: &str = "clients of the affected mailboxes download their data again, and \
     POP3 clients that leave mail on the server receive it a second time";
 
@@ -54,9 +52,6 @@ impl Cluster {
         }
         if replica.state == DivergedState::Restoring {
             plan.refuses.push(RESTORE_RUNNING.into());
-        }
-        if self.parts.stores.level() < Request::RENEWAL_LEVEL {
-            plan.refuses.push(LEVEL_TOO_LOW.into());
         }
         plan.steps.extend([
             "missing messages, events, tasks, notes and contacts are added to their folders".into(),
@@ -95,9 +90,6 @@ impl Cluster {
     }
 
     pub(super) fn plan_renewal(&self, plan: &mut ClusterPlan) {
-        if self.parts.stores.level() < Request::RENEWAL_LEVEL {
-            plan.refuses.push(LEVEL_TOO_LOW.into());
-        }
         plan.steps.push("the synchronisation states of all mailboxes are renewed".into());
         plan.warnings.push(RESYNC_WARNING.into());
     }

@@ -55,11 +55,6 @@ impl Cluster {
         plan: &mut ClusterPlan,
     ) -> Result<(), ClusterError> {
         let (entry, replicas) = self.find_failed_entry(group, index).await?;
-        if self.parts.directory.level() < SkipPlan::LEVEL {
-            plan.refuses
-                .push("entries can be skipped only after all nodes have been updated".into());
-            return Ok(());
-        }
         match self.node.plan_skip(group, &entry, &replicas).await {
             Ok(SkipPlan::Skip | SkipPlan::Complete) => {
                 plan.steps.push(format!("all replicas skip log entry {index} ({})", entry.kind));

@@ -14,7 +14,6 @@ use posthouse_cluster::{
     GroupId, NodeId,
     placement::{self, ClusterView, GroupView},
 };
-use posthouse_directory::StoreSite;
 
 use super::{Cluster, requests::NodeRequest};
 
@@ -26,10 +25,6 @@ impl Cluster {
     /// Waits until other nodes have taken over the groups that cannot do without this one. The
     /// cluster's tasks must still be running.
     pub async fn hand_over_votes(&self) {
-        // A node of an earlier release would return the votes at once.
-        if !self.parts.directory.supports_level(StoreSite::LEVEL) {
-            return;
-        }
         self.stopping.store(true, Ordering::SeqCst);
         let me = NodeId(self.parts.node);
         // The cached status of a node that has just restarted still says that it is stopping.

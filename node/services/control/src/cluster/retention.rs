@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_directory::{DirectoryUpdate, DocumentSpace, RetentionPolicy};
+use posthouse_directory::{DirectoryUpdate, DocumentSpace};
 use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_retention::{catch_up, expiry::ExpiryRunner, removal::RemovalRunner, retained};
 
@@ -71,9 +71,6 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let job = Job::every(POLL_INTERVAL, &cluster.parts.env);
     let mut job = job.only_on_leader(Leadership::WithQuorum, directory, cluster.parts.node);
     while job.next_run().await {
-        if directory.level() < RetentionPolicy::LEVEL {
-            continue;
-        }
         let scan_due = clock.monotonic() >= next_scan;
         if scan_due {
             let found = retained::find_orphans(directory, stores).await;

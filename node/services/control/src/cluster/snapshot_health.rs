@@ -93,7 +93,7 @@ fn diverged_finding(replica: &DivergedReplica) -> Finding {
 
 fn renewal_finding(GroupId(store): GroupId) -> Finding {
     let message = format!("the synchronisation states of store {store} have not been renewed yet");
-    let remedy = "Check that the store has a quorum and that all nodes have been updated.";
+    let remedy = "Check that the store has a quorum.";
     Finding::new(kind::RENEWAL_PENDING, &store.to_string(), message, remedy)
 }
 

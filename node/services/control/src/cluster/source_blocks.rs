@@ -5,10 +5,10 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
-use posthouse_auth::{Block, BlockKind, Blocks};
+use posthouse_auth::{Block, BlockKind};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, AccountState, AccountStates, Actor, SourceId, SourcePassword, SourceSpec, key,
+    AccountId, AccountState, Actor, Feature, SourceId, SourcePassword, SourceSpec, key,
 };
 use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_sources::{ReportedState, StateQuery, StateReader};
@@ -52,7 +52,7 @@ fn query(parts: &NodeState) -> StateQuery {
     let in_force =
         blocks.iter().filter(|block| block.lifted_by.is_none() && report_time(block).is_some());
     StateQuery {
-        changed: directory.read_only_reason().is_some() && directory.supports_level(Blocks::LEVEL),
+        changed: directory.read_only_reason().is_some(),
         accounts: in_force.map(|block| block.account).collect(),
     }
 }
@@ -98,7 +98,7 @@ fn new_password(parts: &NodeState, state: &ReportedState) -> Option<SourcePasswo
     let known = parts.auth.source_access(state.account).password?;
     let read =
         SourcePassword::after_read(Some(known), state.password_set?, parts.env.clock.now(), true);
-    (read != known && parts.directory.level() >= AccountStates::LEVEL).then_some(read)
+    (read != known && parts.directory.supports(Feature::AccountStates)).then_some(read)
 }
 
 /// Returns the change time of the entry that caused a block, if a source caused it. An entry

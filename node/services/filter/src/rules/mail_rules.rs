@@ -12,11 +12,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{AttachmentRules, Condition, MatchType, RuleInput};
+use super::{AttachmentRules, Condition, RuleInput};
 use crate::attachments::{Attachment, AttachmentKind};
-
-/// The minimum cluster level for routing rules.
-const ROUTING_LEVEL: u32 = 50;
 
 /// A class of mail, by the way in which it arrived and by its recipients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -112,16 +109,6 @@ impl MailRuleResult {
 }
 
 impl MailRule {
-    /// Returns the minimum cluster level at which the rule may be stored.
-    pub fn level(&self) -> u32 {
-        if self.is_routing_rule() {
-            return ROUTING_LEVEL;
-        }
-        let is_new = |one: &Condition| one.how == MatchType::Regex || one.tests_file_name_or_type();
-        let has_new_action = matches!(self.decision, Decision::Hold | Decision::Remove);
-        if has_new_action || self.conditions.iter().any(is_new) { 19 } else { 9 }
-    }
-
     /// Returns an error message if the rule is invalid.
     pub fn validation_error(&self) -> Option<String> {
         if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
@@ -381,6 +368,7 @@ pub fn set_mail_rules(rules: &[MailRule]) -> Change {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rules::MatchType;
 
     #[test]
     fn attachment_rule_applies_only_to_its_own_kind() {

@@ -46,8 +46,6 @@ impl Document for ScoringConfig {
 impl ScoringConfig {
     /// The largest magnitude of a score.
     pub const MAX_SCORE: Points = 1_000;
-    /// The cluster level from which lists have descriptions.
-    pub const DESCRIPTIONS_LEVEL: u32 = 57;
 
     pub fn load(directory: &Directory) -> Result<Self, UnreadableDocument> {
         Ok(directory.get(Uuid::nil())?.unwrap_or_default())

@@ -10,7 +10,7 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::reports;
 use posthouse_mailbox::team::SentMessage;
-use posthouse_smtp_proto::{Address, BodyType, Reply};
+use posthouse_smtp_proto::{BodyType, Reply};
 use posthouse_store::{
     CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
     Message, NewDelivery, Quota, Refusal, RelayRecipient, StoreError, Stores, SubmissionChange,
@@ -35,13 +35,6 @@ use crate::{
 /// Maximum number of rounds of creating mailboxes, spooling full ones and choosing another store
 /// before the client gets a temporary failure.
 const MAX_ROUNDS: usize = 8;
-/// Below this cluster level, nodes accept local parts of at most `LEGACY_MAX_LOCAL_PART` bytes.
-const MIN_LEVEL_LONG_LOCAL_PARTS: u32 = 5;
-const LEGACY_MAX_LOCAL_PART: usize = 64;
-/// Below this level, nodes parse local parts such as `ken..sato` only if they are quoted.
-const MIN_LEVEL_LOOSE_DOTS: u32 = 7;
-/// Below this level, nodes do not know [`FLAG_ACCOUNT_ID`].
-const MIN_LEVEL_ACCOUNT_ID: u32 = 8;
 /// The timeout for one store, which is longer than a leader election.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long a message that a store may have archived waits for that store's response.
@@ -250,12 +243,10 @@ impl Mta {
         if plan.len() > MAX_TARGETS {
             return Err(Reply::TooManyRecipients);
         }
-        let mut envelope = envelope(transaction, message);
-        self.adapt_to_level(&mut envelope, plan)?;
         plan.is_meeting =
             posthouse_mime::may_have_calendar(message) || posthouse_mime::may_have_winmail(message);
         plan.may_unpack = crate::unpack::may_unpack(&self.directory, message);
-        Ok(envelope)
+        Ok(envelope(transaction, message))
     }
 
     /// Returns the folder for each mailbox that receives the message directly.
@@ -303,27 +294,6 @@ impl Mta {
             }
             other => Err(store_error_reply(&other.into())),
         }
-    }
-
-    /// Rewrites or rejects the addresses that older nodes in the cluster cannot handle.
-    fn adapt_to_level(
-        &self,
-        envelope: &mut Envelope,
-        plan: &mut DeliveryPlan,
-    ) -> Result<(), Reply> {
-        // During an upgrade, the spool may be processed by a node whose release rejects long local
-        // parts, so such a message is deferred.
-        let long = |r: &RelayRecipient| {
-            r.address.rsplit_once('@').is_some_and(|(local, _)| local.len() > LEGACY_MAX_LOCAL_PART)
-        };
-        if self.stores.level() < MIN_LEVEL_LONG_LOCAL_PARTS && plan.relay.iter().any(long) {
-            return Err(Reply::StoreUnavailable);
-        }
-        if self.stores.level() < MIN_LEVEL_LOOSE_DOTS {
-            envelope.sender = quoted(&envelope.sender);
-            plan.relay.iter_mut().for_each(|r| r.address = quoted(&r.address));
-        }
-        Ok(())
     }
 
     /// Returns the reply for a message that `store` has accepted. The reply says that the message
@@ -397,9 +367,7 @@ impl Mta {
         }
         let (_, domain) = recipient.address.rsplit_once('@')?;
         let address = format!("{}@{domain}", mailbox.0.simple());
-        let by_id =
-            RelayRecipient { address, notify: recipient.notify | FLAG_ACCOUNT_ID, ..recipient };
-        (self.stores.level() >= MIN_LEVEL_ACCOUNT_ID).then_some(by_id)
+        Some(RelayRecipient { address, notify: recipient.notify | FLAG_ACCOUNT_ID, ..recipient })
     }
 
     /// Converts a mailbox into a spool recipient.
@@ -455,10 +423,4 @@ pub(super) fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
         eight_bit: parameters.body == BodyType::EightBitMime || !message.is_ascii(),
         utf8: parameters.utf8,
     }
-}
-
-/// Returns an address in the strict syntax that every release can parse.
-fn quoted(address: &str) -> String {
-    Address::parse(address)
-        .map_or_else(|| address.to_owned(), |path| path.address.to_strict_string())
 }

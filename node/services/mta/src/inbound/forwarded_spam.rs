@@ -26,9 +26,6 @@ use crate::{
     tracking::{EventKind, TrackingEvent},
 };
 
-/// Below this cluster level, an administrator could not turn the behaviour off.
-const MIN_LEVEL: u32 = 33;
-
 /// The copies of a junk message for external addresses.
 pub(crate) struct SpamForwards {
     pub(crate) delivery: DeliveryId,
@@ -40,10 +37,6 @@ pub(crate) struct SpamForwards {
 impl SpamForwards {
     /// The explanation in message tracking.
     pub(crate) const NOTE: &str = "Spam is not forwarded to external addresses.";
-
-    pub(crate) fn are_held(stores: &Stores, directory: &Directory) -> bool {
-        stores.level() >= MIN_LEVEL && directory.flag(key::QUARANTINE_FORWARDED_SPAM)
-    }
 
     /// Holds the copies of a queued message, for the reason that its header records.
     pub(crate) async fn hold_queued(
@@ -111,7 +104,7 @@ impl Mta {
     fn spam_forwards(&self, mail: &InboundMail<'_>) -> HashSet<String> {
         if mail.user.is_some()
             || mail.external.is_empty()
-            || !SpamForwards::are_held(&self.stores, &self.directory)
+            || !self.directory.flag(key::QUARANTINE_FORWARDED_SPAM)
         {
             return HashSet::new();
         }

@@ -6,8 +6,8 @@ use posthouse_directory::Directory;
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message,
-    QUARANTINE_LEVEL, QuarantineHold, Refusal, Stores,
+    CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
+    Refusal, Stores,
 };
 
 use super::{
@@ -59,10 +59,7 @@ impl Mta {
     /// Returns whether the quarantine can take the message. The filter never holds mail from users,
     /// because a rejection tells them at once what is wrong.
     pub(super) fn can_hold(&self, user: Option<&AuthenticatedUser>, plan: &DeliveryPlan) -> bool {
-        user.is_none()
-            && self.stores.level() >= QUARANTINE_LEVEL
-            && plan.len() > 0
-            && self.custodian(plan).is_some()
+        user.is_none() && plan.len() > 0 && self.custodian(plan).is_some()
     }
 
     /// Returns the mailbox that stores the copies for addresses without a local mailbox.

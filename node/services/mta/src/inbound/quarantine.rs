@@ -22,7 +22,7 @@ use posthouse_filter::{
 };
 use posthouse_store::{
     CallError, HeldMessage, HoldReason, HoldTarget, MailboxId, Message, NewDelivery, Provenance,
-    QUARANTINE_LEVEL, Refusal, RelayRecipient, ResolvedRecipient, StoreError, Uid,
+    Refusal, RelayRecipient, ResolvedRecipient, StoreError, Uid,
 };
 
 pub(super) use digest::defang;
@@ -111,9 +111,6 @@ impl Quarantine {
     pub async fn mailboxes(&self) -> (Vec<MailboxId>, bool) {
         let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
         let (mut found, mut is_complete) = (Vec::new(), true);
-        if stores.level() < QUARANTINE_LEVEL {
-            return (found, is_complete);
-        }
         let query = |id| stores.in_store(id).quarantine_mailboxes();
         for response in join_all(stores.all().into_iter().map(query)).await {
             match response {
@@ -136,9 +133,6 @@ impl Quarantine {
     }
 
     async fn query(&self, mailbox: MailboxId, uid: Option<Uid>) -> Result<Vec<HeldMessage>> {
-        if self.0.stores.level() < QUARANTINE_LEVEL {
-            return Ok(Vec::new());
-        }
         match self.0.stores.mailbox(mailbox).held_messages(uid).await {
             Err(CallError::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_))) => {
                 Ok(Vec::new())

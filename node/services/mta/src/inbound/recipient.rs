@@ -4,7 +4,7 @@ use std::{net::IpAddr, time::Duration};
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory, key, name};
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
-use posthouse_store::{CallError, MailboxId, Quota, QuotaUsage, Refusal, Request, StoreError};
+use posthouse_store::{CallError, MailboxId, Quota, QuotaUsage, Refusal, StoreError};
 
 use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
 use crate::{
@@ -195,11 +195,7 @@ impl Mta {
             DeliveryTarget::Mailbox(_) => true,
             DeliveryTarget::Remote(text) => parse_remote(text).is_some(),
         });
-        if targets.is_empty()
-            && may_relay
-            && self.stores.level() >= Request::OBJECTS_LEVEL
-            && is_room(&self.directory, &address.to_string())
-        {
+        if targets.is_empty() && may_relay && is_room(&self.directory, &address.to_string()) {
             // A room without a manager has no mailbox to deliver to. The message is spooled for the
             // room's address, so that the room still replies to invitations.
             targets.push(DeliveryTarget::Remote(address.to_string()));

@@ -8,7 +8,7 @@ use std::{
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_mime::{Field, Header};
 use posthouse_smtp_proto::Rejection;
-use posthouse_store::{DeliveryId, MailboxId, Request};
+use posthouse_store::{DeliveryId, MailboxId};
 
 use super::{Mta, delivery_plan::DeliveryPlan, mail::InboundMail, recipient::is_room};
 use crate::{
@@ -19,9 +19,6 @@ use crate::{
     transaction::{Recipient, Transaction},
 };
 
-/// The cluster level from which all nodes support a `Delivered-To` value that applies to only some
-/// of a message's mailboxes.
-const MIN_LEVEL_DELIVERED_TO: u32 = 7;
 /// How often a message may have passed through this cluster and still be sent out again by an alias
 /// or a forward. One return occurs when a remote recipient sends it back. More indicate a loop.
 const MAX_RETURNS: usize = 2;
@@ -76,9 +73,7 @@ impl Mta {
     /// Routes internal invitations for rooms through the spool, where the rooms reply
     /// automatically. All other mail goes to the rooms' managers.
     fn route_to_rooms(&self, transaction: &mut Transaction) {
-        if self.stores.level() < Request::OBJECTS_LEVEL
-            || !posthouse_mime::may_have_calendar(&transaction.message)
-        {
+        if !posthouse_mime::may_have_calendar(&transaction.message) {
             return;
         }
         for recipient in &mut transaction.recipients {
@@ -108,9 +103,6 @@ impl Mta {
     /// address there, because it could be a Bcc. If there are several addresses, the field is
     /// omitted for a user's primary address, so that most mailboxes share one copy.
     pub(super) fn assign_delivered_to(&self, plan: &mut DeliveryPlan) {
-        if self.stores.level() < MIN_LEVEL_DELIVERED_TO {
-            return;
-        }
         let addresses: BTreeSet<&str> =
             plan.local.values().map(|rcpt| rcpt.address.as_str()).collect();
         let one = addresses.len() == 1;
@@ -135,10 +127,7 @@ impl Mta {
     /// content, so that their mailboxes recognise a client's retry at any node.
     fn delivery_id(&self, plan: &DeliveryPlan, transaction: &Transaction) -> DeliveryId {
         let remote = plan.relay.iter().filter(|to| is_remote(&self.directory, to)).count();
-        // Below this level the spool ignores a known id, but a message that failed remotely may be
-        // resent on purpose.
-        let is_resent = self.stores.level() >= Request::REPEATABLE_LEVEL;
-        let same = (remote == 0 || is_resent && remote < plan.len()).then(|| {
+        let same = (remote == 0 || remote < plan.len()).then(|| {
             let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
             let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
             dedup_key(&sender, recipients, &transaction.message, self.env.clock.now())

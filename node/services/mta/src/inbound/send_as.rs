@@ -6,7 +6,7 @@ use posthouse_directory::{Account, AccountId};
 use posthouse_mailbox::{PRIVATE_SUBJECT, team::SentMessage};
 use posthouse_mime::{Header, MailAddress, parse_addresses, privacy::is_private};
 use posthouse_smtp_proto::{Rejection, Reply};
-use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
+use posthouse_store::{MailboxId, RelayRecipient, SharedMailboxAuditEntry};
 
 use super::Mta;
 use crate::{
@@ -62,9 +62,7 @@ impl Mta {
     /// Returns a spool recipient that saves a copy in the author's Sent folder, as part of the
     /// request that accepts the message.
     pub(super) fn sent_copy(&self, author: &Account) -> Option<RelayRecipient> {
-        if author.user().is_none() || self.stores.level() < Request::OBJECTS_LEVEL {
-            return None;
-        }
+        author.user()?;
         // This address appears in the queue and in message tracking. The prefix keeps it distinct
         // from the author's own address, which may also be a recipient.
         let address = format!("Sent/{}", self.directory.address_of(author)?);

@@ -17,10 +17,6 @@ pub struct DkimPublication {
     selector: String,
 }
 
-impl DkimPublication {
-    const LEVEL: u32 = 32;
-}
-
 impl Document for DkimPublication {
     const SPACE: DocumentSpace = DocumentSpace::DkimPublication;
     type Key = DomainId;
@@ -60,9 +56,6 @@ impl QueueContext {
 
     /// Writes the record in the background, so that mail never waits for the directory's quorum.
     fn record_publication(&self, id: DomainId, keys: &DkimKeys) {
-        if self.directory.level() < DkimPublication::LEVEL {
-            return;
-        }
         let change = Change::put(id, &DkimPublication { selector: keys.selector.clone() });
         let actor = Actor::System("DKIM key management".to_owned());
         let directory = self.directory.clone();

@@ -18,9 +18,6 @@ impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
     /// scan, on whichever node is then the leader.
     pub(super) async fn release_due(&self, store: &Store) {
-        if self.stores.level() < Submission::LEVEL {
-            return;
-        }
         let now = self.env.clock.now();
         let replica = StoreClient::new(store);
         let Ok(due) = replica.due_submissions(now).await else { return };

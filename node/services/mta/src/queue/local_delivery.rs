@@ -38,8 +38,6 @@ use crate::{
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
 /// Above this size the field is omitted.
 const MAX_COPY_BYTES: usize = 256 << 20;
-/// The cluster level from which a forwarded message keeps the log id of the original.
-const MIN_LEVEL_SHARED_LOG_ID: u32 = 7;
 /// The timeout for a request to another store. It can be short because the entry is retried soon.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -385,11 +383,6 @@ impl QueueContext {
     /// original id but has the same log id.
     fn forward_id(&self, delivery: DeliveryId, address: &str) -> DeliveryId {
         let whole = derive_id(&format!("{:032x} {address}", delivery.0));
-        if self.stores.level() < MIN_LEVEL_SHARED_LOG_ID {
-            // A node with an older release may retry this forward. The id is derived as that
-            // release derives it, so that the retry is recognised as a duplicate.
-            return whole;
-        }
         const LOW: u128 = u64::MAX as u128;
         DeliveryId((delivery.0 & !LOW) | (whole.0 & LOW))
     }

@@ -78,7 +78,7 @@ async fn export_own_calendar(
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
 ) -> Result<Response, Problem> {
-    export(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
+    export(&context, &MailboxAccess::for_owner(&caller)?, calendar).await
 }
 
 /// Exports a user's calendar (`.ics`) or address book (`.vcf`) as a single file. The export is

@@ -242,7 +242,7 @@ async fn import_own_calendar(
     Params(params): Params<CalendarImportParams>,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    import(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, file, params).await
+    import(&context, &MailboxAccess::for_owner(&caller)?, calendar, file, params).await
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book

@@ -99,7 +99,7 @@ async fn list_own_internet_calendars(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<Vec<InternetCalendarView>>, Problem> {
-    list(&context, &MailboxAccess::for_owner(&context, &caller)?).await
+    list(&context, &MailboxAccess::for_owner(&caller)?).await
 }
 
 /// Subscribes the caller to an Internet calendar, provided that it can be downloaded.
@@ -110,7 +110,7 @@ async fn add_own_internet_calendar(
     caller: Caller,
     Input(input): Input<InternetCalendarInput>,
 ) -> Result<(StatusCode, Json<InternetCalendarView>), Problem> {
-    subscribe(&context, &MailboxAccess::for_owner(&context, &caller)?, input).await
+    subscribe(&context, &MailboxAccess::for_owner(&caller)?, input).await
 }
 
 /// Refreshes one of the caller's Internet calendars now. A failed download is reported in `error`.
@@ -121,7 +121,7 @@ async fn refresh_own_internet_calendar(
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
 ) -> Result<Json<InternetCalendarView>, Problem> {
-    refresh(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
+    refresh(&context, &MailboxAccess::for_owner(&caller)?, calendar).await
 }
 
 /// Unsubscribes the caller from an Internet calendar, and removes its events.
@@ -132,7 +132,7 @@ async fn remove_own_internet_calendar(
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
-    unsubscribe(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
+    unsubscribe(&context, &MailboxAccess::for_owner(&caller)?, calendar).await
 }
 
 /// Lists the Internet calendars of a user, a shared mailbox or a domain's public folders.
@@ -143,7 +143,7 @@ async fn list_user_internet_calendars(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<Vec<InternetCalendarView>>, Problem> {
     let owner = accounts::find(&context, &caller, "user", id)?;
-    list(&context, &MailboxAccess::for_administrator(&context, &caller, owner)?).await
+    list(&context, &MailboxAccess::for_administrator(&caller, owner)).await
 }
 
 /// Subscribes a mailbox to an Internet calendar, provided that it can be downloaded. To subscribe a

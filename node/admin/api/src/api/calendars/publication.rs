@@ -76,7 +76,7 @@ async fn publish_own_calendar(
     PathParams(calendar): PathParams<u64>,
     Input(input): Input<PublicationInput>,
 ) -> Result<Json<PublicationView>, Problem> {
-    publish(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, input).await
+    publish(&context, &MailboxAccess::for_owner(&caller)?, calendar, input).await
 }
 
 /// Permanently revokes the public URL of one of the caller's calendars.
@@ -87,7 +87,7 @@ async fn withdraw_own_calendar(
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
-    withdraw(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
+    withdraw(&context, &MailboxAccess::for_owner(&caller)?, calendar).await
 }
 
 /// Publishes a user's calendar, or changes what is published. An existing URL is kept. The audit

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use axum::http::StatusCode;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_types::MessageSearch;
 use posthouse_directory::{MessageRemoval, RemovedMessage};
@@ -19,11 +18,6 @@ pub(super) async fn resolve(
     context: &HttpContext,
     ids: Vec<String>,
 ) -> Result<Vec<RemovedMessage>, Problem> {
-    if !context.directory.supports_level(MessageRemoval::LEVEL) {
-        let text = "some nodes run a release that does not support message removals";
-        return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-            .remedy("Update all nodes first."));
-    }
     let ids: BTreeSet<String> = ids.iter().map(|id| id.trim().to_lowercase()).collect();
     if !(1..=MessageRemoval::MAX_MESSAGES).contains(&ids.len()) {
         let text = format!("specify 1 to {} messages", MessageRemoval::MAX_MESSAGES);

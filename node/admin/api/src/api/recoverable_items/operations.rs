@@ -19,7 +19,7 @@ use posthouse_mailbox::MailboxView;
 use posthouse_mime::utc;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
-    RecoverableItemId, RecoverableItemsError, Refusal, Request,
+    RecoverableItemId, RecoverableItemsError, Refusal,
 };
 use uuid::Uuid;
 
@@ -137,9 +137,6 @@ impl<'a> RecoverableItems<'a> {
     /// Records an administrator's action in the audit log before it is carried out, so that no
     /// access goes unrecorded.
     async fn audit(&self, what: &str) -> Result<(), Problem> {
-        if self.context.stores.level() < Request::RECOVERABLE_ITEMS_LEVEL {
-            return Err(RecoverableItemsError::LevelTooLow.into());
-        }
         let Some((caller, owner_name)) = &self.administrator else { return Ok(()) };
         let line = Change::Audit(format!("mailbox of {owner_name}: {what}"));
         Ok(self.context.directory.change(caller.actor.clone(), line).await?)

@@ -97,7 +97,7 @@ async fn list_delegate_access(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<Vec<DelegateAccessView>>, Problem> {
-    let owner = MailboxAccess::for_owner(&context, &caller)?.owner.id;
+    let owner = MailboxAccess::for_owner(&caller)?.owner.id;
     let access = DelegateAccess::load(&context.directory, &context.stores, owner).await?;
     let view = |who: ColleagueView| {
         let delegate = AccountId(who.id);
@@ -128,7 +128,7 @@ async fn set_delegate_access(
     caller: Caller,
     Input(input): Input<DelegateAccessInput>,
 ) -> Result<StatusCode, Problem> {
-    let home = MailboxAccess::for_owner(&context, &caller)?;
+    let home = MailboxAccess::for_owner(&caller)?;
     // An existing delegate may be hidden from the address book.
     let existing = context.directory.delegates_of(home.owner.id);
     let existing = existing.into_iter().find(|id| id.0.to_string() == input.who);
@@ -146,7 +146,7 @@ async fn remove_delegate_access(
     caller: Caller,
     PathParams(who): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let home = MailboxAccess::for_owner(&context, &caller)?;
+    let home = MailboxAccess::for_owner(&caller)?;
     let access = DelegateAccess::load(&context.directory, &context.stores, home.owner.id).await?;
     access.revoke(AccountId(who))?.apply(home.actor, None).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -73,7 +73,7 @@ async fn add_own_delegate(
     caller: Caller,
     Input(input): Input<DelegateInput>,
 ) -> Result<Json<Vec<ColleagueView>>, Problem> {
-    add_delegate(&context, &MailboxAccess::for_owner(&context, &caller)?, input).await
+    add_delegate(&context, &MailboxAccess::for_owner(&caller)?, input).await
 }
 
 /// Removes one of the caller's delegates.
@@ -85,7 +85,7 @@ async fn remove_own_delegate(
     caller: Caller,
     PathParams(who): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    remove_delegate(&context, &MailboxAccess::for_owner(&context, &caller)?, who).await
+    remove_delegate(&context, &MailboxAccess::for_owner(&caller)?, who).await
 }
 
 /// Adds a delegate to a user, or a member to a shared mailbox.

@@ -79,7 +79,7 @@ async fn own_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<MailFolderList>, Problem> {
-    list(&context, &MailboxAccess::for_owner(&context, &caller)?).await
+    list(&context, &MailboxAccess::for_owner(&caller)?).await
 }
 
 /// Lists a user's mail folders, their shares and the user's delegates. No messages are returned.
@@ -90,7 +90,7 @@ async fn user_folders(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MailFolderList>, Problem> {
     let owner = accounts::find(&context, &caller, "user", id)?;
-    list(&context, &MailboxAccess::for_administrator(&context, &caller, owner)?).await
+    list(&context, &MailboxAccess::for_administrator(&caller, owner)).await
 }
 
 /// Creates a public mail folder. It inherits the rights of its parent, and a top-level folder is

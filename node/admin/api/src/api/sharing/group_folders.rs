@@ -22,7 +22,7 @@ async fn public_folders(
         return Ok(Vec::new());
     };
     let owner = accounts::find(context, caller, "user", id)?;
-    let home = MailboxAccess::for_administrator(context, caller, owner)?;
+    let home = MailboxAccess::for_administrator(caller, owner);
     let folders = home.mail_folders(context).await?;
     let named = folders.iter().map(|folder| {
         let target = GroupFolder { owner: AccountId(id), folder: folder.id.0 };

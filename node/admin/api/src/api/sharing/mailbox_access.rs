@@ -3,11 +3,10 @@
 
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use posthouse_directory::{Account, AccountId, Actor, Change, Share, ShareeError, ShareeScope};
 use posthouse_mailbox::AccessError;
 use posthouse_store::{
-    Folder, FolderUse, MailboxId, Object, ObjectFolder, ObjectSelector, PUBLIC_FOLDERS, Request,
+    Folder, FolderUse, MailboxId, Object, ObjectFolder, ObjectSelector, PUBLIC_FOLDERS,
 };
 use uuid::Uuid;
 
@@ -27,24 +26,15 @@ pub(in crate::api) struct MailboxAccess {
 
 impl MailboxAccess {
     /// Opens the caller's own mailbox.
-    pub(in crate::api) fn for_owner(
-        context: &HttpContext,
-        caller: &Caller,
-    ) -> Result<Self, Problem> {
+    pub(in crate::api) fn for_owner(caller: &Caller) -> Result<Self, Problem> {
         let owner = caller.account.clone();
         let owner = owner.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
-        check_level(context)?;
         Ok(Self { owner, actor: caller.actor.clone(), administrator: None })
     }
 
     /// Opens a user's mailbox for an administrator.
-    pub(in crate::api) fn for_administrator(
-        context: &HttpContext,
-        caller: &Caller,
-        owner: Arc<Account>,
-    ) -> Result<Self, Problem> {
-        check_level(context)?;
-        Ok(Self { owner, actor: caller.actor.clone(), administrator: Some(caller.clone()) })
+    pub(in crate::api) fn for_administrator(caller: &Caller, owner: Arc<Account>) -> Self {
+        Self { owner, actor: caller.actor.clone(), administrator: Some(caller.clone()) }
     }
 
     /// Opens a user's mailbox for changes by an administrator. Fails if the user has higher rights
@@ -54,11 +44,7 @@ impl MailboxAccess {
         caller: &Caller,
         id: Uuid,
     ) -> Result<Self, Problem> {
-        Self::for_administrator(
-            context,
-            caller,
-            accounts::find_modifiable(context, caller, "user", id)?,
-        )
+        Ok(Self::for_administrator(caller, accounts::find_modifiable(context, caller, "user", id)?))
     }
 
     pub(in crate::api) fn mailbox(&self) -> MailboxId {
@@ -211,14 +197,4 @@ impl MailboxAccess {
     ) -> Result<(), Problem> {
         self.apply(context, Vec::new(), what).await
     }
-}
-
-/// Fails if some nodes run an older version that does not support calendars and shared folders.
-fn check_level(context: &HttpContext) -> Result<(), Problem> {
-    if context.stores.level() >= Request::OBJECTS_LEVEL {
-        return Ok(());
-    }
-    let text = "some nodes run a release that does not support calendars and shared folders";
-    Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-        .remedy("Update all nodes first."))
 }

@@ -49,7 +49,7 @@ fn plan_account(
     let mut account = account::build(&context.admin(caller), None, input, AccountKind::User(user))?;
     account.state = AccountState::Disabled(cause.to_owned());
     context.directory.validate_new_account(&account)?;
-    MailboxAccess::for_administrator(context, caller, Arc::new(account))
+    Ok(MailboxAccess::for_administrator(caller, Arc::new(account)))
 }
 
 /// Lists shared mailboxes, including those from external directories.

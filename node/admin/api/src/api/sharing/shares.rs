@@ -100,7 +100,7 @@ async fn share_own_folder(
     PathParams(folder): PathParams<u64>,
     Input(input): Input<ShareInput>,
 ) -> Result<Json<Vec<ShareView>>, Problem> {
-    share(&context, &MailboxAccess::for_owner(&context, &caller)?, folder, input).await
+    share(&context, &MailboxAccess::for_owner(&caller)?, folder, input).await
 }
 
 /// Revokes a share of one of the caller's folders.
@@ -111,7 +111,7 @@ async fn unshare_own_folder(
     caller: Caller,
     PathParams((folder, who)): PathParams<(u64, Uuid)>,
 ) -> Result<StatusCode, Problem> {
-    unshare(&context, &MailboxAccess::for_owner(&context, &caller)?, folder, who).await
+    unshare(&context, &MailboxAccess::for_owner(&caller)?, folder, who).await
 }
 
 /// Shares a user's mail folder, calendar or address book, or changes the access level of a share.

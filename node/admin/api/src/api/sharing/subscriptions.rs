@@ -41,7 +41,7 @@ async fn own_rooms(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<Vec<BookableView>>, Problem> {
-    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let user = MailboxAccess::for_owner(&caller)?.owner;
     let opened = context.directory.shared_with(user.id);
     let rooms = context.directory.rooms().into_iter();
     let rooms = rooms.filter(|room| context.calendar.is_bookable(&user, *room));
@@ -80,7 +80,7 @@ async fn own_colleague_calendars(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<ColleagueCalendars>, Problem> {
-    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let user = MailboxAccess::for_owner(&caller)?.owner;
     let opened = context.directory.shared_with(user.id).into_iter();
     let owners = opened.filter(|one| one.reads_default_calendar()).map(|one| one.owner);
     Ok(Json(ColleagueCalendars {
@@ -97,7 +97,7 @@ async fn add_colleague_calendar(
     caller: Caller,
     Input(ColleagueCalendarInput { who }): Input<ColleagueCalendarInput>,
 ) -> Result<StatusCode, Problem> {
-    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let user = MailboxAccess::for_owner(&caller)?.owner;
     let owner = context.directory.resolve_sharee(&who, context.directory.sharee_scope(user.domain));
     let owner = owner.map_err(|error| Problem::invalid("who", error.to_string()))?;
     let actor = caller.actor.clone();
@@ -121,7 +121,7 @@ async fn subscribe(
     PathParams((owner, folder)): PathParams<(Uuid, u64)>,
     Input(SubscriptionInput { subscribed }): Input<SubscriptionInput>,
 ) -> Result<StatusCode, Problem> {
-    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let user = MailboxAccess::for_owner(&caller)?.owner;
     let folder = (AccountId(owner), folder);
     let actor = caller.actor.clone();
     match context.calendar.set_subscribed_by_id(&user, actor, folder, subscribed).await {

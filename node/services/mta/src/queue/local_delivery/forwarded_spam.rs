@@ -1,5 +1,6 @@
 //! Holds junk mail that was accepted for a mailbox whose mail has since been forwarded externally.
 
+use posthouse_directory::key;
 use posthouse_filter::rules::is_external;
 use posthouse_store::RelayRecipient;
 
@@ -26,7 +27,7 @@ impl QueueContext {
         let was_mailbox = recipient.notify & (FLAG_MAILBOX | NOTIFY_SUCCESS) != 0;
         let must_hold = was_mailbox
             && relay.iter().any(|to| is_external(directory, &to.address))
-            && SpamForwards::are_held(&self.stores, directory)
+            && directory.flag(key::QUARANTINE_FORWARDED_SPAM)
             && FolderSelector::new(&spooled.message.0).is_junk_in(directory, domain);
         if !must_hold {
             return Ok(None);
