@@ -24,14 +24,8 @@ UNWANTED_FILES=(
     usr/bin/perl* usr/share/perl usr/share/perl5 usr/lib/x86_64-linux-gnu/perl* usr/lib/x86_64-linux-gnu/libperl.so*
     usr/bin/apt* usr/lib/x86_64-linux-gnu/libapt-* usr/lib/modules/*/kernel/lib/test_*.ko*
 )
-# pst-utils includes pst2dii, which renders mail as images and is the only user of these libraries.
-UNWANTED_FILES+=(
-    usr/bin/pst2dii usr/share/X11 usr/lib/x86_64-linux-gnu/libabsl_*
-    usr/lib/x86_64-linux-gnu/lib{gd,heif,avif,x265,de265,SvtAv1Enc,aom,rav1e,dav1d,gav1,yuv}.so*
-    usr/lib/x86_64-linux-gnu/lib{tiff,Lerc,jbig,jpeg,png16,webp,freetype,fontconfig,X11,Xpm,xcb}.so*
-)
-# These are the remains of apt and of the image renderer, and tools that need a shell.
-UNWANTED_FILES+=(usr/bin/sqv usr/sbin/unbound-* usr/lib/x86_64-linux-gnu/{libheif,lib{imagequant,sharpyuv}.so*})
+# These are the remains of apt, and tools that need a shell.
+UNWANTED_FILES+=(usr/bin/sqv usr/sbin/unbound-*)
 # The appliance has no SSH server.
 UNWANTED_FILES+=(usr/lib/systemd/system-generators/systemd-ssh-generator usr/lib/tmpfiles.d/20-systemd-ssh-generator.conf)
 # The folders with the firmware of wired network adapters. The rest of the firmware packages is removed.

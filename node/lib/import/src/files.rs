@@ -16,10 +16,8 @@ pub mod mbox;
 pub mod names;
 mod owners;
 mod primary_calendar;
-mod pst;
-pub mod pst_copies;
+mod pst_copy;
 mod pst_folders;
-pub mod pst_meetings;
 mod pst_walk;
 mod read;
 mod status_headers;
@@ -31,13 +29,11 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use posthouse_mime::rtf;
 use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path, join};
 
 pub use self::{
     kerio_mailbox::KERIO_PUBLIC_USER,
     owners::{FileOwner, discover_owners},
-    pst_folders::is_pst_folder,
     walk::ADDRESS_BOOKS_DIR,
 };
 use crate::{
@@ -63,13 +59,13 @@ pub struct FileSource {
     /// The other users who import from the same location.
     other_users: Vec<String>,
     scratch: PathBuf,
-    readpst: PathBuf,
     target: ImportTarget,
     /// The layout of each folder, by folder key.
     layouts: HashMap<String, FolderLayout>,
     /// The items of the most recently listed folder, by item key.
     items: HashMap<String, read::ItemLocation>,
-    unpacked: Vec<tempfile::TempDir>,
+    /// The directories with the copies of the PST files.
+    pst_copies: Vec<tempfile::TempDir>,
     notes: Vec<ImportProblem>,
     /// The notes that have not been taken yet, by item or folder key.
     conversion_notes: HashMap<String, Vec<ImportProblem>>,
@@ -91,8 +87,6 @@ enum FolderLayout {
     Kerio(String),
     Objects(Vec<(String, posthouse_remote_storage::StorageEntry)>),
     Pst(pst_folders::PstFolder),
-    /// The files into which readpst has unpacked a folder.
-    Readpst(Vec<PathBuf>),
 }
 
 fn to_source_error(error: StorageError) -> SourceError {
@@ -175,17 +169,16 @@ impl FileSource {
     /// Creates the source. `user` is a name as [`discover_owners`] returns it. `scratch` is a
     /// directory for the exclusive use of this server, to which PST files are copied.
     pub fn new(storage: Arc<dyn RemoteStorage>, user: &str, scratch: PathBuf) -> Self {
-        let (layouts, items, unpacked, notes) = Default::default();
+        let (layouts, items, pst_copies, notes) = Default::default();
         Self {
             storage,
             user: user.to_owned(),
             other_users: Vec::new(),
             scratch,
-            readpst: pst::READPST.into(),
             target: ImportTarget::default(),
             layouts,
             items,
-            unpacked,
+            pst_copies,
             notes,
             conversion_notes: HashMap::new(),
             kerio: kerio_mailbox::KerioMailbox::default(),
@@ -198,12 +191,6 @@ impl FileSource {
     #[must_use]
     pub fn with_other_users(self, other_users: Vec<String>) -> Self {
         Self { other_users, ..self }
-    }
-
-    /// Sets the program that takes the place of `readpst`.
-    #[must_use]
-    pub fn with_readpst(self, readpst: PathBuf) -> Self {
-        Self { readpst, ..self }
     }
 }
 
@@ -324,8 +311,8 @@ impl ImportSource for FileSource {
     fn close(&mut self) -> BoxFuture<'_, ()> {
         self.layouts.clear();
         self.items.clear();
-        let unpacked = std::mem::take(&mut self.unpacked);
-        Box::pin(async { drop(run_blocking(|| drop(unpacked)).await) })
+        let pst_copies = std::mem::take(&mut self.pst_copies);
+        Box::pin(async { drop(run_blocking(|| drop(pst_copies)).await) })
     }
 }
 
@@ -346,10 +333,6 @@ pub(crate) fn fuzz(bytes: &[u8]) {
         kerio::role_of_message(bytes),
         kerio::parse_acl(bytes),
         kerio_note::convert(bytes, ""),
-        pst::message(bytes),
-        pst::normalize_object(bytes),
-        pst_copies::identities(bytes),
-        rtf::extract_body(bytes),
     );
     let name = String::from_utf8_lossy(bytes).into_owned();
     let _ = maildir::decode_levels(&name);

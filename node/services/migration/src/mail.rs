@@ -5,7 +5,6 @@
 
 mod append;
 mod dry_run;
-mod earlier_copies;
 mod folders;
 mod report;
 mod sync_changes;
@@ -15,7 +14,6 @@ use std::collections::{HashMap, HashSet};
 use posthouse_import::{Listing, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
 
-use self::earlier_copies::EarlierCopies;
 use crate::{
     MigrationAmount, MigrationJob,
     context::SourceRun,
@@ -67,7 +65,6 @@ struct MailImporter<'a> {
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
     unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
-    earlier_copies: EarlierCopies,
     /// The sizes of new messages that could not be imported. A missing message of the same size is
     /// not deleted locally, because it may merely have been moved in the source.
     failed_sizes: HashSet<u64>,
@@ -179,7 +176,6 @@ impl<'a> MailImporter<'a> {
             missed: HashMap::new(),
             listed_counts: HashMap::new(),
             unmatched_messages: HashMap::new(),
-            earlier_copies: EarlierCopies::default(),
             failed_sizes: HashSet::new(),
             is_complete: source_run.is_complete,
             trash_folders: HashSet::new(),

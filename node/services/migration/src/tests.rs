@@ -2,7 +2,6 @@
 
 mod company;
 mod dav_sharees;
-mod earlier_copies;
 mod ews;
 mod file_sources;
 mod imap_sources;

@@ -6,18 +6,11 @@ use posthouse_pst::{
     Entry, ItemKind, ItemLocation, MailState, PstError, PstFile, Remark, SpecialUse, TargetUser,
 };
 
-use super::{pst, read::Items};
+use super::read::Items;
 use crate::{
     FetchResult, FolderRole, ImportProblem, ImportTarget, Listing, SourceError, SourceFlags,
     SourceFolder, SourceItem, text::to_crlf,
 };
-
-const KEY_PREFIX: &str = "mapi:";
-
-/// Returns whether the items of a folder are converted from the MAPI properties in a PST file.
-pub fn is_pst_folder(folder: &SourceFolder) -> bool {
-    folder.key.starts_with(KEY_PREFIX)
-}
 
 pub(super) fn open(copy: &Path) -> Result<PstFile, PstError> {
     PstFile::open(File::open(copy)?)
@@ -38,7 +31,7 @@ pub(super) fn source_folders(pst: &PstFile, file: &str, parent: &[String]) -> Ve
         let path = if folder.path.is_empty() { &top[..] } else { &folder.path };
         SourceFolder {
             // The name of a folder can contain a slash.
-            key: format!("{KEY_PREFIX}{file}:{}:{kind}", folder.path.join("\0")),
+            key: format!("mapi:{file}:{}:{kind}", folder.path.join("\0")),
             path: [parent, path].concat(),
             role,
             ..SourceFolder::default()
@@ -65,18 +58,19 @@ pub(super) fn was_read_with_readpst(pst: &PstFile, file: &str, target: &ImportTa
     }
     let paths = pst.folders.iter().flat_map(|folder| readpst_paths(pst, &folder.path));
     let folders = paths.flat_map(|path| {
-        pst::EXTENSIONS.map(|(extension, role)| SourceFolder {
-            key: pst::folder_key(file, std::slice::from_ref(&path), extension),
-            role,
-            ..SourceFolder::default()
-        })
+        [("eml", FolderRole::Mail), ("ics", FolderRole::Calendar), ("vcf", FolderRole::Contacts)]
+            .map(|(extension, role)| SourceFolder {
+                key: format!("pst:{file}:{path}:{extension}"),
+                role,
+                ..SourceFolder::default()
+            })
     });
     folders.into_iter().any(is_imported)
 }
 
 /// Returns the paths under which readpst may have unpacked a folder.
 fn readpst_paths(pst: &PstFile, path: &[String]) -> Vec<String> {
-    let top = [if pst.name.is_empty() { pst::COPY_NAME.to_owned() } else { pst.name.clone() }];
+    let top = [if pst.name.is_empty() { "file.pst".to_owned() } else { pst.name.clone() }];
     let names = if path.is_empty() { &top[..] } else { path };
     let names: Vec<_> = names.iter().map(|name| name.replace(['/', '\\', ':'], "_")).collect();
     let path = names.join("/");

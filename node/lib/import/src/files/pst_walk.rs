@@ -1,23 +1,21 @@
-//! Chooses the reader for a PST or OST file, and adds the file's folders to a walk.
+//! Opens a PST or OST file, and adds its folders to a walk.
 
 use std::sync::Arc;
 
-use posthouse_pst::{PstError, PstFile, TargetUser};
+use posthouse_pst::{PstFile, TargetUser};
 use posthouse_remote_storage::display_path;
-use tempfile::TempDir;
 
 use super::{
-    FolderLayout, pst,
+    FolderLayout, pst_copy,
     pst_folders::{self, PstFolder},
     run_blocking,
     walk::FolderWalker,
 };
-use crate::{ImportProblem, SourceError};
+use crate::SourceError;
 
-const READPST_LOSSES: &str = "The file is read with readpst, which loses the privacy, attendees, \
-    exceptions and time zones of events, and skips tasks, notes and contact groups";
-const UNDER_WAY: &str = "this migration began to import it with readpst, and another reader would \
-    duplicate its items";
+const BEGUN_WITH_READPST: &str = "This migration began to import the file with readpst, which is no \
+    longer included, and continuing would duplicate its items. Remove the file from the source if \
+    its import is complete. Otherwise, delete what was imported from it and create a new migration";
 
 impl FolderWalker<'_> {
     pub(super) async fn visit_pst(
@@ -30,31 +28,17 @@ impl FolderWalker<'_> {
         // stored with a placeholder.
         let resolver = (self.files.target.load_resolver)().await?;
         let user = TargetUser { addresses: self.files.target.addresses.clone(), resolver };
-        let directory = pst::copy(&*self.files.storage, (file, size), &self.files.scratch).await?;
-        let copy = directory.path().join(pst::COPY_NAME);
-        let reason = match run_blocking(move || pst_folders::open(&copy)).await? {
-            Ok(pst) if pst_folders::was_read_with_readpst(&pst, file, &self.files.target) => {
-                UNDER_WAY.to_owned()
-            }
-            Ok(pst) => {
-                self.files.unpacked.push(directory);
-                self.add_pst_folders(pst, user, file, parent);
-                return Ok(());
-            }
-            // The fault is not in the file, and readpst would duplicate what earlier runs imported.
-            Err(error @ PstError::Io(_)) => {
-                return Err(SourceError::FolderUnreadable(error.to_string()));
-            }
-            Err(error) => error.to_string(),
-        };
-        match self.add_readpst_folders(directory, (file, size), parent).await {
-            Err(SourceError::FolderUnreadable(error)) => Err(SourceError::FolderUnreadable(
-                format!("{error}. readpst is needed, because {reason}"),
-            )),
-            result => result.inspect(|()| {
-                self.note(file, &format!("{READPST_LOSSES}. The reason is that {reason}"))
-            }),
+        let directory =
+            pst_copy::copy(&*self.files.storage, (file, size), &self.files.scratch).await?;
+        let copy = directory.path().join(pst_copy::COPY_NAME);
+        let pst = run_blocking(move || pst_folders::open(&copy)).await?;
+        let pst = pst.map_err(|error| SourceError::FolderUnreadable(error.to_string()))?;
+        if pst_folders::was_read_with_readpst(&pst, file, &self.files.target) {
+            return Err(SourceError::FolderUnreadable(BEGUN_WITH_READPST.into()));
         }
+        self.files.pst_copies.push(directory);
+        self.add_pst_folders(pst, user, file, parent);
+        Ok(())
     }
 
     fn add_pst_folders(&mut self, pst: PstFile, user: TargetUser, file: &str, parent: &[String]) {
@@ -72,26 +56,5 @@ impl FolderWalker<'_> {
                 FolderLayout::Pst(PstFolder { file: pst.clone(), index, user: user.clone() });
             self.add(folder.key, folder.path, folder.role, layout);
         }
-    }
-
-    async fn add_readpst_folders(
-        &mut self,
-        directory: TempDir,
-        (file, size): (&str, u64),
-        parent: &[String],
-    ) -> Result<(), SourceError> {
-        let unpacked = pst::unpack(directory, size, &self.files.readpst).await?;
-        self.files.unpacked.push(unpacked.directory);
-        let problem = |reason| ImportProblem { subject: display_path(file), reason };
-        self.listing.problems.extend(unpacked.problems.into_iter().map(problem));
-        for ((path, extension), all) in unpacked.folders {
-            self.add(
-                pst::folder_key(file, &path, &extension),
-                [parent, &path].concat(),
-                pst::role(&extension).unwrap_or_default(),
-                FolderLayout::Readpst(all),
-            );
-        }
-        Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Lists and reads the items of a folder in each supported layout.
 
-use std::{collections::HashMap, io::Read, path::PathBuf};
+use std::io::Read;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -11,7 +11,7 @@ use posthouse_remote_storage::{
 
 use super::{
     FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio,
-    kerio_note, kerio_object, maildir, mbox, names, pst, pst_folders::PstFolder, read_optional,
+    kerio_note, kerio_object, maildir, mbox, names, pst_folders::PstFolder, read_optional,
     run_blocking, scan_mbox, to_source_error,
 };
 use crate::{
@@ -28,7 +28,6 @@ const HEADER_SIZE: u64 = 64 << 10;
 #[derive(Clone)]
 pub(super) enum ItemLocation {
     File(String, FileFormat),
-    Unpacked(PathBuf),
     Pst(PstFolder, posthouse_pst::ItemLocation),
 }
 
@@ -134,12 +133,6 @@ pub(super) async fn list(
             items = listed;
             notes.extend(found);
         }
-        FolderLayout::Readpst(files) => {
-            let files = files.clone();
-            let (listed, found) = run_blocking(move || list_pst(files)).await?;
-            items = listed;
-            notes.extend(found);
-        }
     }
     Ok(items)
 }
@@ -214,35 +207,6 @@ async fn list_kerio(
     Ok(items)
 }
 
-/// Returns the items, and a note if addresses are missing from some of them.
-fn list_pst(files: Vec<PathBuf>) -> (Items, Option<ImportProblem>) {
-    let mut without_address = 0;
-    let (mut items, mut counts) = (Items::from(Vec::new()), HashMap::<String, u32>::new());
-    for (number, file) in files.into_iter().enumerate() {
-        match pst::read(&file) {
-            Ok((entry, bytes)) => {
-                without_address += usize::from(pst::lacks_addresses(&bytes));
-                let count = counts.entry(entry.key.clone()).or_default();
-                *count += 1;
-                items.items.push((
-                    SourceItem { key: format!("{}-{count}", entry.key), ..entry },
-                    ItemLocation::Unpacked(file),
-                ));
-            }
-            Err(error) => items.problems.push(ImportProblem {
-                subject: format!("item {}", number + 1),
-                reason: error.to_string(),
-            }),
-        }
-    }
-    sort_by_arrival(&mut items);
-    let reason = "readpst finds only the names of their senders or recipients, so they cannot be \
-        answered or found by address, and such a sender appears as MAILER-DAEMON. Migrate over \
-        IMAP to keep the addresses";
-    let note = ImportProblem::new(format!("{without_address} messages"), reason);
-    (items, (without_address > 0).then_some(note))
-}
-
 /// Reads an item. What its conversion has left out is added to `notes`.
 pub(super) async fn fetch(
     storage: &dyn RemoteStorage,
@@ -255,13 +219,6 @@ pub(super) async fn fetch(
         None => return Ok(FetchResult::Gone),
         Some(ItemLocation::Pst(folder, item)) => {
             return run_blocking(move || folder.fetch(item)).await;
-        }
-        Some(ItemLocation::Unpacked(file)) => {
-            let read = run_blocking(move || pst::read(&file)).await?;
-            return Ok(read.map_or_else(
-                |error| FetchResult::Unreadable(error.to_string()),
-                |(_, bytes)| FetchResult::Bytes(bytes),
-            ));
         }
         Some(ItemLocation::File(path, format_kind)) => (path, format_kind),
     };

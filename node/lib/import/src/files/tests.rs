@@ -1,12 +1,9 @@
 mod exports;
 mod kerio_store;
-mod meeting_mail;
 mod parsers;
-mod pst_order;
-mod pst_readers;
-mod rtf_bodies;
+mod pst_files;
 
-use std::{fs, io::Write, os::unix::fs::PermissionsExt};
+use std::{fs, io::Write};
 
 use posthouse_remote_storage::StorageLocation;
 use tempfile::TempDir;
@@ -378,48 +375,6 @@ async fn reads_kerio_store_even_without_an_index() {
     assert_eq!(
         problems.matches("1 messages are imported without their flags").count(),
         2,
-        "{problems}"
-    );
-}
-
-/// A stand-in for readpst. Like the real program, it writes numbers that differ between runs.
-const READPST: &str = r#"#!/bin/sh
-[ "$1" = -V ] && exit
-case " $* " in *" -b "*) echo 'RTF bodies would be discarded' >&2 && exit 1 ;; esac
-cd "$7" && mkdir -p Top/Inbox Top/Dates && cp "$8" Top/Inbox/10.eml
-case " $* " in *" -D "*) mkdir 'Top/Deleted Items' && echo 'A: 3' >'Top/Deleted Items/1.eml' ;; esac
-printf 'Status: RO\nA: 1\n\n--LibPST-iamunique-%s_-_-\n' $$ >Top/Inbox/9.eml
-printf 'UID:0x%s\nDTSTAMP:%s\nCREATED:20200101T000000Z\n' $$ $$ >Top/Dates/1.ics
-echo '	"Tasks" - 0 items done, 3 items skipped.'
-"#;
-
-#[tokio::test]
-async fn pst_import_is_deterministic_and_cleans_up() {
-    let disk = Disk::with_files(&[
-        ("anna.pst", "A: 2\n"),
-        ("../readpst", READPST),
-        ("../scratch/pst-of-a-crash/file.pst", ""),
-    ]);
-    let program = disk.0.path().join("readpst");
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
-    let with = |readpst: PathBuf| read_all(FileSource { readpst, ..disk.source_for("anna") });
-    let first = with(program.clone()).await;
-    assert_eq!(first, with(program).await);
-    assert_eq!(
-        first.0[1..],
-        dump(&[
-            ("Deleted Items Mail", &["0|A: 3\n"]),
-            ("Inbox Inbox", &["1|A: 1\n\n--LibPST-iamunique-1_-_-\n", "0|A: 2\n"])
-        ])
-    );
-    assert!(
-        first.0[0].0 == "Dates Calendar" && first.2.contains("3 items in \"Tasks\""),
-        "{first:?}"
-    );
-    assert_eq!(fs::read_dir(disk.0.path().join("scratch")).unwrap().count(), 0);
-    let (nothing, _, problems) = with(disk.0.path().join("none")).await;
-    assert!(
-        nothing.is_empty() && problems.contains("anna.pst") && problems.contains("pst-utils"),
         "{problems}"
     );
 }

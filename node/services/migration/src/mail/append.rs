@@ -133,15 +133,13 @@ impl MailImporter<'_> {
                     continue;
                 }
             };
-            let hashes = self.stored_hashes(sync, &prepared.message.0, prepared.hash).await?;
-            let missing = hashes.iter().find_map(|hash| self.take_missing(sync.folder_key, *hash));
-            if let Some(missing) = missing {
+            if let Some(missing) = self.take_missing(sync.folder_key, prepared.hash) {
                 moved.push((entry, missing));
                 continue;
             }
             let target = self.target_folder(sync).await?.id.0;
             let unmatched = self.unmatched_messages(target).await?;
-            if let Some(uid) = hashes.iter().find_map(|hash| unmatched.get_mut(hash)?.pop()) {
+            if let Some(uid) = unmatched.get_mut(&prepared.hash).and_then(Vec::pop) {
                 let imported = prepared.to_record((target, uid), false);
                 self.ledger.record(LedgerRecord::Message(
                     sync.folder_key,

@@ -1,7 +1,6 @@
-//! Tests that PST files are imported once, whichever reader an earlier run has used and whatever
-//! the directory answers.
+//! Tests that PST files are imported once, whatever the directory answers.
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::fs;
 
 use posthouse_import::{AddressResolver, ResolverLoader, files::FileSource};
 use posthouse_pst::testing::{ItemField as F, PropertyName, TestFile, TestItem, Value};
@@ -14,21 +13,6 @@ use crate::target::RunError;
 const BEN: &str = "/O=EXAMPLE/CN=RECIPIENTS/CN=BEN";
 /// 2 March 2026, 09:00 UTC.
 const TIME: i64 = 1_772_442_000;
-/// A stand-in for readpst that writes the items of [`export`] in the form of version 0.6.76.
-const READPST: &str = r#"#!/bin/sh
-[ "$1" = -V ] && exit
-cd "$7" && mkdir -p Top/Work Top/Calendar Top/Contacts && cd Top
-mail() {
-    printf 'From: "Ben" <MAILER-DAEMON>\nSubject: %s\n%bMIME-Version: 1.0\n' "$1" "$2"
-    printf 'Content-Type: multipart/mixed;\n\tboundary="--boundary-LibPST-iamunique-%s_-_-"\n\n' $$
-}
-mail received 'Message-Id: <1@example.test>\n' >Work/1.eml
-mail sent 'Date: Mon, 02 Mar 2026 09:00:00 +0000\n' >Work/2.eml
-mail unsent '' >Work/3.eml
-printf 'BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:0x1\nDTSTAMP:20260101T000000Z
-SUMMARY:Review\nDTSTART:20260302T090000Z\nEND:VEVENT\nEND:VCALENDAR\n' >Calendar/1.ics
-printf 'BEGIN:VCARD\nFN:Chen\nN:;Chen;;;\nVERSION: 3.0\nEND:VCARD\n' >Contacts/1.vcf
-"#;
 const MAIL: [&str; 3] = ["Work: received", "Work: sent", "Work: unsent"];
 
 /// Returns a file with three messages, a meeting and a contact.
@@ -62,19 +46,19 @@ struct Fixture {
 impl Fixture {
     async fn new(content: &[u8]) -> Self {
         let fixture = Self { node: TestNode::new().await, folder: tempfile::tempdir().unwrap() };
-        let readpst = fixture.folder.path().join("readpst");
-        fs::write(&readpst, READPST).unwrap();
-        fs::set_permissions(readpst, fs::Permissions::from_mode(0o700)).unwrap();
         fs::create_dir(fixture.folder.path().join("files")).unwrap();
         fixture.put(content);
         fixture
     }
 
-    /// Returns a mailbox into which an earlier release has imported [`export`] with readpst.
+    /// Returns a mailbox whose ledger has the folder `Work` as readpst has left it.
     async fn after_readpst() -> Self {
-        let fixture = Self::new(b"only readpst can open this").await;
-        assert_eq!(fixture.import(fixture.run()).await.unwrap().0, (3, 2));
-        fixture.put(&export().into_bytes());
+        let fixture = Self::new(&export().into_bytes()).await;
+        let (source, key) = (MockSource::default(), "pst:anna.pst:Work:eml");
+        source.0.lock().names.insert(key, "Work");
+        source.add(key, ["received"]);
+        fixture.node.copy(&source).await;
+        assert_eq!(fixture.node.mail().await, ["Work: received"]);
         fixture
     }
 
@@ -90,7 +74,7 @@ impl Fixture {
     async fn import(&self, run: MigrationRun) -> Result<((u64, u64), String), RunError> {
         let path = |name| self.folder.path().join(name);
         let storage = StorageLocation::folder(path("files")).open("").unwrap();
-        let files = FileSource::new(storage, "anna", path("scratch")).with_readpst(path("readpst"));
+        let files = FileSource::new(storage, "anna", path("scratch"));
         let source = OpenedSource {
             id: Uuid::from_u128(1),
             address: "files".into(),
@@ -141,30 +125,13 @@ async fn later_runs_copy_only_what_a_new_export_adds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn migration_under_way_continues_with_readpst() {
+async fn migration_that_began_with_readpst_stops_the_file_and_keeps_its_mail() {
     let fixture = Fixture::after_readpst().await;
     let before = fixture.node.messages_with_uids().await;
     let (imported, report) = fixture.import(fixture.run()).await.unwrap();
     assert_eq!(imported, (0, 0));
-    assert!(report.contains("began to import it with readpst"), "{report}");
+    assert!(report.contains("began to import the file with readpst"), "{report}");
     assert_eq!(fixture.node.messages_with_uids().await, before);
-    assert_eq!(fixture.objects().await, (1, 1));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn new_migration_recognises_the_mail_from_readpst_but_not_its_events_and_contacts() {
-    let fixture = Fixture::after_readpst().await;
-    let before = fixture.node.messages_with_uids().await;
-    for expected in [(0, 2), (0, 0)] {
-        let stores = fixture.node.target.stores.clone();
-        let ledger_store = LedgerStore::new(stores, GroupId(1), &[7; 16]);
-        let run = MigrationRun { ledger_store, ..fixture.run() };
-        let (imported, report) = fixture.import(run).await.unwrap();
-        assert_eq!(imported, expected);
-        assert!(!report.contains("readpst"), "{report}");
-        assert_eq!(fixture.node.messages_with_uids().await, before);
-    }
-    assert_eq!(fixture.objects().await, (2, 2));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

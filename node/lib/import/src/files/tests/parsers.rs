@@ -67,7 +67,6 @@ fn line() -> impl Strategy<Value = String> {
         "7 W1 :a:2,S",
         "From 17@xxx Mon Nov 02 11:00:00 +0100 2026",
         "X-Gmail-Labels: \"a,Non lus",
-        "LibPST-iamunique-1",
     ];
     prop_oneof![8 => prop::sample::select(usual.to_vec()).prop_map(str::to_owned), 2 => "[^\n]{0,20}", 1 => "x{1300}"]
 }
