@@ -31,7 +31,7 @@ async fn main() -> Result<(), BoxError> {
     let (group, folder) = (GroupId(1), folder.join("store"));
     let options = StoreOptions { group, folder, bootstrap: true, readers: 4 };
     let stores = Stores::single(Store::open(&node, options).await?);
-    stores.request(Request::CreateMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
+    stores.request(Request::BeginMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
     for first in (0..count).step_by(Request::MAX_MESSAGES) {
         append(&stores, (first..count).take(Request::MAX_MESSAGES)).await?;
     }

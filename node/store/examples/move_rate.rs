@@ -83,10 +83,6 @@ impl MoveRegistry for MockDirectory {
         false
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn notify_admins(&self, _: MailboxId, _: String) -> BoxFuture<()> {
         Box::pin(async {})
     }
@@ -109,7 +105,7 @@ async fn main() -> Result<(), BoxError> {
         let options = StoreOptions { group, folder, bootstrap: true, readers: 4 };
         stores.add(Store::open(&node, options).await?);
     }
-    stores.request(Request::CreateMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
+    stores.request(Request::BeginMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
     fill(&stores, mib, kib).await?;
 
     let stop = Arc::new(AtomicBool::new(false));

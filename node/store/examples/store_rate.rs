@@ -44,7 +44,7 @@ async fn main() -> Result<(), BoxError> {
     let store = Stores::single(Store::open(&node, options).await?);
     for session in 0..SESSIONS {
         let mailbox = MailboxId(Uuid::from_u128(session));
-        store.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await?;
+        store.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await?;
     }
     let duration = Duration::from_secs(seconds);
     let writing = store.clone();

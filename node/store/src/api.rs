@@ -116,19 +116,17 @@ pub enum FolderUse {
     Junk,
     /// \Archive
     Archive,
-    /// A calendar of events. Requires cluster level 10.
+    /// A calendar of events.
     Calendar,
-    /// A task list. Requires cluster level 10.
+    /// A task list.
     Tasks,
-    /// An address book of contacts and contact groups. Requires cluster level 10.
+    /// An address book of contacts and contact groups.
     Contacts,
-    /// A notebook. Requires cluster level 10.
+    /// A notebook.
     Notes,
     /// A hidden folder of recoverable items. Only [`crate::ExportRequest`] returns such folders.
-    /// Requires cluster level 12.
     Recovery,
-    /// The hidden folder of held messages. Only [`crate::ExportRequest`] returns it. Requires
-    /// cluster level 18.
+    /// The hidden folder of held messages. Only [`crate::ExportRequest`] returns it.
     Quarantine,
 }
 

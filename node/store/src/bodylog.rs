@@ -35,10 +35,7 @@ use posthouse_cluster::{
 };
 use tokio::sync::oneshot;
 
-use crate::{
-    BodyHash,
-    compression::{self, EncodingPolicy},
-};
+use crate::{BodyHash, compression};
 pub(crate) use compaction::{Compaction, Effort, Step};
 pub(crate) use garbage_collection::{BodyPosition, LoggedBody};
 pub(crate) use hard_links::link_files;
@@ -133,7 +130,6 @@ struct Shared {
     index: RwLock<Index>,
     /// Serialises the appends of the writer thread and of compaction.
     append_lock: Mutex<()>,
-    policy: EncodingPolicy,
     /// The error of a failed sync, after which no write can be trusted to be durable.
     failure: watch::Sender<Option<BodyLogError>>,
     opened: Duration,
@@ -171,18 +167,12 @@ impl BodyLog {
             secret,
             index: RwLock::new(index),
             append_lock: Mutex::default(),
-            policy: EncodingPolicy::default(),
             failure: watch::Sender::new(None),
             opened,
             file_size: AtomicU64::new(MAX_FILE_SIZE),
         });
         let queue = writer::start(shared.clone())?;
         Ok(Self { shared, queue })
-    }
-
-    /// Returns the policy that decides whether new bodies are compressed.
-    pub(crate) fn policy(&self) -> &EncodingPolicy {
-        &self.shared.policy
     }
 
     /// Returns the error once the log no longer accepts writes, or `None` once it is closed. The

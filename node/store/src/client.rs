@@ -64,17 +64,6 @@ enum Route<'a> {
 }
 
 impl<'a> Route<'a> {
-    /// Returns whether the cluster is known to have reached a level.
-    fn supports(self, level: u32) -> bool {
-        match self {
-            Self::ByMailbox(stores)
-            | Self::ToStore(stores, _)
-            | Self::ByMailboxOnce(stores, ..)
-            | Self::ToStoreOnce(stores, ..) => stores.level() >= level,
-            Self::Transport(_) => false,
-        }
-    }
-
     fn send(self, request: Request) -> BoxFuture<'a, Result<Response, StoreError>> {
         match self {
             Self::ByMailbox(stores) => stores.call(stores.new_call(request)),

@@ -6,11 +6,7 @@
 
 mod base64_lines;
 
-use std::{
-    cell::RefCell,
-    io,
-    sync::{Arc, OnceLock, Weak},
-};
+use std::{cell::RefCell, io};
 
 use bytes::Bytes;
 use posthouse_mime::Header;
@@ -19,7 +15,7 @@ use zstd::{
     zstd_safe::{self, CParameter},
 };
 
-use crate::{Message, Request, StoreLocator};
+use crate::Message;
 
 /// Higher levels gain little, because most bytes of mail are files that are already compressed.
 const ZSTD_LEVEL: i32 = 1;
@@ -32,32 +28,6 @@ thread_local! {
     // Creating a context takes longer than decompressing a small message.
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::default();
     static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
-}
-
-/// The form in which a message is stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Encoding {
-    Plain,
-    Zstd,
-}
-
-/// Selects the encoding of new messages by the cluster level, so that a release on trial writes
-/// only what the previous release can read. Cheap to clone.
-#[derive(Clone, Default)]
-pub(crate) struct EncodingPolicy(Arc<OnceLock<Weak<dyn StoreLocator>>>);
-
-impl EncodingPolicy {
-    /// Sets the source of the cluster level. Until then, nothing is compressed.
-    pub(crate) fn follow(&self, locator: &Arc<dyn StoreLocator>) {
-        let _ = self.0.set(Arc::downgrade(locator));
-    }
-
-    pub(crate) fn encoding(&self) -> Encoding {
-        match self.0.get().and_then(Weak::upgrade) {
-            Some(locator) if locator.level() >= Request::COMPRESSION_LEVEL => Encoding::Zstd,
-            _ => Encoding::Plain,
-        }
-    }
 }
 
 /// Compresses a message.
@@ -108,8 +78,8 @@ pub(crate) fn separate_header(start: &[u8], length: usize) -> Option<Bytes> {
 
 /// Returns the form in which a message is stored in the database. It is compressed if and only if
 /// it is shorter than the message.
-pub(crate) fn encode_inline(message: Bytes, encoding: Encoding) -> Bytes {
-    let compressed = (encoding == Encoding::Zstd).then(|| compress(&message).ok()).flatten();
+pub(crate) fn encode_inline(message: Bytes) -> Bytes {
+    let compressed = compress(&message).ok();
     compressed.filter(|frames| frames.len() < message.len()).map_or(message, Bytes::from)
 }
 
@@ -151,8 +121,7 @@ mod tests {
             let size = random.random_range(0..1 << (round % 19));
             let message = message(&mut random, header, size);
             fuzz(&message);
-            for encoding in [Encoding::Plain, Encoding::Zstd] {
-                let stored = encode_inline(message.clone(), encoding);
+            for stored in [message.clone(), encode_inline(message.clone())] {
                 assert_eq!(decode_inline(&stored, message.len() as u32), message);
             }
         }
@@ -161,7 +130,7 @@ mod tests {
     #[test]
     fn message_that_is_itself_a_frame_is_not_decompressed() {
         let frame = Bytes::from(compress(&[b'a'; 5000]).unwrap());
-        let stored = encode_inline(frame.clone(), Encoding::Zstd);
+        let stored = encode_inline(frame.clone());
         assert_eq!(decode_inline(&stored, frame.len() as u32), frame);
     }
 

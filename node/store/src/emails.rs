@@ -205,7 +205,7 @@ pub enum EmailRequest {
         /// An earlier [`WithState::folders_state`].
         since: ModSeq,
     },
-    /// Returns the changes to a query result. It requires [`EmailQuery::CHANGES_LEVEL`].
+    /// Returns the changes to a query result.
     QueryChanges {
         /// The query. Its `start` and `limit` are ignored.
         query: Box<EmailQuery>,
@@ -215,7 +215,7 @@ pub enum EmailRequest {
         /// that were added after it are omitted.
         up_to: Option<EmailId>,
     },
-    /// Like [`Self::Get`] with structures. It requires [`EmailWithImportance::LEVEL`].
+    /// Like [`Self::Get`] with structures.
     GetWithImportance(Vec<EmailId>),
 }
 

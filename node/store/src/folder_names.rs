@@ -18,7 +18,7 @@ pub(crate) struct NameLimits {
 }
 
 impl NameLimits {
-    /// The limits for requests that predate level 7.
+    /// The limits for replayed requests and for [`crate::Request::TransferMailbox`].
     pub(crate) const LEGACY: Self = Self { bytes: 1000, levels: 16, detailed_errors: false };
     /// The limits for [`crate::Request::ChangeFolder`], which exceed any realistic folder
     /// hierarchy.

@@ -17,6 +17,7 @@ mod quarantine;
 mod quota;
 mod recoverable_items;
 mod renewal;
+mod replay;
 mod response_cache;
 mod single_instance;
 mod spool;
@@ -57,7 +58,7 @@ use crate::{
     bodylog::BodyLog,
     command::{Command, NewBody, command_kind, encode_response},
     error::{OperationError, OperationResult, into_response},
-    folder_names::{self, NameLimits},
+    folder_names,
     missing_bodies::MissingBodies,
     rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed},
     schema::{DATABASE_FILE, MIGRATIONS},
@@ -230,23 +231,9 @@ impl ApplyContext<'_> {
     fn dispatch(&mut self, request: Request, bodies: Vec<NewBody>) -> OperationResult {
         use Request::*;
         match request {
-            CreateMailbox { mailbox, quota } => self.create_mailbox(mailbox, quota, 1),
             BeginMailbox { mailbox, quota } => self.begin_mailbox(mailbox, quota),
-            RemoveMailbox { mailbox } => self.remove_mailbox(mailbox),
             DiscardMailbox { mailbox } => self.discard_mailbox(mailbox),
-            CreateFolder { mailbox, name, purpose } => {
-                self.create_folder(mailbox, &name, purpose, NameLimits::LEGACY)
-            }
-            RenameFolder { mailbox, from, to } => {
-                self.rename_folder(mailbox, &from, &to, NameLimits::LEGACY)
-            }
             ChangeFolder { mailbox, change } => self.change_folder(mailbox, change),
-            RemoveFolder { mailbox, name } => {
-                self.remove_folder(mailbox, &name, Self::erase_folder)
-            }
-            DiscardFolder { mailbox, name } => {
-                self.remove_folder(mailbox, &name, Self::soft_delete_folder)
-            }
             Sweep => self.sweep(),
             RenewSyncState(scope) => self.renew_sync_state(scope),
             TransferMailbox { mailbox, to, under } => self.transfer_mailbox(mailbox, to, &under),
@@ -260,9 +247,6 @@ impl ApplyContext<'_> {
             SetFlags { mailbox, folder, uids, change, flags, unchanged_since } => {
                 self.set_flags(mailbox, folder, &uids, change, &flags, unchanged_since)
             }
-            Copy { mailbox, folder, uids, to } => {
-                self.copy(mailbox, folder, &uids, &to, Self::check_items_quota)
-            }
             CopyWithin { mailbox, folder, uids, to } => {
                 self.copy(mailbox, folder, &uids, &to, Self::check_copy_quota)
             }
@@ -271,9 +255,6 @@ impl ApplyContext<'_> {
                 .remove(mailbox, folder, |step, folder| step.select_deleted(folder, uids.as_ref())),
             Remove { mailbox, folder, uids } => {
                 self.remove(mailbox, folder, |step, folder| step.select(folder, &uids))
-            }
-            Deliver { envelope, local, relay, message: _ } => {
-                self.deliver(None, envelope, spool::to_inboxes(&local), relay, &bodies)
             }
             DeliverOnce { delivery, envelope, local, relay, message: _ } => {
                 self.deliver(Some(delivery), envelope, spool::to_inboxes(&local), relay, &bodies)
@@ -304,6 +285,14 @@ impl ApplyContext<'_> {
             Moving(step) => self.move_step(step, &bodies),
             Archived { request, captures } => self.run_archived(*request, captures, bodies),
             ChangeArchive(change) => self.change_archive(change, &bodies),
+            CreateMailbox { .. }
+            | RemoveMailbox { .. }
+            | CreateFolder { .. }
+            | RenameFolder { .. }
+            | RemoveFolder { .. }
+            | DiscardFolder { .. }
+            | Copy { .. }
+            | Deliver { .. } => self.replay(request, &bodies),
             Folders { .. }
             | Folder { .. }
             | Uids { .. }

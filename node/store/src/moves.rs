@@ -107,7 +107,6 @@ pub enum MoveStep {
     /// On the target: starts serving the mailbox.
     Activate { id: MoveId },
 
-    // --- level 6 ---
     /// On either store, when the other is permanently lost and the directory assigns the mailbox to
     /// this one: activates the remaining data as the mailbox, with new UIDVALIDITY values. It has
     /// no effect if no data remains or the mailbox already exists.
@@ -175,7 +174,6 @@ pub enum MoveChunk {
         deliveries: Vec<DeliveryId>,
     },
 
-    // --- level 10 ---
     /// New, changed and deleted objects of a folder, ordered by (modseq, id). Their items have
     /// already been copied.
     Objects {
@@ -188,7 +186,6 @@ pub enum MoveChunk {
         properties: Vec<Property>,
     },
 
-    // --- level 11 ---
     /// Emails that are new or were moved into a folder. Their items have already been copied.
     Emails {
         folder: FolderId,
@@ -205,18 +202,15 @@ pub enum MoveChunk {
         message: Message,
     },
 
-    // --- level 12 ---
     /// Audit log rows in ascending order.
     AuditLog(Vec<crate::AuditLogRow>),
 
-    // --- level 41 ---
     /// New and changed records of edited drafts.
     EditedDrafts {
         folder: FolderId,
         drafts: Vec<crate::EditedDraft>,
     },
 
-    // --- level 48 ---
     /// New and changed documents.
     Documents(Vec<crate::DocumentRow>),
     /// Removes all documents except those with these versions.
@@ -308,11 +302,9 @@ pub enum ExportRequest {
     /// Computes a digest of the contents of each folder. Returns [`ExportResponse::Digests`].
     Digests { mailbox: MailboxId, folders: Vec<FolderId> },
 
-    // --- level 6 ---
     /// Lists the unfinished incoming moves. Returns [`ExportResponse::Arrivals`].
     Arrivals,
 
-    // --- level 10 ---
     /// Reads a chunk of a folder's objects. Returns [`ExportResponse::Objects`].
     Objects {
         mailbox: MailboxId,
@@ -323,7 +315,6 @@ pub enum ExportRequest {
     /// Reads all properties of a folder. Returns [`ExportResponse::Properties`].
     Properties { mailbox: MailboxId, folder: FolderId },
 
-    // --- level 11 ---
     /// Reads a chunk of a folder's emails. Returns [`ExportResponse::Emails`].
     Emails {
         mailbox: MailboxId,
@@ -345,7 +336,6 @@ pub enum ExportRequest {
     /// [`ExportResponse::LastEmails`].
     LastEmails { mailbox: MailboxId },
 
-    // --- level 12 ---
     /// Lists a chunk of the mailboxes that are active in this store. Returns
     /// [`ExportResponse::Mailboxes`].
     Mailboxes {
@@ -359,12 +349,10 @@ pub enum ExportRequest {
         after: u64,
     },
 
-    // --- level 41 ---
     /// Reads a chunk of the edited drafts whose latest UID is above `after`. Returns
     /// [`ExportResponse::EditedDrafts`].
     EditedDrafts { mailbox: MailboxId, folder: FolderId, after: Uid },
 
-    // --- level 48 ---
     /// Reads a page of the documents whose versions are above `after`. Returns
     /// [`ExportResponse::Documents`].
     Documents { mailbox: MailboxId, after: ModSeq },
@@ -408,35 +396,34 @@ pub enum ExportResponse {
     Deliveries(Vec<DeliveryId>),
     /// The state and digest of each requested folder that exists, in request order.
     Digests(Vec<(FolderState, [u8; 32])>),
-    /// The unfinished incoming moves, each with its mailbox and source store. Requires cluster
-    /// level 6.
+    /// The unfinished incoming moves, each with its mailbox and source store.
     Arrivals(Vec<(MoveId, MailboxId, GroupId)>),
-    /// Objects, including deleted ones, ordered by (modseq, id). Requires cluster level 10.
+    /// Objects, including deleted ones, ordered by (modseq, id).
     Objects(Vec<ObjectRow>),
-    /// All properties of a folder. Requires cluster level 10.
+    /// All properties of a folder.
     Properties(Vec<Property>),
-    /// Emails ordered by (modseq, UID). Requires cluster level 11.
+    /// Emails ordered by (modseq, UID).
     Emails(Vec<MovedEmail>),
-    /// Change log entries in order. Requires cluster level 11.
+    /// Change log entries in order.
     EmailEvents(Vec<EmailEvent>),
-    /// The mailbox-wide email state. Requires cluster level 11.
+    /// The mailbox-wide email state.
     EmailsState(EmailsState),
-    /// The folders with the positions of their last emails. Requires cluster level 11.
+    /// The folders with the positions of their last emails.
     LastEmails(Vec<(FolderId, SyncPosition)>),
-    /// Mailbox ids in ascending order. An empty list marks the end. Requires cluster level 12.
+    /// Mailbox ids in ascending order. An empty list marks the end.
     Mailboxes(Vec<MailboxId>),
-    /// A chunk of the audit log. Requires cluster level 12.
+    /// A chunk of the audit log.
     AuditLog {
         /// The rows in ascending order. An empty list marks the end.
         rows: Vec<crate::AuditLogRow>,
         /// The number of the last row in the whole log.
         last: u64,
     },
-    /// Edited drafts ordered by their latest UID. Requires cluster level 41.
+    /// Edited drafts ordered by their latest UID.
     EditedDrafts(Vec<crate::EditedDraft>),
-    /// Documents ordered by their version. Requires cluster level 48.
+    /// Documents ordered by their version.
     Documents(crate::DocumentPage),
-    /// Versions in ascending order. Requires cluster level 48.
+    /// Versions in ascending order.
     DocumentVersions(Vec<ModSeq>),
 }
 

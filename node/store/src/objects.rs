@@ -165,14 +165,13 @@ pub enum ObjectSelector {
         to: i64,
     },
     /// The objects with these ids, at most [`ObjectSelector::MAX_KEYS`]. Ids that are not in the
-    /// folder are omitted. Requires cluster level 11.
+    /// folder are omitted.
     Ids(Vec<ObjectId>),
     /// The tombstones of objects that were deleted or moved away after a modseq. A moved object
-    /// leaves a tombstone with a different id and the same `created`. Requires cluster level 11.
+    /// leaves a tombstone with a different id and the same `created`.
     DeletedSince(ModSeq),
     /// The earlier versions of an object that are still kept, oldest first and in one page. The name
-    /// and the time range are those of the current version. Requires
-    /// [`crate::Request::VERSIONS_LEVEL`].
+    /// and the time range are those of the current version.
     Versions {
         id: ObjectId,
         /// Selects only the version with this modseq, as a request for content must.
@@ -289,8 +288,7 @@ pub enum ObjectChange {
         replace: bool,
         precondition: Precondition,
     },
-    /// Like [`Self::Put`], but keeps the replaced version for [`ObjectSelector::Versions`]. Requires
-    /// [`crate::Request::VERSIONS_LEVEL`].
+    /// Like [`Self::Put`], but keeps the replaced version for [`ObjectSelector::Versions`].
     PutVersion {
         folder: FolderId,
         name: String,

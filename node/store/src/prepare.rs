@@ -10,7 +10,7 @@ use crate::{
     BodyHash, Call, EmailChange, Message, MessageStructure, MoveChunk, MoveStep, ObjectChange,
     Refusal, Request,
     command::{Command, NewBody},
-    compression::{Encoding, encode_inline},
+    compression::encode_inline,
     read, stored_structure,
 };
 
@@ -47,21 +47,11 @@ impl Message {
     }
 }
 
-/// Like [`prepare_with`], without compression.
-pub(crate) fn prepare(call: Call) -> Result<PreparedCommand, PrepareError> {
-    prepare_with(call, Encoding::Plain)
-}
-
-/// Builds the command for a call, in time proportional to the size of its messages. `encoding`
-/// applies to the messages that are embedded in the command.
-pub(crate) fn prepare_with(
-    mut call: Call,
-    encoding: Encoding,
-) -> Result<PreparedCommand, PrepareError> {
+/// Builds the command for a call, in time proportional to the size of its messages.
+pub(crate) fn prepare(mut call: Call) -> Result<PreparedCommand, PrepareError> {
     // Events, contacts and archive records are small and are read by the thousand.
     let is_mail =
         !matches!(call.request.inner(), Request::ChangeObjects { .. } | Request::ChangeArchive(_));
-    let encoding = if is_mail { encoding } else { Encoding::Plain };
     let mut messages = take_messages(call.request.inner_mut());
     if matches!(
         call.request.inner(),
@@ -86,7 +76,7 @@ pub(crate) fn prepare_with(
         let mut body = describe(&bytes)?;
         if bytes.len() <= Message::MAX_INLINE_SIZE && bytes.len() <= inline_budget {
             inline_budget -= bytes.len();
-            body.inline = Some(encode_inline(bytes, encoding));
+            body.inline = Some(if is_mail { encode_inline(bytes) } else { bytes });
         } else {
             staged.push((body.hash, bytes));
         }

@@ -26,7 +26,7 @@ pub enum HoldReason {
     Attachment(String),
     /// A virus scanner found this threat.
     Virus(String),
-    /// The post awaits a moderator of the mailing list with this id. Requires cluster level 21.
+    /// The post awaits a moderator of the mailing list with this id.
     Moderation(uuid::Uuid),
 }
 
@@ -39,7 +39,7 @@ pub enum HoldTarget {
     /// never sees it.
     Remote(RelayRecipient),
     /// All recipients of an outbound or internal message, which are released together. The mailbox
-    /// only stores the message. Requires cluster level 50.
+    /// only stores the message.
     Recipients(Vec<RelayRecipient>),
 }
 

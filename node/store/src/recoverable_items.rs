@@ -187,7 +187,6 @@ pub enum RecoverableChange {
     /// Deletes a mail folder. Refused with [`crate::Refusal::FolderInUse`] unless the folder is empty.
     RemoveEmpty(FolderId),
     /// Replaces the arrival and deletion times that lie in the future with the time of the call.
-    /// Requires [`Self::FUTURE_STAMPS_LEVEL`].
     ResetFutureStamps,
 }
 

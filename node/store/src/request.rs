@@ -22,11 +22,10 @@ pub struct Call {
 
 /// All operations on the mailboxes of a store.
 ///
-/// Read requests are never proposed to the Raft log. The original reads come first, then the
-/// original writes, and then the additions of each cluster level.
+/// Read requests are never proposed to the Raft log. A variant's position is its tag on the wire,
+/// so new variants must be appended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {
-    // --- reads ---
     /// Lists all folders of a mailbox, sorted by name. Returns [`Response::Folders`].
     Folders { mailbox: MailboxId },
     /// Looks up a folder by name. Returns [`Response::Folder`] or [`Refusal::NoSuchFolder`].
@@ -75,38 +74,16 @@ pub enum Request {
     /// Fetches the body of a spool entry. Returns [`Response::Body`].
     SpoolBody { id: SpoolId },
 
-    // --- writes ---
-    /// Creates a mailbox with its standard folders. If the mailbox exists, only its quota is set.
-    CreateMailbox {
-        /// The id of the owner.
-        mailbox: MailboxId,
-        quota: Quota,
-    },
-    /// Deletes a mailbox with all its contents.
+    /// Only replayed from old logs; use [`Request::BeginMailbox`].
+    CreateMailbox { mailbox: MailboxId, quota: Quota },
+    /// Only replayed from old logs; use [`Request::DiscardMailbox`].
     RemoveMailbox { mailbox: MailboxId },
-    /// Creates a folder and its missing parents. Returns [`Response::Folder`].
-    CreateFolder {
-        mailbox: MailboxId,
-        /// The full name.
-        name: String,
-        /// The special use.
-        purpose: FolderUse,
-    },
-    /// Renames a folder with its subfolders. Renaming INBOX moves its items to the new folder
-    /// (RFC 9051 §6.3.6).
-    RenameFolder {
-        mailbox: MailboxId,
-        /// The current full name.
-        from: String,
-        /// The new full name.
-        to: String,
-    },
-    /// Deletes a folder and its items. Refused for INBOX and for a folder with subfolders.
-    RemoveFolder {
-        mailbox: MailboxId,
-        /// The full name.
-        name: String,
-    },
+    /// Only replayed from old logs; use [`FolderChange::Create`].
+    CreateFolder { mailbox: MailboxId, name: String, purpose: FolderUse },
+    /// Only replayed from old logs; use [`FolderChange::Rename`].
+    RenameFolder { mailbox: MailboxId, from: String, to: String },
+    /// Only replayed from old logs; use [`FolderChange::Discard`].
+    RemoveFolder { mailbox: MailboxId, name: String },
     /// Subscribes to or unsubscribes from a folder.
     Subscribe {
         mailbox: MailboxId,
@@ -133,15 +110,8 @@ pub enum Request {
         /// reported.
         unchanged_since: Option<ModSeq>,
     },
-    /// Copies items, preserving their order, flags and dates. Returns [`Response::Copied`].
-    Copy {
-        mailbox: MailboxId,
-        /// The source folder.
-        folder: FolderId,
-        uids: UidSet,
-        /// The full name of the target folder.
-        to: String,
-    },
+    /// Only replayed from old logs; use [`Request::CopyWithin`].
+    Copy { mailbox: MailboxId, folder: FolderId, uids: UidSet, to: String },
     /// Moves items atomically (RFC 6851). Returns [`Response::Copied`].
     Move {
         mailbox: MailboxId,
@@ -158,16 +128,11 @@ pub enum Request {
         /// Restricts the request to these UIDs (UID EXPUNGE).
         uids: Option<UidSet>,
     },
-    /// Accepts a message atomically for all recipients: it is delivered to the INBOX of local ones
-    /// and spooled for the rest. If a mailbox is missing or over quota, the whole request is
-    /// refused and the refusal identifies the mailbox. Returns [`Response::Accepted`].
+    /// Only replayed from old logs; use [`Request::DeliverOnce`].
     Deliver {
         envelope: Envelope,
-        /// The recipients in this store. A mailbox that is listed twice receives one copy.
         local: Vec<LocalRecipient>,
-        /// The recipients for whom the message is spooled.
         relay: Vec<RelayRecipient>,
-        /// The message as it is to be stored, including Received and Return-Path.
         message: Message,
     },
     /// Atomically records the outcomes of a delivery attempt for the [`SpoolEntry::recipients`],
@@ -179,7 +144,7 @@ pub enum Request {
         outcomes: Vec<(String, SpoolOutcome)>,
         /// The earliest time of the next attempt.
         due: Timestamp,
-        /// A DSN for the sender, which is delivered like [`Request::Deliver`].
+        /// A DSN for the sender, which is delivered like [`Request::DeliverOnce`].
         dsn: Option<Box<DsnMessage>>,
     },
     /// Makes spool entries due at the time of the request.
@@ -190,10 +155,10 @@ pub enum Request {
     /// Removes an entry from the spool without delivering it.
     SpoolRemove { id: SpoolId },
 
-    // --- level 2 ---
-    /// Like [`Request::Deliver`], but takes effect once per mailbox in `local` and once for all of
-    /// `relay`, regardless of the request id. Deliveries are deduplicated for 30 days.
-    /// [`crate::Stores`] downgrades the request below [`Request::DELIVERIES_LEVEL`].
+    /// Accepts a message atomically for all recipients: it is delivered to the INBOX of local ones
+    /// and spooled for the rest. If a mailbox is missing or over quota, the whole request is
+    /// refused and the refusal identifies the mailbox. For 30 days, `delivery` takes effect once per
+    /// mailbox and once for all of `relay`. Returns [`Response::Accepted`].
     DeliverOnce {
         delivery: DeliveryId,
         envelope: Envelope,
@@ -209,31 +174,21 @@ pub enum Request {
     /// Reads data for a mailbox move. Returns [`Response::Exported`].
     Export(ExportRequest),
 
-    // --- level 4 ---
-    /// Expunges items atomically, regardless of their flags, and ignores UIDs that do not exist. It
-    /// must not be sent while [`crate::Stores::level`] is below [`Request::REMOVE_LEVEL`]. Returns
-    /// [`Response::Expunged`].
+    /// Expunges items atomically, regardless of their flags, and ignores UIDs that do not exist.
+    /// Returns [`Response::Expunged`].
     Remove { mailbox: MailboxId, folder: FolderId, uids: UidSet },
 
-    // --- level 6 ---
-    /// Like [`Request::CreateMailbox`], but seeds the UIDVALIDITY values from the current time. A
-    /// mailbox that is re-created after the loss of its store must not reuse UIDs that clients know
-    /// from the old one. [`crate::Stores`] upgrades the older request from
-    /// [`Request::BEGIN_LEVEL`].
+    /// Creates a mailbox with its standard folders. If the mailbox exists, only its quota is set.
+    /// The UIDVALIDITY values are seeded from the current time, because a mailbox that is re-created
+    /// after the loss of its store must not reuse UIDs that clients know.
     BeginMailbox {
         /// The id of the owner.
         mailbox: MailboxId,
         quota: Quota,
     },
-    /// Like [`Request::RemoveFolder`], but in constant time: the folder disappears at once, and
-    /// [`Request::Sweep`] erases its items in batches. [`crate::Stores`] upgrades the older request
-    /// from [`Request::SWEEP_LEVEL`].
-    DiscardFolder {
-        mailbox: MailboxId,
-        /// The full name.
-        name: String,
-    },
-    /// Like [`Request::RemoveMailbox`], but leaves the items for [`Request::Sweep`] to erase.
+    /// Only replayed from old logs; use [`FolderChange::Discard`].
+    DiscardFolder { mailbox: MailboxId, name: String },
+    /// Deletes a mailbox at once, and leaves its items for [`Request::Sweep`] to erase.
     DiscardMailbox { mailbox: MailboxId },
     /// Erases a batch of discarded data. The leader issues this request itself. Returns
     /// [`Response::More`].
@@ -250,19 +205,16 @@ pub enum Request {
         under: String,
     },
 
-    // --- level 7: reads ---
     /// Fetches the flags of up to [`Request::MAX_FLAG_ITEMS`] items from the cache, in ascending
     /// UID order. If `more` is set, the caller continues after the last UID. Returns
-    /// [`Response::Flags`]. Below [`Request::SORT_LEVEL`], [`crate::Stores`] downgrades the request
-    /// to [`Request::Items`], so the response may be [`Response::Items`].
+    /// [`Response::Flags`].
     FetchFlags {
         mailbox: MailboxId,
         folder: FolderId,
         /// The items to fetch. UIDs that do not exist are omitted.
         uids: UidSet,
     },
-    /// Sorts items. It must not be sent while [`crate::Stores::level`] is below
-    /// [`Request::SORT_LEVEL`]. Returns [`Response::Sorted`].
+    /// Sorts items. Returns [`Response::Sorted`].
     Sort {
         mailbox: MailboxId,
         folder: FolderId,
@@ -271,7 +223,7 @@ pub enum Request {
         /// The sort keys, most significant first.
         keys: Vec<SortKey>,
     },
-    /// Threads items. It requires [`Request::SORT_LEVEL`]. Returns [`Response::Threads`].
+    /// Threads items. Returns [`Response::Threads`].
     Thread {
         mailbox: MailboxId,
         folder: FolderId,
@@ -279,20 +231,15 @@ pub enum Request {
         uids: UidSet,
         algorithm: ThreadAlgorithm,
     },
-    /// Lists the keywords in use in a folder, sorted. It must not be sent while
-    /// [`crate::Stores::level`] is below [`Request::FOLDERS_LEVEL`]. Returns
-    /// [`Response::Keywords`].
+    /// Lists the keywords in use in a folder, sorted. Returns [`Response::Keywords`].
     Keywords { mailbox: MailboxId, folder: FolderId },
 
-    // --- level 7: writes ---
-    /// Like [`Request::CreateFolder`], [`Request::RenameFolder`] and [`Request::DiscardFolder`],
-    /// but allows names of up to 64 levels, and restores the subscription and special use of a
-    /// folder that is deleted and created again. [`crate::Stores`] upgrades the older requests from
-    /// [`Request::FOLDERS_LEVEL`].
+    /// Creates, renames or deletes a mail folder. A folder that is deleted and created again
+    /// regains its subscription and special use.
     ChangeFolder { mailbox: MailboxId, change: FolderChange },
-    /// Like [`Request::Copy`], but also allowed over quota, because the body is stored once. Over
-    /// quota, it creates at most [`Request::MAX_COPIES`] instances of a message. [`crate::Stores`]
-    /// upgrades the older request from [`Request::FOLDERS_LEVEL`].
+    /// Copies items, preserving their order, flags and dates. Over quota, it creates at most
+    /// [`Request::MAX_COPIES`] instances of a message, whose body is stored once. Returns
+    /// [`Response::Copied`].
     CopyWithin {
         mailbox: MailboxId,
         /// The source folder.
@@ -302,9 +249,7 @@ pub enum Request {
         to: String,
     },
 
-    // --- level 9 ---
-    /// Like [`Request::DeliverOnce`], but specifies the folders in each mailbox. [`crate::Stores`]
-    /// downgrades the request below [`Request::DELIVER_TO_LEVEL`].
+    /// Like [`Request::DeliverOnce`], but specifies the folders in each mailbox.
     DeliverTo {
         delivery: DeliveryId,
         envelope: Envelope,
@@ -316,7 +261,6 @@ pub enum Request {
         message: Message,
     },
 
-    // --- level 10: must not be sent below `Request::OBJECTS_LEVEL` ---
     /// Lists calendars, task lists, address books and notebooks. Returns
     /// [`Response::ObjectFolders`].
     ObjectFolders {
@@ -347,7 +291,6 @@ pub enum Request {
     /// Modifies events, tasks, notes, contacts or their folders.
     ChangeObjects { mailbox: MailboxId, change: ObjectChange },
 
-    // --- level 11: must not be sent below `Request::EMAILS_LEVEL` ---
     /// Reads emails, after the leader has assigned ids to items that have none. Returns
     /// [`Response::Emails`].
     Emails {
@@ -359,13 +302,11 @@ pub enum Request {
     /// Modifies emails. Returns [`Response::Emails`].
     ChangeEmails { mailbox: MailboxId, change: EmailChange },
 
-    // --- level 11, addressed to a specific store: must not be sent below `Submission::LEVEL` ---
     /// Lists submissions. Returns [`Response::Submissions`].
     Submissions(crate::SubmissionQuery),
     /// Adds, releases or cancels a submission. Returns [`Response::Submissions`].
     ChangeSubmission(crate::SubmissionChange),
 
-    // --- level 12, addressed to a specific store: must not be sent below `ARCHIVE_LEVEL` ---
     /// Wraps a request so that its messages are archived in the same command, unless it is refused.
     /// [`crate::Stores`] adds this wrapper.
     Archived {
@@ -379,7 +320,6 @@ pub enum Request {
     /// Erases from the archive, or seals, closes or moves a volume.
     ChangeArchive(crate::ArchiveChange),
 
-    // --- level 12: must not be sent below `Request::RECOVERABLE_ITEMS_LEVEL` ---
     /// Wraps a request that moves or deletes, so that it is recorded in the audit log and its
     /// deleted items become recoverable. [`crate::Stores`] adds this wrapper.
     Audited {
@@ -393,7 +333,6 @@ pub enum Request {
     /// Recovers or purges recoverable items, or performs their maintenance.
     ChangeRecoverable { mailbox: MailboxId, change: crate::RecoverableChange },
 
-    // --- level 14: must not be sent below `Request::RECENT_COPIES_LEVEL` ---
     /// Wraps a request that deletes messages, inside [`Request::Audited`]. A deleted message counts
     /// as moved only if one of `folders` holds a copy of it. [`crate::Stores`] adds this wrapper.
     AfterCopies {
@@ -403,13 +342,11 @@ pub enum Request {
         request: Box<Request>,
     },
 
-    // --- level 18: must not be sent below `QUARANTINE_LEVEL` ---
     /// Reads the quarantine.
     Quarantine(crate::QuarantineQuery),
     /// Holds messages in the quarantine or removes them from it.
     ChangeQuarantine(crate::QuarantineChange),
 
-    // --- level 21: must not be sent while the cluster does not support mailing lists ---
     /// Spools a message atomically as entries of at most [`Request::SPOOL_BATCH`] consecutive
     /// recipients, once per `delivery`. The entries share one body and the delivery id. Returns
     /// [`Response::Accepted`] with the last entry.
@@ -420,23 +357,18 @@ pub enum Request {
         message: Message,
     },
 
-    // --- level 29: must not be sent below `Request::COMPRESSION_LEVEL` ---
-    /// Like [`Request::Body`], which [`crate::Stores`] sends instead below that level, but the
-    /// response may end after the header.
+    /// Like [`Request::Body`], but the response may end after the header.
     Header { mailbox: MailboxId, body: BodyHash },
     /// Reads several small messages at less cost than one [`Request::Body`] for each. Returns
     /// [`Response::Bodies`].
     Bodies { mailbox: MailboxId, bodies: Vec<BodyHash> },
 
-    // --- level 31: must not be sent below `Request::RENEWAL_LEVEL` ---
     /// Invalidates the identifiers and synchronisation states that clients may know from changes
     /// which the store has lost. See [`crate::Stores::renew_sync_states`].
     RenewSyncState(RenewalScope),
 
-    // --- level 35: must not be sent below `Request::REPEATABLE_LEVEL` ---
-    /// Like [`Request::DeliverTo`], which [`crate::Stores`] sends instead below that level, but only
-    /// mailboxes ignore a repetition. `relay` is spooled again, because its earlier copies may have
-    /// failed. Returns [`Response::Delivered`].
+    /// Like [`Request::DeliverTo`], but only mailboxes ignore a repetition. `relay` is spooled
+    /// again, because its earlier copies may have failed. Returns [`Response::Delivered`].
     DeliverRepeatable {
         delivery: DeliveryId,
         envelope: Envelope,
@@ -445,7 +377,6 @@ pub enum Request {
         message: Message,
     },
 
-    // --- level 41: must not be sent below `EditedDraft::LEVEL` ---
     /// Atomically appends a new version of a draft, expunges the version `uid` and records that they
     /// are the same draft. Returns [`Response::Appended`], or [`Refusal::PreconditionFailed`] if
     /// `uid` does not exist.
@@ -454,7 +385,6 @@ pub enum Request {
     /// [`Response::EditedDrafts`].
     EditedDrafts { mailbox: MailboxId, folder: FolderId, uids: UidSet },
 
-    // --- level 44: `Stores` removes the wrapper below `Request::WITHOUT_PRIVATE_LEVEL` ---
     /// Wraps a request so that it treats private messages as absent. A store accepts only reads in
     /// this form; [`crate::Stores`] narrows a write to the visible messages and sends it unwrapped.
     WithoutPrivate {
@@ -463,7 +393,6 @@ pub enum Request {
         request: Box<Request>,
     },
 
-    // --- level 48: must not be sent below `DOCUMENTS_LEVEL` ---
     /// Reads documents. Returns [`Response::Documents`].
     Documents(crate::DocumentQuery),
     /// Writes or removes documents of a mailbox.
@@ -489,14 +418,16 @@ pub enum FolderChange {
         /// The special use.
         purpose: FolderUse,
     },
-    /// Renames a folder with its subfolders.
+    /// Renames a folder with its subfolders. Renaming INBOX moves its items to the new folder
+    /// (RFC 9051 §6.3.6).
     Rename {
         /// The current full name.
         from: String,
         /// The new full name.
         to: String,
     },
-    /// Deletes a folder. Its items are erased later.
+    /// Deletes a folder. Its items are erased later. Refused for INBOX and for a folder with
+    /// subfolders.
     Discard {
         /// The full name.
         name: String,

@@ -88,14 +88,13 @@ pub enum Response {
     },
     /// The request was refused, and nothing was changed.
     Refused(Refusal),
-    /// The state of an outgoing move. Requires cluster level 2.
+    /// The state of an outgoing move.
     Departure(Departure),
-    /// Whether more work remains, in which case the caller repeats the request. Requires cluster
-    /// level 2.
+    /// Whether more work remains, in which case the caller repeats the request.
     More(bool),
-    /// Data read for a mailbox move. Requires cluster level 2.
+    /// Data read for a mailbox move.
     Exported(ExportResponse),
-    /// The flags of items. Requires cluster level 7.
+    /// The flags of items.
     Flags {
         /// The items in ascending UID order.
         items: Vec<ItemFlags>,
@@ -104,22 +103,22 @@ pub enum Response {
         /// More items follow.
         more: bool,
     },
-    /// The UIDs in the requested order. Requires cluster level 7.
+    /// The UIDs in the requested order.
     Sorted(Vec<Uid>),
     /// The messages with their thread depths, each before its replies. UID 0 stands for a missing
-    /// message that has several replies. Requires cluster level 7.
+    /// message that has several replies.
     Threads(Vec<(Uid, u32)>),
-    /// The keywords, sorted. Requires cluster level 7.
+    /// The keywords, sorted.
     Keywords(Vec<String>),
-    /// Object folders. Requires cluster level 10.
+    /// Object folders.
     ObjectFolders(Vec<ObjectFolder>),
-    /// Objects, sorted by name. Requires cluster level 10.
+    /// Objects, sorted by name.
     Objects {
         objects: Vec<Object>,
         /// More objects follow.
         more: bool,
     },
-    /// The changes in an object folder. Requires cluster level 10.
+    /// The changes in an object folder.
     ObjectChanges {
         /// The added or changed objects, without content.
         changed: Vec<Object>,
@@ -130,7 +129,7 @@ pub enum Response {
         /// More changes follow.
         more: bool,
     },
-    /// An object was stored. Requires cluster level 10.
+    /// An object was stored.
     Stored {
         id: ObjectId,
         /// The modseq of the object's last change.
@@ -140,33 +139,29 @@ pub enum Response {
         /// No object with this name existed.
         is_new: bool,
     },
-    /// The response to a request about emails. Requires cluster level 11.
+    /// The response to a request about emails.
     Emails(Box<WithState<EmailResponse>>),
-    /// Submissions. Requires cluster level 11.
+    /// Submissions.
     Submissions(Vec<crate::Submission>),
-    /// The response to an archive query. Requires cluster level 12.
+    /// The response to an archive query.
     Archive(crate::ArchiveResponse),
-    /// The response to a request about recoverable items or the audit log. Requires cluster
-    /// level 12.
+    /// The response to a request about recoverable items or the audit log.
     Recoverable(crate::RecoverableResponse),
-    /// Held submissions, oldest first. Requires cluster level 15.
+    /// Held submissions, oldest first.
     HeldSubmissions(Vec<crate::HeldSubmission>),
-    /// The mailboxes that have messages in the quarantine. Requires cluster level 18.
+    /// The mailboxes that have messages in the quarantine.
     QuarantineMailboxes(Vec<MailboxId>),
-    /// Messages in the quarantine, oldest first. Requires cluster level 18.
+    /// Messages in the quarantine, oldest first.
     HeldMessages(Vec<crate::HeldMessage>),
     /// One entry for each requested message. A message that is unknown, corrupt or beyond the size
-    /// limit is omitted, and [`crate::Request::Body`] then returns it or the reason. Requires
-    /// cluster level 29.
+    /// limit is omitted, and [`crate::Request::Body`] then returns it or the reason.
     Bodies(Vec<Option<Bytes>>),
     /// The message was accepted. `duplicates` are the mailboxes that had received it before.
-    /// Requires cluster level 35.
     Delivered {
         duplicates: Vec<MailboxId>,
     },
-    /// Edited drafts, each with its latest version if that exists. Requires cluster level 41.
+    /// Edited drafts, each with its latest version if that exists.
     EditedDrafts(Vec<(crate::EditedDraft, Option<Item>)>),
-    /// Requires cluster level 48.
     Documents(crate::DocumentPage),
 }
 
@@ -185,8 +180,7 @@ pub enum Refusal {
     /// The folder has subfolders or is INBOX.
     #[error("the folder cannot be removed")]
     FolderInUse,
-    /// The name is empty, has an empty level or contains control characters. Requests that predate
-    /// level 7 also report names that are too long in this way.
+    /// The name is empty, has an empty level or contains control characters.
     #[error("the folder name is not allowed")]
     BadName,
     /// These mailboxes are over quota.
@@ -198,34 +192,32 @@ pub enum Refusal {
     /// A limit of this API was exceeded; the text names it.
     #[error("limit exceeded: {0}")]
     Limit(String),
-    /// The mailbox is being moved to another store. Retry shortly. Requires cluster level 2.
+    /// The mailbox is being moved to another store. Retry shortly.
     #[error("the mailbox is being moved")]
     Moving(MailboxId),
-    /// The mailbox is in another store. Look it up in the directory again. Requires cluster
-    /// level 2.
+    /// The mailbox is in another store. Look it up in the directory again.
     #[error("the mailbox is in store {}", to.0)]
     Moved {
         mailbox: MailboxId,
         /// The store to which the mailbox moved from this one.
         to: GroupId,
     },
-    /// An import step does not directly follow the last one, whose number is given. Requires
-    /// cluster level 2.
+    /// An import step does not directly follow the last one, whose number is given.
     #[error("out of sequence: expected the batch after {0}")]
     OutOfSequence(u64),
-    /// The move has ended or is not in a state that allows this step. Requires cluster level 2.
+    /// The move has ended or is not in a state that allows this step.
     #[error("the move has already ended")]
     MoveFinished,
-    /// The precondition of a change does not hold. Requires cluster level 10.
+    /// The precondition of a change does not hold.
     #[error("the item was modified in the meantime")]
     PreconditionFailed,
-    /// The object with this name has the same UID. Requires cluster level 10.
+    /// The object with this name has the same UID.
     #[error("{0} has the same UID")]
     UidConflict(String),
-    /// The changes since the given state are not available. Requires cluster level 10.
+    /// The changes since the given state are not available.
     #[error("the changes since that state are no longer available")]
     StateTooOld,
-    /// The mailbox has no room for more documents in this space. Requires cluster level 48.
+    /// The mailbox has no room for more documents in this space.
     #[error("the mailbox has no room for more data of the kind {0:?}")]
     DocumentsFull(String),
 }
@@ -286,6 +278,6 @@ pub enum Event {
     Spool,
     /// Events were missed, so subscribers must poll everything that they watch for changes.
     Missed,
-    /// Settings of a mailbox, such as its rules, have changed. Requires cluster level 48.
+    /// Settings of a mailbox, such as its rules, have changed.
     Documents { mailbox: MailboxId },
 }

@@ -42,8 +42,7 @@ impl SpamFeedback {
     /// Returns the action that a request represents if it succeeds.
     pub(crate) fn action_for_request(request: &Request) -> Option<(MailboxId, FeedbackAction)> {
         match request {
-            Request::Copy { mailbox, folder, to, .. }
-            | Request::CopyWithin { mailbox, folder, to, .. }
+            Request::CopyWithin { mailbox, folder, to, .. }
             | Request::Move { mailbox, folder, to, .. } => {
                 Some((*mailbox, FeedbackAction::Moved { from: *folder, to: to.clone() }))
             }

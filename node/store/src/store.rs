@@ -37,13 +37,12 @@ use crate::{
     RequestId, Response, StoreError, StoreLocator,
     bodylog::{BodyLog, BodyLogError},
     command::decode_response,
-    compression::EncodingPolicy,
     fail_points::FAIL_POINTS,
     full_text::FullTextIndexes,
     machine::StoreMachine,
     missing_bodies::MissingBodies,
     peer::PeerClient,
-    prepare::{PrepareError, PreparedCommand, prepare, prepare_with},
+    prepare::{PrepareError, PreparedCommand, prepare},
     read::ReadCaches,
     rows::MailboxRow,
     unicode_names,
@@ -269,7 +268,6 @@ impl Store {
     }
 
     pub(crate) fn set_locator(&self, locator: &Arc<dyn StoreLocator>) {
-        self.encoding_policy().follow(locator);
         let _ = self.inner.locator.set(Arc::downgrade(locator));
     }
 
@@ -316,10 +314,6 @@ impl Store {
         self.inner.node
     }
 
-    pub(crate) fn encoding_policy(&self) -> &EncodingPolicy {
-        self.inner.bodies.policy()
-    }
-
     pub(crate) fn environment(&self) -> &Environment {
         &self.inner.env
     }
@@ -333,8 +327,7 @@ impl Store {
         let call = self.normalise_names(call).await?;
         let discards = matches!(
             call.request.inner(),
-            Request::DiscardFolder { .. }
-                | Request::ChangeRecoverable { .. }
+            Request::ChangeRecoverable { .. }
                 | Request::DiscardMailbox { .. }
                 | Request::ChangeFolder { change: FolderChange::Discard { .. }, .. }
                 | Request::ChangeObjects { change: ObjectChange::DiscardFolder { .. }, .. }
@@ -414,12 +407,12 @@ impl Store {
         );
         let prepared = if is_small_delivery {
             self.inner.refresh_free_space();
-            prepare_with(call, self.encoding_policy().encoding())
+            prepare(call)
         } else if with_messages {
             let inner = self.inner.clone();
             let work = move || {
                 inner.refresh_free_space();
-                prepare_with(call, inner.bodies.policy().encoding())
+                prepare(call)
             };
             self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?
         } else {

@@ -27,8 +27,8 @@ use posthouse_cluster::{
 use tokio::sync::broadcast;
 
 use crate::{
-    AttachmentExtractor, Call, Event, FolderChange, ItemParts, MailboxId, Provenance, Refusal,
-    ReplicaState, Request, RequestId, Response, SpamFeedback, Store, StoreError,
+    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, ReplicaState, Request,
+    RequestId, Response, SpamFeedback, Store, StoreError,
     archive::MessageOrigin,
     peer::{ChunkedTransfers, PeerClient, StoreResponse},
     store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},
@@ -358,59 +358,5 @@ impl Stores {
             [only] => Ok(*only),
             _ => Err(Refusal::Limit("one store per request".into())),
         }
-    }
-
-    /// Converts a call to the newest form that all nodes support.
-    fn adapt_to_level(&self, call: Call) -> Call {
-        let level = self.inner.locator.level();
-        let request = match call.request {
-            Request::DeliverOnce { envelope, local, relay, message, .. }
-                if level < Request::DELIVERIES_LEVEL =>
-            {
-                Request::Deliver { envelope, local, relay, message }
-            }
-            Request::DeliverRepeatable { delivery, envelope, local, relay, message }
-                if level < Request::REPEATABLE_LEVEL =>
-            {
-                let request = Request::DeliverTo { delivery, envelope, local, relay, message };
-                return self.adapt_to_level(Call { request, ..call });
-            }
-            Request::DeliverTo { delivery, envelope, local, relay, message }
-                if level < Request::DELIVER_TO_LEVEL =>
-            {
-                let local = local.into_iter().map(|copy| copy.recipient).collect();
-                Request::DeliverOnce { delivery, envelope, local, relay, message }
-            }
-            Request::CreateMailbox { mailbox, quota } if level >= Request::BEGIN_LEVEL => {
-                Request::BeginMailbox { mailbox, quota }
-            }
-            Request::CreateFolder { mailbox, name, purpose } if level >= Request::FOLDERS_LEVEL => {
-                Request::ChangeFolder { mailbox, change: FolderChange::Create { name, purpose } }
-            }
-            Request::RenameFolder { mailbox, from, to } if level >= Request::FOLDERS_LEVEL => {
-                Request::ChangeFolder { mailbox, change: FolderChange::Rename { from, to } }
-            }
-            Request::RemoveFolder { mailbox, name } if level >= Request::FOLDERS_LEVEL => {
-                Request::ChangeFolder { mailbox, change: FolderChange::Discard { name } }
-            }
-            Request::Copy { mailbox, folder, uids, to } if level >= Request::FOLDERS_LEVEL => {
-                Request::CopyWithin { mailbox, folder, uids, to }
-            }
-            Request::RemoveFolder { mailbox, name } if level >= Request::SWEEP_LEVEL => {
-                Request::DiscardFolder { mailbox, name }
-            }
-            Request::RemoveMailbox { mailbox } if level >= Request::SWEEP_LEVEL => {
-                Request::DiscardMailbox { mailbox }
-            }
-            Request::FetchFlags { mailbox, folder, uids } if level < Request::SORT_LEVEL => {
-                let parts = ItemParts::default();
-                Request::Items { mailbox, folder, uids, parts, changed_since: 0 }
-            }
-            Request::Header { mailbox, body } if level < Request::COMPRESSION_LEVEL => {
-                Request::Body { mailbox, body }
-            }
-            request => request,
-        };
-        Call { request: self.wrap_audited(request), ..call }
     }
 }

@@ -24,8 +24,6 @@ mod submissions;
 mod sweep;
 mod writes;
 
-pub(crate) use compression::FixedLevel;
-
 use bytes::Bytes;
 use posthouse_cluster::{
     AppliedPosition, Command as Entry, Environment, GroupId, StateMachine, Timestamp,

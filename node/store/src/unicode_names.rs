@@ -60,21 +60,16 @@ fn name_for_new_folder(
 pub(crate) fn needs_normalising(request: &Request) -> bool {
     let is_non_ascii = |name: &String| !name.is_ascii();
     match request {
-        Request::CreateFolder { name, purpose, .. }
-        | Request::ChangeFolder { change: FolderChange::Create { name, purpose }, .. } => {
+        Request::ChangeFolder { change: FolderChange::Create { name, purpose }, .. } => {
             is_non_ascii(name)
                 || *purpose == FolderUse::None && special_use::from_nfc_name(name).is_some()
         }
-        Request::RenameFolder { from, to, .. }
-        | Request::ChangeFolder { change: FolderChange::Rename { from, to }, .. } => {
+        Request::ChangeFolder { change: FolderChange::Rename { from, to }, .. } => {
             is_non_ascii(from) || is_non_ascii(to)
         }
-        Request::RemoveFolder { name, .. }
-        | Request::DiscardFolder { name, .. }
-        | Request::ChangeFolder { change: FolderChange::Discard { name }, .. }
+        Request::ChangeFolder { change: FolderChange::Discard { name }, .. }
         | Request::Subscribe { name, .. }
         | Request::Append { folder: name, .. }
-        | Request::Copy { to: name, .. }
         | Request::CopyWithin { to: name, .. }
         | Request::ChangeRecoverable {
             change: RecoverableChange::Recover { to: Some(name), .. },
@@ -99,8 +94,7 @@ pub(crate) fn normalise_request(
         Ok(())
     };
     match request {
-        Request::CreateFolder { name, purpose, .. }
-        | Request::ChangeFolder { change: FolderChange::Create { name, purpose }, .. } => {
+        Request::ChangeFolder { change: FolderChange::Create { name, purpose }, .. } => {
             *name = match find(db, mailbox, name)? {
                 Some(existing) => existing.folder.name,
                 None => name_for_new_folder(db, mailbox, name)?,
@@ -115,8 +109,7 @@ pub(crate) fn normalise_request(
             }
             Ok(())
         }
-        Request::RenameFolder { from, to, .. }
-        | Request::ChangeFolder { change: FolderChange::Rename { from, to }, .. } => {
+        Request::ChangeFolder { change: FolderChange::Rename { from, to }, .. } => {
             resolve(from)?;
             // A folder may be renamed to the NFC form of its own name.
             *to = match find(db, mailbox, to)? {
@@ -125,11 +118,8 @@ pub(crate) fn normalise_request(
             };
             Ok(())
         }
-        Request::RemoveFolder { name, .. }
-        | Request::DiscardFolder { name, .. }
-        | Request::ChangeFolder { change: FolderChange::Discard { name }, .. }
+        Request::ChangeFolder { change: FolderChange::Discard { name }, .. }
         | Request::Append { folder: name, .. }
-        | Request::Copy { to: name, .. }
         | Request::CopyWithin { to: name, .. }
         | Request::Move { to: name, .. } => resolve(name),
         Request::ChangeRecoverable {

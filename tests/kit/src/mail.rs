@@ -23,7 +23,7 @@ impl TestNode {
     pub fn create_mailbox(&self, owner: AccountId, bytes: Option<u64>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let quota = Quota { bytes, items: None };
-            self.request(Request::CreateMailbox { mailbox: MailboxId(owner.0), quota }).await;
+            self.request(Request::BeginMailbox { mailbox: MailboxId(owner.0), quota }).await;
         })
     }
 

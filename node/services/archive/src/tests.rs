@@ -152,7 +152,7 @@ impl ArchiveFixture {
         fixture.change(SearchRight::set(BOB, Some(&SearchRight::default()))).await;
         for user in [ANNA, BOB, CHEN] {
             let (mailbox, quota) = (MailboxId(user.0), Quota::default());
-            fixture.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+            fixture.stores.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
         }
         fixture
     }

@@ -132,7 +132,7 @@ async fn create_users(parts: &NodeState) -> Result<Vec<MailboxId>, BoxError> {
         };
         let mailbox = MailboxId(account.id.0);
         parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await?;
-        parts.stores.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await?;
+        parts.stores.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await?;
         all.push(mailbox);
     }
     Ok(all)

@@ -133,7 +133,7 @@ pub(crate) async fn user(parts: &NodeState, name: &str) -> MailboxId {
     };
     let mailbox = MailboxId(account.id.0);
     parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
-    store_request(parts, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    store_request(parts, Request::BeginMailbox { mailbox, quota: Quota::default() }).await;
     mailbox
 }
 

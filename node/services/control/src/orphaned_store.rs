@@ -85,7 +85,7 @@ mod tests {
         copy_tree(&before.store(id.0), &after.store(id.0));
         let mailbox = MailboxId(uuid::Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0));
         let quota = Quota::default();
-        store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        store.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
         copy_tree(&before.log(), &after.log());
         drop(store);
         first.shutdown().await.unwrap();

@@ -279,7 +279,7 @@ pub(crate) mod tests {
             let store = open_store(&first, &layout, &info, &[]).await.unwrap();
             let mailbox = MailboxId(uuid::Uuid::from_u128(5));
             let quota = Quota::default();
-            store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+            store.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
             // The checkpoint purges the log, so a log that still knows the group is inconsistent
             // with an empty directory.
             store.group().checkpoint().await.unwrap();
@@ -327,7 +327,7 @@ pub(crate) mod tests {
         let store = open_store(&node, &layout, &info, &[]).await.unwrap();
         let mailbox = MailboxId(uuid::Uuid::from_u128(5));
         let quota = Quota::default();
-        store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        store.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
         store.group().checkpoint().await.unwrap();
         drop(store);
         let (own, kept) = (layout.store(id.0), layout.store(id.0).join("bodies/kept"));

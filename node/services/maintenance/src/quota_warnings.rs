@@ -242,7 +242,7 @@ mod tests {
         change(parts, Change::PutAccount(Box::new(changed))).await;
         let quota = Quota { bytes: Some(bytes), items: None };
         let mailbox = MailboxId(account.id.0);
-        parts.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        parts.stores.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
     }
 
     async fn append(parts: &NodeState, mailbox: MailboxId, size: usize) {

@@ -98,7 +98,7 @@ impl TestNode {
     }
 
     async fn set_quota(&self, quota: Quota) {
-        self.request(|mailbox| Request::CreateMailbox { mailbox, quota }).await;
+        self.request(|mailbox| Request::BeginMailbox { mailbox, quota }).await;
     }
 
     fn ledger_store(&self) -> LedgerStore {

@@ -11,8 +11,8 @@ use posthouse_directory::{
     DirectoryOptions, Domain, DomainId, User, new_id,
 };
 use posthouse_store::{
-    DeletedItemRetention, Flags, FolderUse, MailboxId, Message, NewItem, Quota, Request, Response,
-    Store, StoreOptions, Stores,
+    DeletedItemRetention, Flags, FolderChange, FolderUse, MailboxId, Message, NewItem, Quota,
+    Request, Response, Store, StoreOptions, Stores,
 };
 use uuid::Uuid;
 
@@ -85,7 +85,7 @@ impl RetentionFixture {
 
     async fn user(&self, name: &str) -> Account {
         let account = self.account(name, AccountKind::User(User::default())).await;
-        self.request(Request::CreateMailbox {
+        self.request(Request::BeginMailbox {
             mailbox: MailboxId(account.id.0),
             quota: Quota::default(),
         })
@@ -100,8 +100,10 @@ impl RetentionFixture {
     /// Appends messages that were received `days` days ago, creating their folder if necessary.
     async fn append(&self, user: &Account, folder: &str, days: u64, texts: &[&str]) {
         let (mailbox, folder) = (MailboxId(user.id.0), folder.to_owned());
-        let create =
-            Request::CreateFolder { mailbox, name: folder.clone(), purpose: FolderUse::None };
+        let create = Request::ChangeFolder {
+            mailbox,
+            change: FolderChange::Create { name: folder.clone(), purpose: FolderUse::None },
+        };
         self.stores.request(create).await.unwrap();
         let item = |text: &&str| NewItem {
             message: Message(text.to_string().into()),

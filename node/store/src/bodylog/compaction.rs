@@ -9,7 +9,7 @@ use super::{
     record,
     writer::{self, NewRecord},
 };
-use crate::{BodyHash, Store, compression::Encoding};
+use crate::{BodyHash, Store};
 
 /// The number of bytes that one step copies. Deliveries wait for the sync of a step.
 const STEP_BYTES: usize = 256 << 10;
@@ -68,7 +68,7 @@ impl BodyLog {
         effort: Effort,
         is_complete: bool,
     ) -> Result<Vec<Compaction>, BodyLogError> {
-        let mut selected = select(self.usage(), effort, self.shared.policy.encoding());
+        let mut selected = select(self.usage(), effort);
         let has_gaps =
             |file: &u32| self.shared.index.read().files.get(file).is_some_and(|f| f.has_gaps);
         selected.retain(|file| is_complete || !has_gaps(file));
@@ -160,7 +160,7 @@ impl BodyLog {
 }
 
 /// Returns the numbers of the files to compact.
-fn select(usage: BTreeMap<u32, Usage>, effort: Effort, encoding: Encoding) -> Vec<u32> {
+fn select(usage: BTreeMap<u32, Usage>, effort: Effort) -> Vec<u32> {
     let last = usage.last_key_value().map(|(number, _)| *number);
     let mut files: Vec<_> = usage.into_iter().collect();
     files.sort_by_key(|(_, usage)| std::cmp::Reverse(usage.garbage_per_million()));
@@ -174,7 +174,7 @@ fn select(usage: BTreeMap<u32, Usage>, effort: Effort, encoding: Encoding) -> Ve
             Effort::Quick => (garbage >= 500_000, false),
             Effort::Thorough => (garbage >= 100_000, garbage > 0),
         };
-        let would_shrink = encoding == Encoding::Zstd && usage.format != FileFormat::Compressed;
+        let would_shrink = usage.format != FileFormat::Compressed;
         if is_required {
             return true;
         }
@@ -202,14 +202,13 @@ mod tests {
     #[test]
     fn thorough_run_takes_all_files_with_much_garbage_and_others_within_a_budget() {
         let usage = || files(FileFormat::Compressed, &[0, 1, 2, 3, 4, 5, 11, 12, 60, 100]);
-        assert_eq!(select(usage(), Effort::Quick, Encoding::Zstd), [10, 9]);
-        assert_eq!(select(usage(), Effort::Thorough, Encoding::Zstd), [10, 9, 8, 7, 6, 5, 4, 3]);
+        assert_eq!(select(usage(), Effort::Quick), [10, 9]);
+        assert_eq!(select(usage(), Effort::Thorough), [10, 9, 8, 7, 6, 5, 4, 3]);
     }
 
     #[test]
-    fn plain_files_are_compressed_gradually_once_that_is_allowed() {
+    fn plain_files_are_compressed_gradually() {
         let usage = || files(FileFormat::Plain, &[0; 6]);
-        assert_eq!(select(usage(), Effort::Thorough, Encoding::Plain), [0_u32; 0]);
-        assert_eq!(select(usage(), Effort::Quick, Encoding::Zstd), [1, 2, 3, 4]);
+        assert_eq!(select(usage(), Effort::Quick), [1, 2, 3, 4]);
     }
 }

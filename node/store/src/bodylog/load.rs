@@ -14,12 +14,11 @@ use super::{
     record::{LEGACY_MARKER, RecordHeader},
     scan::{ScanResult, scan},
 };
-use crate::compression::Encoding;
 
-/// The format of a file, which its name states.
+/// The format of a file, which its name states. Only compressed files are appended to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FileFormat {
-    /// Records have no secret marker. These files are read but never appended to.
+    /// Records have no secret marker.
     Legacy,
     Plain,
     /// Every body is compressed.
@@ -27,13 +26,6 @@ pub(super) enum FileFormat {
 }
 
 impl FileFormat {
-    pub(super) fn for_encoding(encoding: Encoding) -> Self {
-        match encoding {
-            Encoding::Plain => Self::Plain,
-            Encoding::Zstd => Self::Compressed,
-        }
-    }
-
     fn suffix(self) -> &'static str {
         match self {
             Self::Legacy => ".bodies",

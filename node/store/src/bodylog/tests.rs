@@ -13,7 +13,6 @@ use super::{
     record::{LEGACY_MARKER, RecordHeader},
     *,
 };
-use crate::tests::FixedLevel;
 
 fn body(number: u32) -> (BodyHash, Bytes) {
     let bytes = Bytes::from(format!("body {number} ").repeat(100 + number as usize));
@@ -38,7 +37,32 @@ fn contains(log: &BodyLog, number: u32) -> bool {
 }
 
 fn file() -> PathBuf {
-    file_path(Path::new("/store/bodies"), 1, FileFormat::Plain)
+    file_path(Path::new("/store/bodies"), 1, FileFormat::Compressed)
+}
+
+/// Returns the length of the record of a body.
+fn record_len(number: u32) -> u64 {
+    record::record_len(compression::compress(&body(number).1).unwrap().len() as u32)
+}
+
+/// Writes bodies to the first file in a format of an earlier release, and returns its content.
+fn write_old_file(disk: &SimDisk, format: FileFormat, numbers: &[u32]) -> Vec<u8> {
+    let marker = match format {
+        FileFormat::Legacy => LEGACY_MARKER,
+        _ => open(disk).unwrap().shared.secret.tag(1),
+    };
+    let mut content = Vec::new();
+    for (hash, bytes) in numbers.iter().copied().map(body) {
+        let header = RecordHeader::new(&bytes, hash, Timestamp(0), content.len() as u64);
+        content.extend_from_slice(&header.encode(&marker));
+        content.extend_from_slice(&bytes);
+        content.resize(content.len().next_multiple_of(8), 0);
+    }
+    let folder = Path::new("/store/bodies");
+    disk.create_dir_all(folder).unwrap();
+    let file = disk.open(&file_path(folder, 1, format), OpenMode::CreateNew).unwrap();
+    file.write_at(&content, 0).unwrap();
+    content
 }
 
 /// Returns the names and sizes of the log and header files.
@@ -70,8 +94,6 @@ fn acknowledged_bodies_survive_any_crash() {
         let mut random = StdRng::seed_from_u64(seed);
         let disk = SimDisk::new(seed);
         let log = open(&disk).unwrap();
-        let level = FixedLevel::new(if seed % 3 == 0 { 28 } else { 29 });
-        log.policy().follow(&level.locator());
         disk.crash_at(disk.operations() + random.random_range(1..20));
         let stored: Vec<u32> = (0..10).take_while(|number| put(&log, *number).is_ok()).collect();
         let how = if seed % 2 == 0 { CrashKind::Power } else { CrashKind::Process };
@@ -105,23 +127,28 @@ fn body_staged_again_after_kill_survives_power_loss() {
     }
 }
 
-/// Builds a body out of record headers that claim that all earlier data was synced. The headers use
-/// only information that is available to an external sender.
+/// Builds a body with record headers that claim that all earlier data was synced. The headers use
+/// only information that is available to an external sender. Noise keeps them from being
+/// compressed, and puts them at every alignment.
 fn body_with_forged_records() -> (BodyHash, Bytes) {
     let (hash, inner) = body(1);
-    let header = RecordHeader::new(&inner, hash, Timestamp(0), u64::MAX);
-    let bytes = Bytes::from(header.encode(&LEGACY_MARKER).repeat(100));
-    (BodyHash(*blake3::hash(&bytes).as_bytes()), bytes)
+    let header = RecordHeader::new(&inner, hash, Timestamp(0), u64::MAX).encode(&LEGACY_MARKER);
+    let mut bytes = vec![0; 8 * 8001];
+    StdRng::seed_from_u64(1).fill(&mut bytes[..]);
+    bytes.chunks_mut(8001).for_each(|chunk| chunk[..HEADER_LEN].copy_from_slice(&header));
+    let stored = compression::compress(&bytes).unwrap();
+    assert_eq!(stored.windows(HEADER_LEN).filter(|window| *window == header).count(), 8);
+    (BodyHash(*blake3::hash(&bytes).as_bytes()), bytes.into())
 }
 
 #[test]
 fn torn_body_containing_forged_records_is_truncated() {
+    let (hash, bytes) = body_with_forged_records();
     for seed in 0..200 {
         let disk = SimDisk::new(seed);
         let log = open(&disk).unwrap();
         put(&log, 1).unwrap();
         disk.crash_at(disk.operations() + 2);
-        let (hash, bytes) = body_with_forged_records();
         log.stage(hash, bytes.clone()).unwrap_err();
         let disk = disk.crash(CrashKind::Power);
         let log = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
@@ -132,29 +159,25 @@ fn torn_body_containing_forged_records_is_truncated() {
 }
 
 #[test]
-fn legacy_file_is_read_but_not_appended_to() {
-    let disk = SimDisk::new(1);
-    let folder = Path::new("/store/bodies");
-    disk.create_dir_all(folder).unwrap();
-    let old = folder.join("00000001.bodies");
-    let file = disk.open(&old, OpenMode::CreateNew).unwrap();
-    let mut content = Vec::new();
-    for number in 1..=2 {
-        let (hash, bytes) = body(number);
-        let header = RecordHeader::new(&bytes, hash, Timestamp(0), content.len() as u64);
-        content.extend_from_slice(&header.encode(&LEGACY_MARKER));
-        content.extend_from_slice(&bytes);
-        content.resize(content.len().next_multiple_of(8), 0);
+fn old_files_are_read_but_not_appended_to_and_compressed_later() {
+    for format in [FileFormat::Legacy, FileFormat::Plain] {
+        let disk = SimDisk::new(1);
+        let length = write_old_file(&disk, format, &[1, 2]).len() as u64;
+        let path = file_path(Path::new("/store/bodies"), 1, format);
+        let file = disk.open(&path, OpenMode::Write).unwrap();
+        // The torn remainder of a third record.
+        file.write_at(&[7; 50], length).unwrap();
+        put(&open(&disk).unwrap(), 3).unwrap();
+        assert_eq!(file.len().unwrap(), length);
+        let disk = disk.crash(CrashKind::Power);
+        let log = open(&disk).unwrap();
+        assert!((1..=3).all(|number| contains(&log, number)), "{format:?}");
+        collect(&log, &[1, 2, 3], Effort::Quick).unwrap();
+        assert_eq!(files(&disk), [("00000002.v3.bodies".into(), (1..=3).map(record_len).sum())]);
+        assert!(files(&disk)[0].1 < length / 2, "{:?}", files(&disk));
+        let log = open(&disk.crash(CrashKind::Power)).unwrap();
+        assert!((1..=3).all(|number| contains(&log, number)), "{format:?}");
     }
-    // Append the torn remainder of a third record.
-    content.extend_from_slice(&[7; 50]);
-    file.write_at(&content, 0).unwrap();
-    let log = open(&disk).unwrap();
-    put(&log, 3).unwrap();
-    drop(log);
-    assert_eq!(file.len().unwrap(), content.len() as u64 - 50);
-    let log = open(&disk.crash(CrashKind::Power)).unwrap();
-    assert!((1..=3).all(|number| contains(&log, number)));
 }
 
 #[test]
@@ -172,8 +195,7 @@ fn disk_that_ignores_syncs_is_detected() {
 
 #[test]
 fn flipped_bit_in_a_record_header_loses_only_that_body() {
-    let length = |number| record::record_len(body(number).1.len() as u32);
-    for (number, start) in [(1, 0), (2, length(1)), (3, length(1) + length(2))] {
+    for (number, start) in [(1, 0), (2, record_len(1)), (3, record_len(1) + record_len(2))] {
         for (at, is_sealed) in (0..HEADER_LEN as u64).flat_map(|at| [(at, false), (at, true)]) {
             let disk = SimDisk::new(1);
             let log = open(&disk).unwrap();
@@ -199,7 +221,7 @@ fn torn_body_of_the_last_record_is_truncated() {
     put(&log, 1).unwrap();
     let before = files(&disk);
     put(&log, 2).unwrap();
-    disk.flip_bits(&file(), before[0].1 + HEADER_LEN as u64 + 50, 0x40);
+    disk.flip_bits(&file(), before[0].1 + HEADER_LEN as u64 + 15, 0x40);
     let log = open(&disk).unwrap();
     assert!(contains(&log, 1) && !log.contains(&body(2).0));
     assert_eq!(files(&disk), before);
@@ -224,7 +246,7 @@ fn sealed_file_without_any_valid_record_is_an_error() {
     writer::seal(&log.shared, 1).unwrap();
     disk.flip_bits(&file(), 10, 1);
     let error = open(&disk).err().unwrap().to_string();
-    assert!(error.contains("00000001.v2.bodies contains no valid record"), "{error}");
+    assert!(error.contains("00000001.v3.bodies contains no valid record"), "{error}");
 }
 
 #[test]
@@ -246,7 +268,7 @@ fn full_disk_rejects_new_body_and_keeps_existing_ones() {
     let disk = SimDisk::new(1);
     let log = open(&disk).unwrap();
     put(&log, 1).unwrap();
-    disk.set_capacity(1500);
+    disk.set_capacity(files(&disk)[0].1 + HEADER_LEN as u64);
     assert!(matches!(put(&log, 50), Err(BodyLogError::Storage(_))));
     assert!(contains(&log, 1));
     disk.set_capacity(u64::MAX);
@@ -312,8 +334,8 @@ fn thorough_run_reclaims_one_body_of_the_newest_file() {
     collect(&log, &live, Effort::Quick).unwrap();
     assert_eq!(files(&disk), before);
     collect(&log, &live, Effort::Thorough).unwrap();
-    let erased = record::record_len(body(1).1.len() as u32);
-    assert_eq!(files(&disk), [("00000002.v2.bodies".into(), before[0].1 - erased)]);
+    let erased = record_len(1);
+    assert_eq!(files(&disk), [("00000002.v3.bodies".into(), before[0].1 - erased)]);
     assert!(live.iter().all(|number| contains(&log, *number)));
 }
 
@@ -324,28 +346,9 @@ fn compaction_leaves_a_nearly_full_disk_to_new_mail() {
     (1..=3).try_for_each(|number| put(&log, number)).unwrap();
     disk.set_capacity(1 << 20);
     collect(&log, &[1], Effort::Thorough).unwrap();
-    assert!(contains(&log, 1) && names(&disk).contains(&"00000001.v2.bodies".into()));
+    assert!(contains(&log, 1) && names(&disk).contains(&"00000001.v3.bodies".into()));
     collect(&log, &[], Effort::Quick).unwrap();
-    assert_eq!(files(&disk), [("00000002.v2.bodies".into(), 0)], "removal needs no space");
-}
-
-#[test]
-fn bodies_are_compressed_only_from_level_29_and_old_files_follow() {
-    let disk = SimDisk::new(1);
-    let (log, level) = (open(&disk).unwrap(), FixedLevel::new(28));
-    log.policy().follow(&level.locator());
-    (1..=3).try_for_each(|number| put(&log, number)).unwrap();
-    collect(&log, &[1, 2, 3], Effort::Thorough).unwrap();
-    let plain = files(&disk);
-    assert_eq!(names(&disk), ["00000001.v2.bodies"]);
-    level.set(29);
-    put(&log, 4).unwrap();
-    assert_eq!(names(&disk), ["00000001.v2.bodies", "00000002.v3.bodies"]);
-    collect(&log, &[1, 2, 3, 4], Effort::Quick).unwrap();
-    assert_eq!(names(&disk), ["00000002.v3.bodies"]);
-    assert!(files(&disk)[0].1 < plain[0].1 / 2, "{:?} {plain:?}", files(&disk));
-    let log = open(&disk.crash(CrashKind::Power)).unwrap();
-    assert!((1..=4).all(|number| contains(&log, number)));
+    assert_eq!(files(&disk), [("00000002.v3.bodies".into(), 0)], "removal needs no space");
 }
 
 #[test]
@@ -354,12 +357,9 @@ fn compaction_loses_nothing_at_any_crash() {
     let mut interrupted = 0;
     for seed in 0..120 {
         let disk = SimDisk::new(seed);
-        let (log, level) = (open(&disk).unwrap(), FixedLevel::new(28));
-        log.policy().follow(&level.locator());
-        for number in 1..=8 {
-            level.set(if number > 4 { 29 } else { 28 });
-            put(&log, number).unwrap();
-        }
+        write_old_file(&disk, FileFormat::Plain, &[1, 2, 3, 4]);
+        let log = open(&disk).unwrap();
+        (5..=8).try_for_each(|number| put(&log, number)).unwrap();
         disk.crash_at(disk.operations() + 1 + seed / 4);
         interrupted += u32::from(collect(&log, &live, Effort::Thorough).is_err());
         let how = if seed % 2 == 0 { CrashKind::Power } else { CrashKind::Process };
@@ -378,11 +378,9 @@ fn corrupt_compressed_body_is_detected_wherever_the_bit_is() {
     let mut detected = 0;
     for at in 0..stored {
         let disk = SimDisk::new(1);
-        let (log, level) = (open(&disk).unwrap(), FixedLevel::new(29));
-        log.policy().follow(&level.locator());
+        let log = open(&disk).unwrap();
         put(&log, 1).unwrap();
-        let path = file_path(Path::new("/store/bodies"), 1, FileFormat::Compressed);
-        disk.flip_bits(&path, HEADER_LEN as u64 + at, 1 << (at % 8));
+        disk.flip_bits(&file(), HEADER_LEN as u64 + at, 1 << (at % 8));
         match log.header(hash) {
             Ok(found) => assert_eq!(found, bytes, "byte {at}"),
             Err(BodyLogError::Damaged(_)) => detected += 1,
@@ -411,7 +409,7 @@ fn header_file_replaces_the_scan_and_is_rewritten_if_corrupt() {
     assert!(all_found());
     disk.remove(&file()).unwrap();
     open(&disk).unwrap();
-    assert_eq!(names(&disk), ["00000002.v2.bodies"]);
+    assert_eq!(names(&disk), ["00000002.v3.bodies"]);
 }
 
 #[test]

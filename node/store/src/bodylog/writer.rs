@@ -64,19 +64,16 @@ async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<WriteJob>) {
 
 /// Encodes, writes and syncs a batch. Either all of its bodies are added to the index or none.
 pub(super) fn write(shared: &Shared, mut batch: Vec<NewRecord>) -> Result<(), BodyLogError> {
-    let format = FileFormat::for_encoding(shared.policy.encoding());
     let mut seen = HashSet::new();
     batch.retain(|record| seen.insert(record.hash) && !is_stored(shared, record));
     if batch.is_empty() {
         return Ok(());
     }
-    if format == FileFormat::Compressed {
-        for record in &mut batch {
-            record.body = compression::compress(&record.body)?.into();
-        }
+    for record in &mut batch {
+        record.body = compression::compress(&record.body)?.into();
     }
     let _guard = shared.append_lock.lock();
-    let (number, file) = current_file(shared, format)?;
+    let (number, file) = current_file(shared)?;
     let (mut bytes, mut written) = (Vec::new(), Vec::with_capacity(batch.len()));
     for NewRecord { hash, body, staged, .. } in batch {
         let header = RecordHeader::new(&body, hash, staged, file.length);
@@ -107,7 +104,7 @@ pub(super) fn write(shared: &Shared, mut batch: Vec<NewRecord>) -> Result<(), Bo
 pub(super) fn seal(shared: &Shared, number: u32) -> Result<(), BodyLogError> {
     let _guard = shared.append_lock.lock();
     if last_file(shared)?.is_some_and(|(last, _)| last == number) {
-        create_file(shared, number + 1, FileFormat::for_encoding(shared.policy.encoding()))?;
+        create_file(shared, number + 1)?;
     }
     Ok(())
 }
@@ -125,20 +122,21 @@ fn last_file(shared: &Shared) -> Result<Option<(u32, LogFile)>, BodyLogError> {
     Ok(shared.index.read().files.last_key_value().map(|(number, file)| (*number, file.clone())))
 }
 
-/// Returns the file to append to, and creates a new one if the last is full or has another format.
-fn current_file(shared: &Shared, format: FileFormat) -> Result<(u32, LogFile), BodyLogError> {
+/// Returns the file to append to, and creates a new one if the last is full or has an old format.
+fn current_file(shared: &Shared) -> Result<(u32, LogFile), BodyLogError> {
     let size = shared.file_size.load(Ordering::Relaxed);
     let number = match last_file(shared)? {
-        Some((number, file)) if file.length < size && file.format == format => {
+        Some((number, file)) if file.length < size && file.format == FileFormat::Compressed => {
             return Ok((number, file));
         }
         Some((number, _)) => number + 1,
         None => 1,
     };
-    Ok((number, create_file(shared, number, format)?))
+    Ok((number, create_file(shared, number)?))
 }
 
-fn create_file(shared: &Shared, number: u32, format: FileFormat) -> Result<LogFile, BodyLogError> {
+fn create_file(shared: &Shared, number: u32) -> Result<LogFile, BodyLogError> {
+    let format = FileFormat::Compressed;
     let path = file_path(&shared.folder, number, format);
     let handle = shared.env.disk.open(&path, OpenMode::Create)?;
     // From here on a failure is fatal. The file may survive a crash, and a torn tail of its

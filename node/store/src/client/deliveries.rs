@@ -1,7 +1,7 @@
 //! Calls that accept a message for mailboxes, the spool or the quarantine, and the quarantine's
 //! other calls.
 
-use super::{CallError, CallResult, MailboxClient, StoreClient, call};
+use super::{CallResult, MailboxClient, StoreClient, call};
 use crate::{
     DeliveryId, Envelope, FolderDelivery, HeldMessage, HoldRecord, LocalRecipient, MailboxId,
     Message, QuarantineChange, QuarantineQuery, RelayRecipient, Request, Response, SpoolId, Uid,
@@ -44,18 +44,13 @@ impl StoreClient<'_> {
     }
 
     /// Sends [`Request::DeliverRepeatable`], and returns the mailboxes that had the message.
-    /// Below [`Request::REPEATABLE_LEVEL`], the store does not report them.
     pub async fn deliver_repeatable(
         self,
         new: NewDelivery<FolderDelivery>,
     ) -> CallResult<Vec<MailboxId>> {
         let NewDelivery { delivery, envelope, local, relay, message } = new;
         let request = Request::DeliverRepeatable { delivery, envelope, local, relay, message };
-        match self.send(request).await? {
-            Response::Delivered { duplicates } => Ok(duplicates),
-            Response::Accepted { .. } => Ok(Vec::new()),
-            other => Err(CallError::from_response(other)),
-        }
+        call!(self, request, Response::Delivered { duplicates } => duplicates)
     }
 
     /// Sends [`Request::SpoolBatches`].

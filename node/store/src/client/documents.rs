@@ -1,4 +1,4 @@
-//! The requests about documents. They must not be sent below [`crate::DOCUMENTS_LEVEL`].
+//! The requests about documents.
 
 use super::{CallResult, MailboxClient, StoreClient, call};
 use crate::{

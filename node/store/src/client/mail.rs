@@ -7,21 +7,21 @@ use super::{
     ItemPage, MailboxClient, QuotaUsage, SearchMatches, call,
 };
 use crate::{
-    BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderId, FolderScope, FolderUse, Item,
-    ItemParts, ModSeq, NewItem, Query, Quota, RecoverableChange, Request, Response, SortKey,
-    ThreadAlgorithm, Uid, UidSet,
+    BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderChange, FolderId, FolderScope,
+    FolderUse, Item, ItemParts, ModSeq, NewItem, Query, Quota, RecoverableChange, Request,
+    Response, SortKey, ThreadAlgorithm, Uid, UidSet,
 };
 
 impl MailboxClient<'_> {
     /// Creates the mailbox. If it exists, only its quota is set.
     pub async fn create(self, quota: Quota) -> CallResult<()> {
-        let request = Request::CreateMailbox { mailbox: self.mailbox, quota };
+        let request = Request::BeginMailbox { mailbox: self.mailbox, quota };
         call!(self, request, Response::Done => ())
     }
 
-    /// Sends [`Request::RemoveMailbox`].
+    /// Sends [`Request::DiscardMailbox`].
     pub async fn remove_mailbox(self) -> CallResult<()> {
-        let request = Request::RemoveMailbox { mailbox: self.mailbox };
+        let request = Request::DiscardMailbox { mailbox: self.mailbox };
         call!(self, request, Response::Done => ())
     }
 
@@ -51,26 +51,24 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Folder(folder) => folder)
     }
 
-    /// Sends [`Request::CreateFolder`].
+    /// Sends [`FolderChange::Create`].
     pub async fn create_folder(self, name: &str, purpose: FolderUse) -> CallResult<Folder> {
-        let request =
-            Request::CreateFolder { mailbox: self.mailbox, name: name.to_owned(), purpose };
+        let change = FolderChange::Create { name: name.to_owned(), purpose };
+        let request = Request::ChangeFolder { mailbox: self.mailbox, change };
         call!(self, request, Response::Folder(folder) => folder)
     }
 
-    /// Sends [`Request::RenameFolder`].
+    /// Sends [`FolderChange::Rename`].
     pub async fn rename_folder(self, from: &str, to: &str) -> CallResult<()> {
-        let request = Request::RenameFolder {
-            mailbox: self.mailbox,
-            from: from.to_owned(),
-            to: to.to_owned(),
-        };
+        let change = FolderChange::Rename { from: from.to_owned(), to: to.to_owned() };
+        let request = Request::ChangeFolder { mailbox: self.mailbox, change };
         call!(self, request, Response::Done => ())
     }
 
-    /// Sends [`Request::RemoveFolder`].
+    /// Sends [`FolderChange::Discard`].
     pub async fn remove_folder(self, name: &str) -> CallResult<()> {
-        let request = Request::RemoveFolder { mailbox: self.mailbox, name: name.to_owned() };
+        let change = FolderChange::Discard { name: name.to_owned() };
+        let request = Request::ChangeFolder { mailbox: self.mailbox, change };
         call!(self, request, Response::Done => ())
     }
 
@@ -129,14 +127,9 @@ impl MailboxClient<'_> {
     /// Sends [`Request::FetchFlags`].
     pub async fn flags_page(self, folder: FolderId, uids: UidSet) -> CallResult<FlagsPage> {
         let request = Request::FetchFlags { mailbox: self.mailbox, folder, uids };
-        match self.send(request).await? {
-            Response::Flags { items, keyword_sets, more } => {
-                Ok(FlagsPage { items, keyword_sets, more })
-            }
-            // Below `Request::SORT_LEVEL`, the store returns whole items.
-            Response::Items { items, more } => Ok(FlagsPage::from_items(items, more)),
-            other => Err(CallError::from_response(other)),
-        }
+        call!(self, request, Response::Flags { items, keyword_sets, more } => {
+            FlagsPage { items, keyword_sets, more }
+        })
     }
 
     /// Sends [`Request::Changes`].
@@ -274,9 +267,10 @@ impl MailboxClient<'_> {
         })
     }
 
-    /// Sends [`Request::Copy`].
+    /// Sends [`Request::CopyWithin`].
     pub async fn copy_items(self, folder: FolderId, uids: UidSet, to: &str) -> CallResult<Copied> {
-        let request = Request::Copy { mailbox: self.mailbox, folder, uids, to: to.to_owned() };
+        let request =
+            Request::CopyWithin { mailbox: self.mailbox, folder, uids, to: to.to_owned() };
         call!(self, request, Response::Copied { uid_validity, uids } => {
             Copied { uid_validity, uids }
         })

@@ -9,7 +9,7 @@ use crate::{
     Property, Refusal, Request, Response,
 };
 
-/// The fields of [`ObjectChange::Put`].
+/// The fields of [`ObjectChange::PutVersion`].
 #[derive(Clone, Debug)]
 pub struct ObjectPut {
     pub folder: FolderId,
@@ -136,31 +136,19 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Done => ())
     }
 
-    /// Sends [`ObjectChange::PutVersion`], or [`ObjectChange::Put`] below its level.
+    /// Sends [`ObjectChange::PutVersion`].
     pub async fn put_object(self, put: ObjectPut) -> CallResult<StoredObject> {
         let ObjectPut { folder, name, object, facts, keep_schedule_tag, by, precondition, mail } =
             put;
-        let change = match self.route.supports(Request::VERSIONS_LEVEL) {
-            true => ObjectChange::PutVersion {
-                folder,
-                name,
-                object,
-                facts,
-                keep_schedule_tag,
-                by,
-                precondition,
-                mail,
-            },
-            false => ObjectChange::Put {
-                folder,
-                name,
-                object,
-                facts,
-                keep_schedule_tag,
-                by,
-                precondition,
-                mail,
-            },
+        let change = ObjectChange::PutVersion {
+            folder,
+            name,
+            object,
+            facts,
+            keep_schedule_tag,
+            by,
+            precondition,
+            mail,
         };
         let request = Request::ChangeObjects { mailbox: self.mailbox, change };
         call!(self, request, Response::Stored { id, modseq, schedule, is_new } => {

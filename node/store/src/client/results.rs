@@ -40,20 +40,6 @@ pub struct FlagsPage {
     pub more: bool,
 }
 
-impl FlagsPage {
-    pub(super) fn from_items(whole: Vec<Item>, more: bool) -> Self {
-        let flags = whole.iter().enumerate().map(|(index, item)| ItemFlags {
-            uid: item.uid,
-            keyword_set: index as u32,
-            modseq: item.modseq,
-            system: item.flags.system,
-        });
-        let items = flags.collect();
-        let keyword_sets = Arc::new(whole.into_iter().map(|item| item.flags.keywords).collect());
-        Self { items, keyword_sets, more }
-    }
-}
-
 /// The content of [`crate::Response::Changes`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemChanges {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::{CallError, MailboxId, Refusal, Request, Response, StoreError, Stores};
+use crate::{CallError, MailboxId, Refusal, Request, Response, Stores};
 
 type EmailResult<T> = Result<WithState<T>, CallError>;
 
@@ -56,13 +56,13 @@ impl Emails {
     }
 
     /// Like [`Self::get`]. The importance is stored with the structure, so it is known only if
-    /// that is requested, and if all nodes support [`EmailRequest::GetWithImportance`].
+    /// that is requested.
     pub async fn get_with_importance(
         &self,
         ids: Vec<EmailId>,
         structure: bool,
     ) -> EmailResult<Vec<EmailWithImportance>> {
-        if structure && self.stores.level() >= EmailWithImportance::LEVEL {
+        if structure {
             let request = EmailRequest::GetWithImportance(ids);
             return expect!(self.read(request), EmailResponse::EmailsWithImportance(all) => all);
         }
@@ -91,8 +91,7 @@ impl Emails {
 
     /// Returns whether [`Self::query_changes`] supports this query.
     pub fn supports_query_changes(&self, query: &EmailQuery) -> bool {
-        self.stores.level() >= EmailQuery::CHANGES_LEVEL
-            && query.mutability() != Mutability::Untracked
+        query.mutability() != Mutability::Untracked
     }
 
     /// Sends [`EmailRequest::QueryChanges`]. An unsupported query is refused with
@@ -177,11 +176,6 @@ impl Emails {
     }
 
     async fn call(&self, request: Request) -> EmailResult<EmailResponse> {
-        if self.stores.level() < Request::EMAILS_LEVEL {
-            return Err(
-                StoreError::Unreachable("not all nodes have been updated yet".into()).into()
-            );
-        }
         let request = if self.hides_private { request.without_private() } else { request };
         match self.stores.request(request).await? {
             Response::Emails(response) => Ok(*response),

@@ -6,7 +6,7 @@ use super::{ApplyContext, OperationError, OperationResult, moves::has_inactive_c
 use crate::{
     Event, MailboxId, Quota, Refusal, Response,
     default_folders::DEFAULT_MAIL_FOLDERS,
-    rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned},
+    rows::{MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned},
 };
 
 /// A sentinel that is stored as the next UIDVALIDITY of a mailbox whose contents were transferred
@@ -102,16 +102,6 @@ impl ApplyContext<'_> {
         )?
         .query_row([id.0.as_bytes()], |row| Ok((row.get(0)?, unsigned(row.get(1)?))))
         .optional()?)
-    }
-
-    pub(super) fn remove_mailbox(&mut self, id: MailboxId) -> OperationResult {
-        let mailbox = self.mailbox(id)?;
-        for folder in FolderRow::all(self.db, &mailbox)? {
-            self.erase_folder(&mailbox, &folder)?;
-        }
-        self.erase_mailbox_metadata(mailbox.row)?;
-        cached(self.db, "DELETE FROM mailboxes WHERE id = ?")?.execute([mailbox.row])?;
-        self.on_mailbox_removed(&mailbox)
     }
 
     /// Completes the deletion of a mailbox: aborts its move, saves its counters and emits an event.

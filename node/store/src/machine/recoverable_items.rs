@@ -45,8 +45,8 @@ pub(super) struct AuditContext {
     by: Actor,
     retention: DeletedItemRetention,
     removed: Vec<RemovedItems>,
-    /// The only folders in which a copy turns a deletion into a move. It is `None` below
-    /// [`Request::RECENT_COPIES_LEVEL`], where a copy in any folder does.
+    /// The only folders in which a copy turns a deletion into a move. Without
+    /// [`Request::AfterCopies`] it is `None`, and a copy in any folder does.
     copy_targets: Option<HashSet<String>>,
 }
 

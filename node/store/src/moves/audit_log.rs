@@ -4,26 +4,20 @@
 use super::{
     ExportRequest, ExportResponse, MoveChunk, context::MoveInterruption, copy::MailboxCopier,
 };
-use crate::{Folder, Request};
+use crate::Folder;
 
 impl MailboxCopier<'_> {
-    fn supports_audit_log(&self) -> bool {
-        self.context.registry.level() >= Request::RECOVERABLE_ITEMS_LEVEL
-    }
-
     /// Resumes after the rows that an earlier driver copied.
     pub(super) async fn resume_audit_log(&mut self) -> Result<(), MoveInterruption> {
-        if self.supports_audit_log() {
-            let (store, mailbox) = self.side(true);
-            let exported = self
-                .context
-                .export(store, ExportRequest::AuditLog { mailbox, after: u64::MAX })
-                .await?;
-            let ExportResponse::AuditLog { last, .. } = exported else {
-                return Err(MoveInterruption::StatusChanged);
-            };
-            self.audit_log_position = last;
-        }
+        let (store, mailbox) = self.side(true);
+        let exported = self
+            .context
+            .export(store, ExportRequest::AuditLog { mailbox, after: u64::MAX })
+            .await?;
+        let ExportResponse::AuditLog { last, .. } = exported else {
+            return Err(MoveInterruption::StatusChanged);
+        };
+        self.audit_log_position = last;
         Ok(())
     }
 
@@ -31,7 +25,7 @@ impl MailboxCopier<'_> {
     /// changing mailbox cannot stall the driver.
     pub(super) async fn copy_audit_log(&mut self) -> Result<(), MoveInterruption> {
         let mut end = None;
-        while self.supports_audit_log() && end.is_none_or(|end| self.audit_log_position < end) {
+        while end.is_none_or(|end| self.audit_log_position < end) {
             let request = ExportRequest::AuditLog {
                 mailbox: self.context.source,
                 after: self.audit_log_position,
@@ -54,7 +48,7 @@ impl MailboxCopier<'_> {
         &mut self,
         folder: &Folder,
     ) -> Result<(), MoveInterruption> {
-        if !self.supports_audit_log() || self.frozen || folder.exists == 0 {
+        if self.frozen || folder.exists == 0 {
             return Ok(());
         }
         let (mailbox, folder) = (self.context.source, folder.id);

@@ -14,8 +14,8 @@ use super::{
     rate_limit::{MoveRateLimit, RateSchedule},
 };
 use crate::{
-    BodyHash, DeliveryId, EditedDraft, FolderId, MailboxId, Message, ModSeq, Refusal, Request,
-    Response, Uid, UidSet,
+    BodyHash, DeliveryId, FolderId, MailboxId, Message, ModSeq, Refusal, Request, Response, Uid,
+    UidSet,
 };
 
 /// The maximum size of the bodies in one chunk. A larger body is sent alone.
@@ -285,8 +285,7 @@ impl<'a> MailboxCopier<'a> {
 
     async fn copy_edited_drafts(&mut self, folder: &crate::Folder) -> Result<(), MoveInterruption> {
         // An edit expunges a version, so a folder that still has all its UIDs has no edited draft.
-        let has_gaps = folder.exists + 1 < folder.uid_next;
-        let mut has_more = has_gaps && self.context.registry.level() >= EditedDraft::LEVEL;
+        let mut has_more = folder.exists + 1 < folder.uid_next;
         let folder = folder.id;
         while has_more {
             let after = self.folder_copy_state(folder).drafts;

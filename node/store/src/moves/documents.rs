@@ -3,7 +3,7 @@
 use super::{
     ExportRequest, ExportResponse, MoveChunk, context::MoveInterruption, copy::MailboxCopier,
 };
-use crate::{DOCUMENTS_LEVEL, ModSeq};
+use crate::ModSeq;
 
 /// The documents that the target has received.
 #[derive(Default)]
@@ -19,9 +19,6 @@ pub(super) struct DocumentCopyState {
 impl MailboxCopier<'_> {
     /// Returns the versions of the documents in the target or the source.
     async fn document_versions(&self, target: bool) -> Result<Vec<ModSeq>, MoveInterruption> {
-        if self.context.registry.level() < DOCUMENTS_LEVEL {
-            return Ok(Vec::new());
-        }
         let (store, mailbox) = self.side(target);
         match self.context.export(store, ExportRequest::DocumentVersions { mailbox }).await? {
             ExportResponse::DocumentVersions(versions) => Ok(versions),

@@ -9,7 +9,7 @@ use super::{
     context::MoveInterruption,
     copy::{MailboxCopier, is_full_chunk},
 };
-use crate::{BodyHash, ChangeCursor, EmailsState, Folder, FolderId, Request};
+use crate::{BodyHash, ChangeCursor, EmailsState, Folder, FolderId};
 
 /// The email data that the target has received.
 #[derive(Default)]
@@ -21,24 +21,15 @@ pub(super) struct EmailCopyState {
 }
 
 impl MailboxCopier<'_> {
-    /// Returns whether the cluster level supports emails. If the level has been raised and this
-    /// node does not know it yet, emails are not copied, and verification detects this because the
-    /// digests differ.
-    fn supports_emails(&self) -> bool {
-        self.context.registry.level() >= Request::EMAILS_LEVEL
-    }
-
     /// Finds out which emails an earlier driver has copied, so that they are skipped. The mailbox
     /// may already be frozen, and copying them again would keep it read-only for longer.
     pub(super) async fn resume_emails(&mut self) -> Result<(), MoveInterruption> {
-        if self.supports_emails() {
-            let (store, mailbox) = self.side(true);
-            let last = self.context.export(store, ExportRequest::LastEmails { mailbox }).await?;
-            let ExportResponse::LastEmails(last) = last else {
-                return Err(MoveInterruption::StatusChanged);
-            };
-            self.emails.folders = last.into_iter().collect();
-        }
+        let (store, mailbox) = self.side(true);
+        let last = self.context.export(store, ExportRequest::LastEmails { mailbox }).await?;
+        let ExportResponse::LastEmails(last) = last else {
+            return Err(MoveInterruption::StatusChanged);
+        };
+        self.emails.folders = last.into_iter().collect();
         Ok(())
     }
 
@@ -67,9 +58,6 @@ impl MailboxCopier<'_> {
 
     /// Reads the email state from the target or the source.
     pub(super) async fn emails_state(&self, target: bool) -> Result<EmailsState, MoveInterruption> {
-        if !self.supports_emails() {
-            return Ok(EmailsState::default());
-        }
         let (store, mailbox) = self.side(target);
         match self.context.export(store, ExportRequest::EmailsState { mailbox }).await? {
             ExportResponse::EmailsState(state) => Ok(state),

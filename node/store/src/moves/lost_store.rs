@@ -126,11 +126,11 @@ impl MoveDriver {
             }
             DepartureState::Detached => {
                 let (items, _) = self.contents(request.from).await?;
-                self.inactive_copy(format!(
+                Ok(SurvivingCopy::Inactive(format!(
                     "store {} still had {items} messages, which are available again; later \
                      messages and changes are missing",
                     request.from.0
-                ))
+                )))
             }
             _ => Ok(SurvivingCopy::Complete),
         }
@@ -205,10 +205,10 @@ impl MoveDriver {
             )));
         }
         let missing = describe_missing(&arrival, &folders);
-        self.inactive_copy(format!(
+        Ok(SurvivingCopy::Inactive(format!(
             "store {} had {items} messages, which are now available; {missing}",
             request.to.0
-        ))
+        )))
     }
 
     /// Handles a mailbox that was re-created in another store. The imported data may be the last
@@ -257,19 +257,6 @@ impl MoveDriver {
         match self.context.export(store, ExportRequest::Mailbox { mailbox }).await? {
             ExportResponse::Mailbox { state, folders } => Ok((state.usage.items, folders)),
             _ => Err(MoveInterruption::StatusChanged),
-        }
-    }
-
-    /// Returns the result for an inactive copy, which can be activated only once all nodes support
-    /// salvaging.
-    fn inactive_copy(&self, text: String) -> Result<SurvivingCopy, MoveInterruption> {
-        match self.context.registry.level() {
-            MoveStep::SALVAGE_LEVEL.. => Ok(SurvivingCopy::Inactive(text)),
-            _ => Err(MoveInterruption::Transient(
-                "the remaining contents of the mailbox become available when all nodes run this \
-                 version"
-                    .into(),
-            )),
         }
     }
 }

@@ -27,9 +27,6 @@ impl MailboxReclaimer<'_> {
         home: GroupId,
         to: GroupId,
     ) -> Result<bool, StoreError> {
-        if self.registry.level() < MoveStep::SALVAGE_LEVEL {
-            return Ok(false);
-        }
         let Some(lost) = self.find_lost_store(mailbox, home, to).await else { return Ok(false) };
         let is_open = self.has_open_move(mailbox, home).await?;
         if is_open && lost == to {

@@ -93,9 +93,6 @@ pub trait MoveRegistry: Send + Sync + 'static {
     /// never responds again.
     fn is_lost(&self, store: GroupId) -> bool;
 
-    /// Returns the cluster level, which all members support.
-    fn level(&self) -> u32;
-
     /// Notifies administrators of an event that affected a mailbox.
     fn notify_admins(&self, mailbox: MailboxId, text: String) -> BoxFuture<()>;
 }

@@ -16,7 +16,7 @@ use posthouse_cluster::{Backoff, Environment, GroupId};
 
 use super::{
     ExportRequest, ExportResponse, MoveDriver, MoveError, MoveId, MoveProgress, MoveRateLimit,
-    MoveRegistry, MoveRequest, MoveStatus, MoveStep, MoveTransport, rate_limit::RateSchedule,
+    MoveRegistry, MoveRequest, MoveStatus, MoveTransport, rate_limit::RateSchedule,
 };
 use crate::{Call, Request, RequestId, Response};
 
@@ -212,9 +212,8 @@ impl MoveRunner {
                 .collect(),
             _ => Vec::new(),
         };
-        if registry.level() >= MoveStep::SALVAGE_LEVEL
-            && let Some(ExportResponse::Arrivals(arrivals)) =
-                self.export(store, ExportRequest::Arrivals).await
+        if let Some(ExportResponse::Arrivals(arrivals)) =
+            self.export(store, ExportRequest::Arrivals).await
         {
             let request = |(id, mailbox, from)| MoveRequest { id, mailbox, from, to: store };
             let is_orphaned = |request: &MoveRequest| {

@@ -5,7 +5,7 @@ use posthouse_cluster::GroupId;
 
 use crate::{
     Request, Response, StoreError, Stores,
-    archive::{ARCHIVE_LEVEL, ArchiveQuery, ArchiveResponse, Volume},
+    archive::{ArchiveQuery, ArchiveResponse, Volume},
 };
 
 impl Stores {
@@ -20,9 +20,6 @@ impl Stores {
     /// Like [`Stores::volumes`], but lists both copies of a volume that is being moved to another
     /// store, the more complete copy first.
     pub async fn volume_copies(&self) -> Result<Vec<Volume>, StoreError> {
-        if self.level() < ARCHIVE_LEVEL {
-            return Ok(Vec::new());
-        }
         let list_volumes = async |store: GroupId| match self
             .request_in(store, Request::Archive(ArchiveQuery::Volumes))
             .await?

@@ -40,14 +40,11 @@ impl Stores {
     /// Adds the actor and the retention settings to a request that needs them, so that no caller
     /// can omit them.
     pub(super) fn wrap_audited(&self, request: Request) -> Request {
-        let request = match self.is_audited && self.level() >= Request::RECENT_COPIES_LEVEL {
-            true => self.inner.recent_copies.track(request, self.inner.env.clock.monotonic()),
-            false => request,
-        };
-        if !self.is_audited
-            || !request.is_audited()
-            || self.level() < Request::RECOVERABLE_ITEMS_LEVEL
-        {
+        if !self.is_audited {
+            return request;
+        }
+        let request = self.inner.recent_copies.track(request, self.inner.env.clock.monotonic());
+        if !request.is_audited() {
             return request;
         }
         let retention =
@@ -72,9 +69,6 @@ impl Stores {
         &self,
         request: Request,
     ) -> Result<RecoverableResponse, RecoverableItemsError> {
-        if self.level() < Request::RECOVERABLE_ITEMS_LEVEL {
-            return Err(RecoverableItemsError::LevelTooLow);
-        }
         match self.request(request).await? {
             Response::Recoverable(response) => Ok(response),
             Response::Refused(refusal) => Err(refusal.into()),
@@ -183,7 +177,7 @@ impl Stores {
 
     async fn maintain_store(&self, store: &Store, now: Timestamp) -> Result<(), StoreError> {
         let mut after = 0;
-        while self.level() >= Request::RECOVERABLE_ITEMS_LEVEL && store.has_lease() {
+        while store.has_lease() {
             let all = store.maintenance_needs((after, MAILBOX_BATCH_SIZE), now).await?;
             let Some((last, ..)) = all.last() else { break };
             after = *last;
@@ -204,9 +198,7 @@ impl Stores {
     ) -> Result<(), StoreError> {
         // Use the current time, because items may have arrived since `now`.
         let at = now.max(self.inner.locator.earliest_stamp().unwrap_or(self.inner.env.clock.now()));
-        if needs.latest_stamp > Some(at.after(FUTURE_STAMP_TOLERANCE))
-            && self.level() >= RecoverableChange::FUTURE_STAMPS_LEVEL
-        {
+        if needs.latest_stamp > Some(at.after(FUTURE_STAMP_TOLERANCE)) {
             let change = RecoverableChange::ResetFutureStamps;
             self.maintenance_call(store, Request::ChangeRecoverable { mailbox, change }, at)
                 .await?;

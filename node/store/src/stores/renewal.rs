@@ -14,9 +14,6 @@ impl Stores {
     /// Makes all clients of a store synchronise from the beginning. After an error, repeat the call
     /// with the same `id`, which spares the mailboxes that were already renewed.
     pub async fn renew_sync_states(&self, store: GroupId, id: RequestId) -> Result<(), StoreError> {
-        if self.level() < Request::RENEWAL_LEVEL {
-            return Err(StoreError::Unreachable("not all nodes have been updated".into()));
-        }
         let mut outcome = self.renew(store, id, RenewalScope::Store).await?;
         for mailbox in self.mailboxes_to_renew(store).await? {
             let id = RequestId(id.0 ^ mailbox.0.as_u128());

@@ -6,10 +6,7 @@ use futures_util::future::{BoxFuture, Either, select};
 use posthouse_cluster::{Backoff, GroupId, NodeId, network::LinkError};
 
 use super::Stores;
-use crate::{
-    ARCHIVE_LEVEL, Call, Request, Response, Store, StoreError, peer::StoreResponse,
-    store::AttemptError,
-};
+use crate::{Call, Request, Response, Store, StoreError, peer::StoreResponse, store::AttemptError};
 
 /// The delays between rounds over all replicas. The last one repeats. A leadership transfer
 /// completes within the first few, and a local replica ends the delay early when it learns of a new
@@ -67,8 +64,8 @@ impl Stores {
     ) -> BoxFuture<'_, Result<Response, StoreError>> {
         Box::pin(async move {
             let captures = self.origin.captures(&call, &*self.inner.locator);
-            let mut call = self.adapt_to_level(call);
-            if !captures.is_empty() && self.level() >= ARCHIVE_LEVEL {
+            let mut call = Call { request: self.wrap_audited(call.request), ..call };
+            if !captures.is_empty() {
                 call.request = Request::Archived { request: Box::new(call.request), captures };
             }
             let mut routing = RoutingState::new(store);

@@ -7,7 +7,7 @@ use posthouse_cluster::GroupId;
 
 use crate::{
     MailboxId, Request, Response, StoreError, Stores,
-    submissions::{HeldSubmission, ScheduledListing, Submission, SubmissionQuery, Submissions},
+    submissions::{HeldSubmission, ScheduledListing, SubmissionQuery, Submissions},
 };
 
 /// The timeout for stores other than the mailbox's current one.
@@ -18,9 +18,6 @@ const LISTING_TIMEOUT: Duration = Duration::from_secs(3);
 impl Stores {
     /// Returns the held submissions of all stores that respond.
     pub async fn scheduled_messages(&self) -> ScheduledListing {
-        if self.level() < Submission::BACKUP_LEVEL {
-            return ScheduledListing::default();
-        }
         let mut listing = ScheduledListing { messages: Vec::new(), is_complete: true };
         for store in self.all() {
             match self.scheduled_in(store).await {

@@ -32,7 +32,7 @@ impl Request {
             | Self::EditedDrafts { .. }
             | Self::ReplaceDraft { .. }
             | Self::SetFlags { .. }
-            | Self::Copy { .. }
+            | Self::CopyWithin { .. }
             | Self::Move { .. }
             | Self::Remove { .. }
             | Self::Expunge { .. }
@@ -51,10 +51,8 @@ impl Stores {
         call: Call,
     ) -> BoxFuture<'_, Result<Response, StoreError>> {
         Box::pin(async move {
-            let is_supported = self.level() >= Request::WITHOUT_PRIVATE_LEVEL;
             let Call { id, at, request } = call;
             let unwrapped = match request {
-                Request::WithoutPrivate { request, .. } if !is_supported => Ok(*request),
                 Request::WithoutPrivate { request, .. } if request.is_write() => {
                     self.narrow_to_visible(*request).await
                 }
@@ -82,7 +80,7 @@ impl Stores {
     async fn narrow_to_visible(&self, mut write: Request) -> CallResult<Request> {
         match &mut write {
             Request::SetFlags { mailbox, folder, uids, .. }
-            | Request::Copy { mailbox, folder, uids, .. }
+            | Request::CopyWithin { mailbox, folder, uids, .. }
             | Request::Move { mailbox, folder, uids, .. }
             | Request::Remove { mailbox, folder, uids }
             | Request::Expunge { mailbox, folder, uids: Some(uids) } => {

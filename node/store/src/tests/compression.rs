@@ -1,59 +1,13 @@
 //! Tests compression and garbage collection in a running store.
 
-use std::{
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    },
-    time::Duration,
-};
+use std::{path::Path, time::Duration};
 
 use base64::Engine as _;
-use posthouse_cluster::{Node, NodeId, NodeOptions, network::NoNetwork};
+use posthouse_cluster::{Node, NodeId, NodeOptions};
 use rand::{RngCore, SeedableRng, rngs::StdRng};
 
 use super::*;
-use crate::{BodyHash, Store, StoreLocator, StoreOptions, Stores, bodylog::Effort};
-
-/// A directory with one store and a cluster level that the test sets.
-pub(crate) struct FixedLevel(AtomicU32);
-
-impl FixedLevel {
-    pub(crate) fn new(level: u32) -> Arc<Self> {
-        Arc::new(Self(level.into()))
-    }
-
-    pub(crate) fn set(&self, level: u32) {
-        self.0.store(level, Ordering::Relaxed);
-    }
-
-    pub(crate) fn locator(self: &Arc<Self>) -> Arc<dyn StoreLocator> {
-        self.clone()
-    }
-}
-
-impl StoreLocator for FixedLevel {
-    fn store_of(&self, _: MailboxId) -> GroupId {
-        GroupId(1)
-    }
-
-    fn replicas(&self, _: GroupId) -> Vec<NodeId> {
-        Vec::new()
-    }
-
-    fn stores(&self) -> Vec<GroupId> {
-        vec![GroupId(1)]
-    }
-
-    fn level(&self) -> u32 {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    fn deleted_item_retention(&self, _: MailboxId) -> crate::DeletedItemRetention {
-        crate::DeletedItemRetention { days: 0, on_hold: false }
-    }
-}
+use crate::{BodyHash, Store, StoreOptions, Stores, bodylog::Effort};
 
 const HEADER: &str = "Subject: figures\r\nContent-Transfer-Encoding: base64\r\n\r\n";
 
@@ -65,15 +19,15 @@ pub(super) fn message(seed: u64, size: usize) -> Vec<u8> {
     (HEADER.to_owned() + &file.chunks(57).map(line).collect::<String>()).into_bytes()
 }
 
-pub(super) async fn open(folder: &Path, level: &Arc<FixedLevel>) -> (Node, Store, Stores) {
+pub(super) async fn open(folder: &Path) -> (Node, Store, Stores) {
     let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
     let (group, folder) = (GroupId(1), folder.join("store"));
     let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
     let store = Store::open(&node, options).await.unwrap();
-    let stores = Stores::new(Environment::real(), Arc::new(NoNetwork), level.locator());
-    stores.add(store.clone());
-    stores.request(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
+    let retention = crate::DeletedItemRetention { days: 0, on_hold: false };
+    let stores = Stores::single_with_retention(store.clone(), retention);
+    stores.request(Request::BeginMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
     (node, store, stores)
 }
 
@@ -96,20 +50,16 @@ fn stored_bytes(folder: &Path) -> (usize, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_are_compressed_from_level_29_and_come_back_unchanged() {
-    let (dir, level) = (tempfile::tempdir().unwrap(), FixedLevel::new(28));
-    let (_node, store, stores) = open(dir.path(), &level).await;
-    let plain = [message(1, 6000), message(2, 200_000)];
-    append(&stores, &plain).await;
-    let before = stored_bytes(dir.path());
-    assert!(before.0 > plain[1].len() && before.1 == plain[0].len(), "{before:?}");
-    level.set(29);
+async fn messages_are_compressed_and_come_back_unchanged() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, store, stores) = open(dir.path()).await;
     let compressed = [message(3, 6000), message(4, 200_000)];
     append(&stores, &compressed).await;
-    let after = stored_bytes(dir.path());
-    assert!(after.0 < before.0 * 18 / 10 && after.1 < before.1 * 18 / 10, "{before:?} {after:?}");
+    let (logged, inline) = stored_bytes(dir.path());
+    assert!(inline < compressed[0].len() * 8 / 10, "{inline}");
+    assert!(logged < compressed[1].len() * 8 / 10, "{logged}");
 
-    for message in plain.iter().chain(&compressed) {
+    for message in &compressed {
         let (mailbox, body) = (ADA, BodyHash(*blake3::hash(message).as_bytes()));
         let found = stores.request(Request::Body { mailbox, body }).await.unwrap();
         assert_eq!(found, Response::Body(message.clone().into()));
@@ -122,20 +72,20 @@ async fn messages_are_compressed_from_level_29_and_come_back_unchanged() {
     let (unknown, medium) = (b"unknown".to_vec(), [message(5, 100_000)]);
     append(&stores, &medium).await;
     let ([small, large], [medium]) = (&compressed, &medium);
-    let all = [&plain[0], &unknown, &plain[1], large, small, medium, medium, small];
+    let all = [small, &unknown, large, small, medium, medium, small];
     let bodies = all.map(|message| BodyHash(*blake3::hash(message).as_bytes())).to_vec();
     let found = stores.request(Request::Bodies { mailbox: ADA, bodies }).await.unwrap();
-    // Two messages are too large, whatever their stored size, and the last exceeds the total.
-    let is_returned = [true, false, false, false, true, true, true, false];
+    // One message is too large, whatever its stored size, and the last exceeds the total.
+    let is_returned = [true, false, false, true, true, true, false];
     let expected = all.iter().zip(is_returned).map(|(one, is)| is.then(|| one.to_vec().into()));
     assert_eq!(found, Response::Bodies(expected.collect()));
-    assert_eq!(store.scrub(None).await.unwrap().intact, 5);
+    assert_eq!(store.scrub(None).await.unwrap().intact, 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn space_of_erased_messages_returns_to_the_file_system() {
-    let (dir, level) = (tempfile::tempdir().unwrap(), FixedLevel::new(29));
-    let (_node, store, stores) = open(dir.path(), &level).await;
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, store, stores) = open(dir.path()).await;
     let sizes = [50_000, 50_000].into_iter().chain([10_000; 100]);
     let messages: Vec<_> = (0..).zip(sizes).map(|(seed, size)| message(seed, size)).collect();
     // One command would not hold all the small messages.

@@ -2,10 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::Path};
 
-use super::{
-    FixedLevel,
-    compression::{append, message, open},
-};
+use super::compression::{append, message, open};
 use crate::store::Scrub;
 
 /// Changes a byte in the first body of the log.
@@ -22,7 +19,7 @@ async fn interrupted_scrub_verifies_each_body_once_and_keeps_its_findings() {
     for (logged, inline) in [(1, 0), (3, 0), (3, 1), (3, 2)] {
         for is_found_early in [false, true] {
             let dir = tempfile::tempdir().unwrap();
-            let (_node, store, stores) = open(dir.path(), &FixedLevel::new(29)).await;
+            let (_node, store, stores) = open(dir.path()).await;
             let sizes = [50_000, 50_000, 50_000, 1_000, 1_000];
             let messages = Vec::from_iter((0..).zip(sizes).map(|(seed, size)| message(seed, size)));
             append(&stores, &messages).await;
@@ -57,7 +54,7 @@ async fn interrupted_scrub_verifies_each_body_once_and_keeps_its_findings() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unreadable_progress_restarts_the_scrub() {
     let dir = tempfile::tempdir().unwrap();
-    let (_node, store, stores) = open(dir.path(), &FixedLevel::new(29)).await;
+    let (_node, store, stores) = open(dir.path()).await;
     append(&stores, &[message(1, 50_000), message(2, 1_000)]).await;
     fs::write(dir.path().join("store/scrub.json"), "{\"cursor\":{\"Inl").unwrap();
     assert_eq!(store.scrub(None).await.unwrap().intact, 2);
@@ -66,7 +63,7 @@ async fn unreadable_progress_restarts_the_scrub() {
 #[tokio::test(flavor = "multi_thread")]
 async fn progress_that_cannot_be_saved_does_not_shorten_later_passes() {
     let dir = tempfile::tempdir().unwrap();
-    let (_node, store, stores) = open(dir.path(), &FixedLevel::new(29)).await;
+    let (_node, store, stores) = open(dir.path()).await;
     append(&stores, &[message(1, 50_000), message(2, 50_000)]).await;
     assert!(Scrub::resume(&store, None).await.unwrap().verify_logged(1).await.unwrap());
     fs::create_dir(dir.path().join("store/scrub.new")).unwrap();

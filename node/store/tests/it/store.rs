@@ -14,7 +14,7 @@ use crate::common::{Action, Op, disk, folder, mailbox, open};
 
 async fn create_mailboxes(store: &Store) {
     for writer in 0..common::WRITERS {
-        let request = Request::CreateMailbox { mailbox: mailbox(writer), quota: Quota::default() };
+        let request = Request::BeginMailbox { mailbox: mailbox(writer), quota: Quota::default() };
         assert_eq!(store.request(request).await.unwrap(), Response::Done);
     }
 }

@@ -140,7 +140,7 @@ async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), BoxEr
     {
         directory.change(Actor::System("benchmark".into()), change).await?;
     }
-    stores.request(Request::CreateMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
+    stores.request(Request::BeginMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
     Ok((node, stores))
 }
 

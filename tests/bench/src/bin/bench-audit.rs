@@ -79,7 +79,7 @@ async fn folder_id(store: &Store, mailbox: MailboxId, name: &str) -> Result<Fold
 
 /// Creates a mailbox whose INBOX holds `count` messages that no other mailbox shares.
 async fn fill(store: &Store, mailbox: MailboxId, count: usize) -> Result<(), BoxError> {
-    send(store, Request::CreateMailbox { mailbox, quota: Quota::default() }).await?;
+    send(store, Request::BeginMailbox { mailbox, quota: Quota::default() }).await?;
     let message = |number: usize| {
         let text = format!(
             "From: Bob <bob@example.test>\r\nSubject: {number}\r\nMessage-ID: <{number}@{}>\r\n\r\n",

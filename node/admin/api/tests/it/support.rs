@@ -233,7 +233,7 @@ impl TestNode {
             created: now,
             changed: now,
         };
-        let request = posthouse_store::Request::CreateMailbox {
+        let request = posthouse_store::Request::BeginMailbox {
             mailbox: MailboxId(id.0),
             quota: Quota::default(),
         };

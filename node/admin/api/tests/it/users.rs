@@ -63,7 +63,7 @@ async fn users_are_listed_and_sorted_with_their_usage() {
 async fn unknown_usage_is_absent() {
     let (node, mut admin) = started().await;
     let anna = add_user(&mut admin, json!({"name": "anna"})).await;
-    let request = Request::RemoveMailbox { mailbox: MailboxId(anna.0) };
+    let request = Request::DiscardMailbox { mailbox: MailboxId(anna.0) };
     node.context.stores.request(request).await.unwrap();
 
     let page = admin.get("/api/v1/users?sort=used_bytes").await.json();

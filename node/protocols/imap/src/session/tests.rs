@@ -98,7 +98,29 @@ impl FakeFolder {
                 let vanished = expunged.map(|(uid, _)| *uid).collect::<RangeSet>().into();
                 Response::Changes { changed, vanished, modseq: self.modseq }
             }
-            Request::Items { uids, .. } | Request::FetchFlags { uids, .. } => {
+            Request::FetchFlags { uids, .. } => {
+                let found = RangeSet::from(uids)
+                    .iter()
+                    .filter_map(|uid| self.item(uid))
+                    .collect::<Vec<_>>();
+                let items = found.iter().zip(0..).map(|(item, keyword_set)| {
+                    let Item { uid, modseq, .. } = *item;
+                    posthouse_store::ItemFlags {
+                        uid,
+                        keyword_set,
+                        modseq,
+                        system: item.flags.system,
+                    }
+                });
+                let keyword_sets =
+                    Vec::from_iter(found.iter().map(|item| item.flags.keywords.clone()));
+                Response::Flags {
+                    items: items.collect(),
+                    keyword_sets: keyword_sets.into(),
+                    more: false,
+                }
+            }
+            Request::Items { uids, .. } => {
                 let uids = RangeSet::from(uids);
                 let items = uids.iter().filter_map(|uid| self.item(uid)).collect();
                 Response::Items { items, more: false }

@@ -17,7 +17,7 @@ async fn create_disabled_account(server: &TestServer, name: &str, reason: &str) 
     let (name, state) = (name.to_owned(), AccountState::Disabled(reason.into()));
     let account = Account { id, name, state, kind, ..Account::clone(&ada) };
     server.change(Change::PutAccount(Box::new(account))).await;
-    let request = Request::CreateMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
+    let request = Request::BeginMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
     server.stores.request(request).await.unwrap();
     id
 }
@@ -169,7 +169,7 @@ async fn cross_mailbox_move_is_complete_and_failed_copy_rolls_back() {
     server.fill(server.ada, "Team", 1_200).await;
     run_script(&mut ada, &[("SETACL Team bob lrswite", " OK")]).await;
     let limit =
-        |items| Request::CreateMailbox { mailbox: server.bob, quota: Quota { bytes: None, items } };
+        |items| Request::BeginMailbox { mailbox: server.bob, quota: Quota { bytes: None, items } };
     server.stores.request(limit(Some(1_100))).await.unwrap();
     run_script(
         &mut bob,

@@ -1,7 +1,7 @@
 //! Tests of own and shared folders (RFC 8621 §2, RFC 9670).
 
 use posthouse_directory::{AccountKind, AccountState, Delegate, Share, ShareAccess, User};
-use posthouse_store::{FolderUse, MailboxId, Request};
+use posthouse_store::{FolderChange, FolderUse, MailboxId, Request};
 use serde_json::{Value, json};
 
 use crate::{
@@ -260,7 +260,10 @@ async fn shared_mailbox_keeps_activity_log_and_public_folders_have_no_inbox() {
     let (mailbox, name) = (MailboxId(owners[1].0), "Public/News".to_owned());
     server
         .stores
-        .request(Request::CreateFolder { mailbox, name, purpose: FolderUse::None })
+        .request(Request::ChangeFolder {
+            mailbox,
+            change: FolderChange::Create { name, purpose: FolderUse::None },
+        })
         .await
         .unwrap();
     call_shared(1, "Mailbox/set", json!({ "create": { "a": { "name": "Offers" } } })).await;

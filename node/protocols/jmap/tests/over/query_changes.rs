@@ -1,6 +1,6 @@
 //! Tests of `/queryChanges` (RFC 8620 §5.6). The store has the model test for emails.
 
-use posthouse_store::{FolderUse, MailboxId, Request};
+use posthouse_store::{FolderChange, FolderUse, MailboxId, Request};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde_json::{Value, json};
 
@@ -73,10 +73,16 @@ fn random_folder_change(mailbox: MailboxId, random: &mut StdRng) -> Request {
     let mut pick = || NAMES[random.random_range(0..NAMES.len())].to_owned();
     let (name, to) = (pick(), pick());
     match random.random_range(0..7) {
-        0 => Request::CreateFolder { mailbox, name, purpose: FolderUse::Archive },
-        1 => Request::CreateFolder { mailbox, name, purpose: FolderUse::None },
-        2 | 3 => Request::RenameFolder { mailbox, from: name, to },
-        4 | 5 => Request::RemoveFolder { mailbox, name },
+        0 => Request::ChangeFolder {
+            mailbox,
+            change: FolderChange::Create { name, purpose: FolderUse::Archive },
+        },
+        1 => Request::ChangeFolder {
+            mailbox,
+            change: FolderChange::Create { name, purpose: FolderUse::None },
+        },
+        2 | 3 => Request::ChangeFolder { mailbox, change: FolderChange::Rename { from: name, to } },
+        4 | 5 => Request::ChangeFolder { mailbox, change: FolderChange::Discard { name } },
         _ => Request::Subscribe { mailbox, name, subscribed: random.random() },
     }
 }

@@ -170,7 +170,7 @@ async fn deferred_local_copy_is_not_forwarded_twice() {
     hop.wait(1).await;
     let mailbox = site.mailbox("full");
     site.stores
-        .request(Request::CreateMailbox { mailbox, quota: support::UNLIMITED })
+        .request(Request::BeginMailbox { mailbox, quota: support::UNLIMITED })
         .await
         .unwrap();
     site.advance_clock(Duration::from_secs(120));

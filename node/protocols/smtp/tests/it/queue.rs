@@ -281,7 +281,7 @@ async fn full_mailbox_is_retried_until_quota_allows() {
     client.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
     site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
     let mailbox = site.mailbox("full");
-    let request = posthouse_store::Request::CreateMailbox { mailbox, quota: support::UNLIMITED };
+    let request = posthouse_store::Request::BeginMailbox { mailbox, quota: support::UNLIMITED };
     site.stores.request(request).await.unwrap();
     site.advance_clock(Duration::from_secs(120));
     site.wait_for_spool(<[_]>::is_empty).await;

@@ -151,7 +151,7 @@ async fn mail_for_unreachable_store_is_delivered_once_after_recovery() {
     assert!(error.contains("store 2 is unreachable"), "{error}");
     assert_eq!(fixture.site.inbox("anna").await.len(), 2);
     fixture.wires.heal();
-    let request = posthouse_store::Request::CreateMailbox {
+    let request = posthouse_store::Request::BeginMailbox {
         mailbox: fixture.site.mailbox("full"),
         quota: support::UNLIMITED,
     };

@@ -2,8 +2,8 @@
 
 use posthouse_store::{
     Direction::{In, Out},
-    DsnMessage, FlagChange, Flags, Message, ObjectChange, ObjectKind, ObjectMetadata, Precondition,
-    RecipientTarget, Refusal, SubmissionChange, SubmissionOptions, UidSet,
+    DsnMessage, FlagChange, Flags, FolderChange, Message, ObjectChange, ObjectKind, ObjectMetadata,
+    Precondition, RecipientTarget, Refusal, SubmissionChange, SubmissionOptions, UidSet,
 };
 
 use super::*;
@@ -71,7 +71,7 @@ async fn retried_forwarded_and_rejected_deliveries_add_no_entries() {
     let forwarded = fixture.delivery("pal@far.test", CHEN, &text("once"));
     fixture.stores.without_archiving().request(forwarded).await.unwrap();
     let (mailbox, quota) = (MailboxId(BOB.0), Quota { bytes: Some(1), items: None });
-    fixture.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+    fixture.stores.request(Request::BeginMailbox { mailbox, quota }).await.unwrap();
     let full = stores.request(fixture.delivery("pal@far.test", BOB, &text("refused"))).await;
     assert!(matches!(full, Ok(Response::Refused(Refusal::OverQuota(_)))));
 
@@ -225,7 +225,7 @@ async fn a_message_is_stored_once_and_outlives_its_mailbox() {
         panic!()
     };
     assert_eq!(usage.bytes as usize, small.len() + large.len());
-    fixture.stores.request(Request::RemoveMailbox { mailbox }).await.unwrap();
+    fixture.stores.request(Request::DiscardMailbox { mailbox }).await.unwrap();
     while fixture.stores.request_in(GroupId(1), Request::Sweep).await.unwrap()
         == Response::More(true)
     {}
@@ -236,9 +236,9 @@ async fn a_message_is_stored_once_and_outlives_its_mailbox() {
     for request in [
         Request::Remove { mailbox, folder, uids: uids.clone() },
         Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None },
-        Request::RemoveFolder { mailbox, name: "Records".into() },
+        Request::ChangeFolder { mailbox, change: FolderChange::Discard { name: "Records".into() } },
         Request::TransferMailbox { mailbox, to: MailboxId(BOB.0), under: "Taken".into() },
-        Request::RemoveMailbox { mailbox },
+        Request::DiscardMailbox { mailbox },
     ] {
         let response = fixture.stores.request_in(volume.store, request).await.unwrap();
         assert_eq!(response, Response::Refused(Refusal::NoSuchMailbox(mailbox)));

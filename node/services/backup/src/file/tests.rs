@@ -4,8 +4,9 @@ use bytes::Bytes;
 use posthouse_cluster::Node;
 use posthouse_directory::{AccountId, AccountKind, Change, ResourceInfo};
 use posthouse_store::{
-    Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder, ObjectKind,
-    ObjectMetadata, ObjectSelector, Precondition, Property, Quota, Request, Response, UidSet,
+    Flags, FolderChange, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder,
+    ObjectKind, ObjectMetadata, ObjectSelector, Precondition, Property, Quota, Request, Response,
+    UidSet,
 };
 use tokio::sync::mpsc;
 
@@ -69,7 +70,10 @@ async fn restore_recovers_all_mail_with_new_uidvalidity() {
         .unwrap();
     store_request(
         &parts,
-        Request::CreateFolder { mailbox: anna, name: "Work/2026".into(), purpose: FolderUse::None },
+        Request::ChangeFolder {
+            mailbox: anna,
+            change: FolderChange::Create { name: "Work/2026".into(), purpose: FolderUse::None },
+        },
     )
     .await;
     for (text, size) in [("one", 10), ("large", 100_000), ("one", 10)] {
@@ -209,7 +213,10 @@ async fn mailbox_snapshot_is_consistent_under_concurrent_moves() {
     let [_, anna] = create_domain(&parts).await;
     store_request(
         &parts,
-        Request::CreateFolder { mailbox: anna, name: "Done".into(), purpose: FolderUse::None },
+        Request::ChangeFolder {
+            mailbox: anna,
+            change: FolderChange::Create { name: "Done".into(), purpose: FolderUse::None },
+        },
     )
     .await;
     for _ in 0..40 {

@@ -12,8 +12,8 @@ mod settings;
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_store::{
-    BodyHash, DeletedItemRetention, FlagChange, Flags, FolderId, FolderUse, MailboxId, Message,
-    NewItem, RecoverableFilter, Request, Response, UidSet,
+    BodyHash, DeletedItemRetention, FlagChange, Flags, FolderChange, FolderId, FolderUse,
+    MailboxId, Message, NewItem, RecoverableFilter, Request, Response, UidSet,
 };
 
 use super::*;
@@ -67,7 +67,11 @@ impl RestoreFixture {
 
     async fn add(&self, mailbox: MailboxId, folder: &str, subjects: &[&str]) {
         let (name, purpose) = (folder.to_owned(), FolderUse::None);
-        self.request(Request::CreateFolder { mailbox, name, purpose }).await;
+        self.request(Request::ChangeFolder {
+            mailbox,
+            change: FolderChange::Create { name, purpose },
+        })
+        .await;
         let messages = subjects.iter().map(|subject| new_item(subject)).collect();
         let added =
             self.request(Request::Append { mailbox, folder: folder.into(), messages }).await;

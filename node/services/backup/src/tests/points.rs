@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use posthouse_directory::{AccountId, RetainedMailbox};
 use posthouse_store::{
-    DeletedItemRetention, FlagChange, FolderScope, FolderUse, Message, ObjectChange, ObjectKind,
-    ObjectMetadata, Precondition, Stores,
+    DeletedItemRetention, FlagChange, FolderChange, FolderScope, FolderUse, Message, ObjectChange,
+    ObjectKind, ObjectMetadata, Precondition, Stores,
 };
 
 use super::*;
@@ -107,7 +107,10 @@ async fn full_restore_includes_recoverable_items_audit_log_and_retained_mailboxe
         (&fixture.parts, fixture.user("anna").await, fixture.user("ben").await);
     store_request(
         parts,
-        Request::CreateFolder { mailbox: anna, name: "Old".into(), purpose: FolderUse::None },
+        Request::ChangeFolder {
+            mailbox: anna,
+            change: FolderChange::Create { name: "Old".into(), purpose: FolderUse::None },
+        },
     )
     .await;
     fixture.append(anna, "Old", "in a folder that goes", 10).await;
@@ -123,7 +126,14 @@ async fn full_restore_includes_recoverable_items_audit_log_and_retained_mailboxe
         parts.stores.emails(anna, FolderScope::All).get_by_uid(inbox, vec![3]).await.unwrap().value;
     put_event(parts, anna, "a", "Dinner\\, late").await;
     remove(parts, anna, 2, 2).await;
-    store_request(parts, Request::RemoveFolder { mailbox: anna, name: "Old".into() }).await;
+    store_request(
+        parts,
+        Request::ChangeFolder {
+            mailbox: anna,
+            change: FolderChange::Discard { name: "Old".into() },
+        },
+    )
+    .await;
     let kept = RetainedMailbox { name: "ben".into(), ..RetainedMailbox::default() };
     parts.directory.change(actor(), kept.remove_user(AccountId(ben.0))).await.unwrap();
     let (second, then, rows) =

@@ -125,10 +125,6 @@ impl MoveRegistry for DirectoryMoveLedger {
         self.0.is_lost(StoreId(store.0))
     }
 
-    fn level(&self) -> u32 {
-        self.0.level()
-    }
-
     fn notify_admins(&self, mailbox: MailboxId, text: String) -> BoxFuture<()> {
         let account = self.0.account(AccountId(mailbox.0));
         let name = account.map_or_else(|| mailbox.0.to_string(), |account| account.name.clone());

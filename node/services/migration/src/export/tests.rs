@@ -4,8 +4,8 @@ use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timesta
 use posthouse_import::{FetchResult, FolderRole, ImportSource, files::FileSource};
 use posthouse_remote_storage::StorageLocation;
 use posthouse_store::{
-    DeletedItemRetention, Flags, FolderUse, Message, NewItem, ObjectChange, Precondition, Quota,
-    Request, Response, Store, StoreOptions, UidSet,
+    DeletedItemRetention, Flags, FolderChange, FolderUse, Message, NewItem, ObjectChange,
+    Precondition, Quota, Request, Response, Store, StoreOptions, UidSet,
 };
 
 use super::*;
@@ -33,7 +33,7 @@ async fn populated_store(folder: &Path) -> (Node, Stores, MailByFolder) {
         let response = stores.request(request).await.unwrap();
         assert!(!matches!(response, Response::Refused(_)), "{response:?}");
     };
-    send(Request::CreateMailbox { mailbox: ANNA, quota: Quota::default() }).await;
+    send(Request::BeginMailbox { mailbox: ANNA, quota: Quota::default() }).await;
     let mut mail = MailByFolder::new();
     for (name, count) in [
         ("INBOX", 40),
@@ -44,10 +44,9 @@ async fn populated_store(folder: &Path) -> (Node, Stores, MailByFolder) {
         ("Mail", 1),
     ] {
         if name != "INBOX" {
-            send(Request::CreateFolder {
+            send(Request::ChangeFolder {
                 mailbox: ANNA,
-                name: name.into(),
-                purpose: FolderUse::None,
+                change: FolderChange::Create { name: name.into(), purpose: FolderUse::None },
             })
             .await;
         }

@@ -1,7 +1,9 @@
 use std::task::Poll;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{Call, FlagChange, Message, NewItem, RecoverableFilter, RequestId};
+use posthouse_store::{
+    Call, FlagChange, FolderChange, Message, NewItem, RecoverableFilter, RequestId,
+};
 
 use super::*;
 use crate::{
@@ -213,13 +215,16 @@ async fn folders_are_mapped_and_adjusted_names_are_reported() {
     let subscribed = |name: &str| folders.iter().find(|it| it.name == name).unwrap().subscribed;
     assert!(subscribed("Werbung") && !subscribed("Hidden"));
 
-    site.request(|mailbox| Request::RenameFolder {
+    site.request(|mailbox| Request::ChangeFolder {
         mailbox,
-        from: "Werbung".into(),
-        to: "Ads".into(),
+        change: FolderChange::Rename { from: "Werbung".into(), to: "Ads".into() },
     })
     .await;
-    site.request(|mailbox| Request::RemoveFolder { mailbox, name: "Hidden".into() }).await;
+    site.request(|mailbox| Request::ChangeFolder {
+        mailbox,
+        change: FolderChange::Discard { name: "Hidden".into() },
+    })
+    .await;
     source.add("Werbung", ["n"]);
     site.copy(&source).await;
     assert_eq!(site.mail().await[..3], ["Ads: m", "Ads: n", "Junk: m"]);

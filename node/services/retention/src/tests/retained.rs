@@ -114,7 +114,7 @@ async fn only_orphaned_mailboxes_are_found_and_only_once() {
     for user in [&anna, &empty, &erased] {
         fixture.change(Change::RemoveAccount(user.id)).await;
     }
-    fixture.request(Request::RemoveMailbox { mailbox: MailboxId(erased.id.0) }).await;
+    fixture.request(Request::DiscardMailbox { mailbox: MailboxId(erased.id.0) }).await;
 
     for expected in [1, 0] {
         assert_eq!(

@@ -46,7 +46,7 @@ async fn store_indexes_in_background_matches_scan_and_deletes_index() {
     reference.append(ADA, "INBOX", &messages.iter().map(String::as_str).collect::<Vec<_>>());
     for mailbox in [ADA, BOB] {
         let messages = messages.iter().map(|text| new_item(text.as_bytes(), 0, &[])).collect();
-        store.request(Request::CreateMailbox { mailbox, quota: Default::default() }).await.unwrap();
+        store.request(Request::BeginMailbox { mailbox, quota: Default::default() }).await.unwrap();
         store.request(Request::Append { mailbox, folder: "INBOX".into(), messages }).await.unwrap();
     }
     let inbox = reference.folder(ADA, "INBOX").id;
@@ -101,7 +101,10 @@ async fn store_indexes_in_background_matches_scan_and_deletes_index() {
         },
         Request::Remove { mailbox, folder, uids: uid_set(&[2]) },
         Request::Move { mailbox, folder, uids: uid_set(&[3]), to: "Archive".into() },
-        Request::RenameFolder { mailbox, from: "INBOX".into(), to: "Old".into() },
+        Request::ChangeFolder {
+            mailbox,
+            change: crate::FolderChange::Rename { from: "INBOX".into(), to: "Old".into() },
+        },
     ] {
         store.request(change.clone()).await.unwrap();
         reference.request_ok(change);

@@ -15,7 +15,7 @@ async fn large_mailbox_responds_at_once_and_gets_ids_in_background() {
     let stores = Stores::single(Store::open(&node, options).await.unwrap());
     let emails = stores.emails(ADA, FolderScope::All);
     assert!(matches!(emails.state().await, Err(CallError::Refused(Refusal::NoSuchMailbox(_)))));
-    stores.request(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
+    stores.request(Request::BeginMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
     for _ in 0..2 {
         let messages = vec![new_item(b"Subject: old\r\n\r\n", 0, &[]); 900];
         stores

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
@@ -11,10 +11,9 @@ use std::{
 use posthouse_cluster::{Node, NodeId, NodeOptions, network::NoNetwork};
 
 use super::*;
-use crate::{AuditLogQuery, RecoverableItemsError, Store, StoreLocator, StoreOptions, Stores};
+use crate::{AuditLogQuery, Store, StoreLocator, StoreOptions, Stores};
 
 struct MockDirectory {
-    level: AtomicU32,
     held: AtomicBool,
 }
 
@@ -32,7 +31,7 @@ impl StoreLocator for MockDirectory {
     }
 
     fn level(&self) -> u32 {
-        self.level.load(Ordering::Relaxed)
+        posthouse_cluster::LEVEL
     }
 
     fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {
@@ -41,17 +40,17 @@ impl StoreLocator for MockDirectory {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deletions_are_retained_from_level_12_and_expired_by_leader() {
+async fn deletions_are_retained_and_expired_by_leader() {
     let (dir, env) = (tempfile::tempdir().unwrap(), Environment::real());
     let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));
     let node = Node::open(env.clone(), options).await.unwrap();
     let (group, folder) = (GroupId(1), dir.path().join("store"));
     let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
-    let directory = Arc::new(MockDirectory { level: 11.into(), held: false.into() });
+    let directory = Arc::new(MockDirectory { held: false.into() });
     let stores = Stores::new(env.clone(), Arc::new(NoNetwork), directory.clone());
     stores.add(Store::open(&node, options).await.unwrap());
     let (mailbox, name) = (ADA, "Caf\u{e9}".to_owned());
-    stores.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await.unwrap();
+    stores.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await.unwrap();
     let append = async |folder: &str, count| {
         let messages =
             messages(count).iter().map(|text| new_item(text.as_bytes(), 0, &[])).collect();
@@ -65,18 +64,29 @@ async fn deletions_are_retained_from_level_12_and_expired_by_leader() {
     let recoverable =
         async || stores.recoverable_items(mailbox, Default::default(), None, 1000).await;
 
-    remove(1).await.unwrap();
-    assert!(matches!(recoverable().await, Err(RecoverableItemsError::LevelTooLow)));
-    directory.level.store(12, Ordering::Relaxed);
+    stores
+        .without_audit()
+        .request(Request::Remove { mailbox, folder, uids: uid_set(&[1]) })
+        .await
+        .unwrap();
     Actor::server("clean-out").scope(remove(2)).await.unwrap();
     let items = recoverable().await.unwrap().items;
     assert_eq!((subjects(&items), items[0].by.as_str()), (vec!["n1"], "clean-out"));
 
     let purpose = FolderUse::None;
-    stores.request(Request::CreateFolder { mailbox, name: name.clone(), purpose }).await.unwrap();
+    stores
+        .request(Request::ChangeFolder {
+            mailbox,
+            change: crate::FolderChange::Create { name: name.clone(), purpose },
+        })
+        .await
+        .unwrap();
     append(&name, BATCH_SIZE + 1).await;
     // This is the decomposed (NFD) spelling that macOS sends.
-    let request = Request::RemoveFolder { mailbox, name: "Cafe\u{301}".into() };
+    let request = Request::ChangeFolder {
+        mailbox,
+        change: crate::FolderChange::Discard { name: "Cafe\u{301}".into() },
+    };
     assert_eq!(stores.request(request).await.unwrap(), Response::Done);
     let change = RecoverableChange::Recover { filter: pick_folder(&name), to: None };
     let taken = stores.recover_or_purge(mailbox, change, Duration::MAX).await.unwrap();
@@ -113,16 +123,15 @@ async fn stamp_from_the_future_does_not_block_expiry() {
     let node = Node::open(env.clone(), options).await.unwrap();
     let folder = dir.path().join("store");
     let options = StoreOptions { group: GroupId(1), folder, bootstrap: true, readers: 1 };
-    let level = RecoverableChange::FUTURE_STAMPS_LEVEL;
-    let directory = Arc::new(MockDirectory { level: (level - 1).into(), held: false.into() });
-    let stores = Stores::new(env.clone(), Arc::new(NoNetwork), directory.clone());
+    let directory = Arc::new(MockDirectory { held: false.into() });
+    let stores = Stores::new(env.clone(), Arc::new(NoNetwork), directory);
     stores.add(Store::open(&node, options).await.unwrap());
     let after = |days: u64| Timestamp(env.clock.now().0 + days * DAY_MILLIS);
     let call = async |days, request| {
         stores.call(crate::Call { at: after(days), ..stores.new_call(request) }).await.unwrap()
     };
     let mailbox = ADA;
-    call(0, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    call(0, Request::BeginMailbox { mailbox, quota: Quota::default() }).await;
     let messages = messages(3).iter().map(|text| new_item(text.as_bytes(), 0, &[])).collect();
     let appended = call(0, Request::Append { mailbox, folder: "INBOX".into(), messages }).await;
     let Response::Appended { folder, .. } = appended else { panic!("{appended:?}") };
@@ -131,17 +140,14 @@ async fn stamp_from_the_future_does_not_block_expiry() {
     call(4000, Request::Remove { mailbox, folder, uids: uid_set(&[1]) }).await;
     call(0, Request::Remove { mailbox, folder, uids: uid_set(&[2]) }).await;
 
-    for (level, days, recoverable, aged) in
-        [(level - 1, 0, 2, 0), (level, 0, 2, 1), (level, 6, 2, 1), (level, 8, 0, 1)]
-    {
-        directory.level.store(level, Ordering::Relaxed);
+    for (days, recoverable, aged) in [(0, 2, 1), (6, 2, 1), (8, 0, 1)] {
         while stores.led_stores().is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         stores.maintain_recoverable_items(after(days)).await;
         let page = stores.recoverable_items(mailbox, Default::default(), None, 10).await.unwrap();
         let old = stores.arrived_before(mailbox, folder, after(1)).await.unwrap();
-        assert_eq!((page.items.len(), old.uids.count()), (recoverable, aged), "{level} {days}");
+        assert_eq!((page.items.len(), old.uids.count()), (recoverable, aged), "{days}");
     }
     node.shutdown().await.unwrap();
 }

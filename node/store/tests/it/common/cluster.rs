@@ -19,8 +19,6 @@ use super::wires::Wires;
 pub(crate) struct MockDirectory {
     pub(crate) stores: Mutex<BTreeMap<GroupId, Vec<NodeId>>>,
     pub(crate) mailboxes: Mutex<BTreeMap<MailboxId, GroupId>>,
-    /// The cluster level. `None` means level 2, the first that supports clusters.
-    pub(crate) level: Mutex<Option<u32>>,
 }
 
 impl StoreLocator for MockDirectory {
@@ -37,7 +35,7 @@ impl StoreLocator for MockDirectory {
     }
 
     fn level(&self) -> u32 {
-        self.level.lock().unwrap_or(2)
+        posthouse_cluster::LEVEL
     }
 }
 
@@ -139,7 +137,7 @@ impl Cluster {
     /// Creates a mailbox in the given store.
     pub(crate) async fn create_mailbox(&self, mailbox: MailboxId, store: u64) {
         self.places.mailboxes.lock().insert(mailbox, GroupId(store));
-        let request = Request::CreateMailbox { mailbox, quota: Quota::default() };
+        let request = Request::BeginMailbox { mailbox, quota: Quota::default() };
         let (_, first) = self.machines.first_key_value().unwrap();
         assert_eq!(first.stores.request(request).await.unwrap(), Response::Done);
     }

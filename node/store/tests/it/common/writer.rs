@@ -57,7 +57,7 @@ pub(crate) fn run_if_child() {
 async fn run_writers(folder: &Path) {
     let (_node, store) = open(disk::environment(), folder).await.unwrap();
     for writer in 0..WRITERS {
-        let request = Request::CreateMailbox { mailbox: mailbox(writer), quota: Quota::default() };
+        let request = Request::BeginMailbox { mailbox: mailbox(writer), quota: Quota::default() };
         store.request(request).await.unwrap();
     }
     let pending = std::env::var(PENDING).unwrap_or_default();

@@ -182,7 +182,7 @@ async fn common_clients_delete_create_folders_and_save_sent_mail() {
 async fn clients_without_move_can_delete_when_over_quota() {
     let server = server_with_one_message().await;
     let quota = posthouse_store::Quota { bytes: Some(MESSAGE.len() as u64 + 10), items: None };
-    let request = posthouse_store::Request::CreateMailbox { mailbox: server.ada, quota };
+    let request = posthouse_store::Request::BeginMailbox { mailbox: server.ada, quota };
     server.stores.request(request).await.unwrap();
     let steps: &[Step] = &[
         ("SELECT INBOX", &["* 1 EXISTS"]),

@@ -14,7 +14,7 @@ async fn replicas() -> (RestoreFixture, RestoreFixture) {
     let current = RestoreFixture::new().await;
     let mailbox = current.anna;
     let copy = RestoreFixture { anna: mailbox, ..RestoreFixture::new().await };
-    copy.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    copy.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await;
     (copy, current)
 }
 
@@ -143,9 +143,9 @@ async fn reports_a_full_mailbox_and_continues_when_repeated() {
     let mailbox = current.anna;
     copy.add(mailbox, "INBOX", &["one", "two"]).await;
     let quota = Quota { bytes: None, items: Some(1) };
-    current.request(Request::CreateMailbox { mailbox, quota }).await;
+    current.request(Request::BeginMailbox { mailbox, quota }).await;
     let report = restore(&copy, &current).await;
     assert!(report.problems[0].starts_with("anna@example.test: the mailbox is full"), "{report:?}");
-    current.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    current.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await;
     assert_restores_once(&copy, &current, 1).await;
 }

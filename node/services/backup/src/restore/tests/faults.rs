@@ -11,7 +11,12 @@ async fn back_up_and_empty(fixture: &RestoreFixture) -> (u64, Vec<ItemSnapshot>)
     fixture.add(fixture.anna, "Work/Old", &["minutes"]).await;
     let original = (fixture.world.back_up().await, fixture.snapshot(fixture.anna).await);
     fixture.remove(fixture.anna, "Work", (1, 410)).await;
-    fixture.request(Request::RemoveFolder { mailbox: fixture.anna, name: "Work/Old".into() }).await;
+    fixture
+        .request(Request::ChangeFolder {
+            mailbox: fixture.anna,
+            change: posthouse_store::FolderChange::Discard { name: "Work/Old".into() },
+        })
+        .await;
     original
 }
 
@@ -123,7 +128,15 @@ async fn damaged_items_are_reported_and_the_rest_is_restored() {
 
 async fn rename(fixture: &RestoreFixture, from: &str, to: &str) {
     let (mailbox, from, to) = (fixture.anna, from.into(), to.into());
-    assert_eq!(fixture.request(Request::RenameFolder { mailbox, from, to }).await, Response::Done);
+    assert_eq!(
+        fixture
+            .request(Request::ChangeFolder {
+                mailbox,
+                change: posthouse_store::FolderChange::Rename { from, to }
+            })
+            .await,
+        Response::Done
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

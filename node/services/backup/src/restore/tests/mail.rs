@@ -16,7 +16,12 @@ async fn back_up_and_modify(fixture: &RestoreFixture) -> (u64, Vec<ItemSnapshot>
     let (point, original) = (fixture.world.back_up().await, fixture.snapshot(anna).await);
     fixture.remove(anna, "Work", (1, 2)).await;
     fixture.flag("Work", 4).await;
-    fixture.request(Request::RemoveFolder { mailbox: anna, name: "Work/Old".into() }).await;
+    fixture
+        .request(Request::ChangeFolder {
+            mailbox: anna,
+            change: posthouse_store::FolderChange::Discard { name: "Work/Old".into() },
+        })
+        .await;
     fixture.add(anna, "Work", &["newer"]).await;
     fixture.add(anna, "Work/New", &["newest"]).await;
     fixture.add(anna, "Workshop", &["more tools"]).await;
@@ -145,7 +150,7 @@ async fn restores_domain_and_removed_user_into_another_mailbox() {
         .change(actor(), Change::RemoveAccount(AccountId(bob.0)))
         .await
         .unwrap();
-    fixture.request(Request::RemoveMailbox { mailbox: bob }).await;
+    fixture.request(Request::DiscardMailbox { mailbox: bob }).await;
     let saved = fixture.world.repository().point(point).await.unwrap();
     let listed = browse::mailboxes(&fixture.restores.directory, &saved, "", (0, 9));
     assert_eq!(
@@ -216,7 +221,7 @@ async fn invalid_requests_are_rejected_with_a_remedy() {
     }
     let limit = |items| {
         let quota = Quota { bytes: None, items: Some(items) };
-        fixture.request(Request::CreateMailbox { mailbox: fixture.anna, quota })
+        fixture.request(Request::BeginMailbox { mailbox: fixture.anna, quota })
     };
     limit(10).await;
     let preview = fixture.preview(order()).await;

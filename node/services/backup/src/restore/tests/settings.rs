@@ -52,7 +52,12 @@ async fn only_folders_recreated_for_their_owner_get_shares() {
     fixture.share("INBOX", id(bob), Some(Read)).await;
     let point = world.back_up().await;
     fixture.share("INBOX", id(bob), None).await;
-    fixture.request(Request::RemoveFolder { mailbox: anna, name: "Work".into() }).await;
+    fixture
+        .request(Request::ChangeFolder {
+            mailbox: anna,
+            change: posthouse_store::FolderChange::Discard { name: "Work".into() },
+        })
+        .await;
     let same_id = Box::new((*directory.account(reattached).unwrap()).clone());
     let (name, value) = (key::LDAP_OWN_DOMAIN_ONLY.into(), Some("true".into()));
     fixture.apply(Change::Set(SettingChange { name, value })).await;

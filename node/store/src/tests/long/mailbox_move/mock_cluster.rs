@@ -374,10 +374,6 @@ impl MoveRegistry for MockCluster {
         self.with(|state| state.lost.contains(&store.0))
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn notify_admins(&self, _: MailboxId, text: String) -> BoxFuture<()> {
         self.with(|state| state.notifications.push(text));
         Box::pin(async {})

@@ -165,7 +165,7 @@ async fn bootstrap_cluster(running: RunningNode) {
         }
     }
     for mailbox in [APPEND_ONLY_MAILBOX, DELETION_MAILBOX] {
-        let request = Request::CreateMailbox { mailbox, quota: Quota::default() };
+        let request = Request::BeginMailbox { mailbox, quota: Quota::default() };
         while !matches!(running.stores.request(request.clone()).await, Ok(Response::Done)) {
             clock.sleep(ms(20)).await;
         }
