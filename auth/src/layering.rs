@@ -11,6 +11,7 @@ const TOP_LAYER: &[&str] = &[
     "api_tokens",
     "auth_state",
     "authenticator",
+    "client",
     "credentials",
     "federation",
     "membership",

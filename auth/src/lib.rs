@@ -18,6 +18,7 @@ mod auth_state;
 mod authenticator;
 mod blocking_pool;
 mod blocks;
+pub mod client;
 mod connection_limiter;
 mod connection_registry;
 mod context;

@@ -9,4 +9,4 @@ pub mod codec;
 pub mod server;
 pub mod session;
 
-pub use server::{ImapContext, ImapServices, TlsMode, serve};
+pub use server::{ImapContext, ImapServices, serve};

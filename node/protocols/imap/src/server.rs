@@ -9,12 +9,15 @@ mod login;
 mod notifier;
 mod transport;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
+use posthouse_auth::{
+    Authenticator, ConnectionLimiter, LoginOrigin, ServerTls, Service,
+    client::{ClientServer, TlsMode},
+};
 use posthouse_cluster::Environment;
-use posthouse_directory::{Directory, key};
-use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
+use posthouse_directory::Directory;
+use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -22,15 +25,6 @@ use tokio_util::sync::CancellationToken;
 use crate::codec::limits;
 use connection::ImapConnection;
 use notifier::ChangeNotifier;
-
-/// How a listener negotiates TLS.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TlsMode {
-    /// Port 143: plaintext until STARTTLS.
-    StartTls,
-    /// Port 993: implicit TLS (RFC 8314).
-    Implicit,
-}
 
 /// The dependencies of the IMAP server.
 pub struct ImapServices {
@@ -62,9 +56,6 @@ pub struct ImapContext {
 
 /// The number of bytes that one permit of the APPEND memory semaphore represents.
 pub(crate) const MEMORY_UNIT: usize = 1024;
-
-/// The time that connections have to close when the node shuts down.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl ImapContext {
     /// Creates the context and starts watching store events for all sessions. Must be called within
@@ -99,41 +90,19 @@ pub fn serve(
     context: Arc<ImapContext>,
     stop: CancellationToken,
 ) -> ServerFuture {
-    Box::pin(async move {
-        let listener = Listener { socket, protocol: "IMAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
-        let handler =
-            |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
-        listener.run(&stop, handler).await;
-    })
-}
-
-async fn handle_connection(
-    stream: ClientSocket,
-    peer: SocketAddr,
-    mode: TlsMode,
-    context: Arc<ImapContext>,
-    stop: CancellationToken,
-) {
-    let directory = &context.services.directory;
-    let total = directory.integer(key::SESSIONS_TOTAL);
-    let per_address = directory.integer(key::SESSIONS_PER_ADDRESS);
-    let limiter = &context.services.limiter;
-    let permit = match limiter.try_acquire(peer.ip(), total, per_address) {
-        Ok(permit) => permit,
-        Err(refused) => {
-            metrics::counter!("posthouse_imap_refused_total").increment(1);
-            tracing::warn!(target: "security", address = %peer.ip(), %refused, "IMAP connection rejected");
-            let tls = (mode == TlsMode::Implicit).then_some(&context.services.tls);
-            let response = format!("* BYE [UNAVAILABLE] {refused}\r\n");
-            return limiter.reject(stream, tls, &response).await;
-        }
+    let server = ClientServer {
+        protocol: "IMAP",
+        mode,
+        origin: |address| LoginOrigin::new(Service::Imap, address),
+        rejection: |refused| format!("* BYE [UNAVAILABLE] {refused}\r\n"),
+        accepted: metrics::counter!("posthouse_imap_connections_total"),
+        refused: metrics::counter!("posthouse_imap_refused_total"),
+        auth: context.services.auth.clone(),
+        limiter: context.services.limiter.clone(),
+        tls: context.services.tls.clone(),
+        tls_timeout: context.timeouts.pre_login,
     };
-    metrics::counter!("posthouse_imap_connections_total").increment(1);
-    let registered = context.services.auth.register_connection("IMAP", peer, &stop);
-    let (stop, context) = (registered.stop_token(), context.clone());
-    let opened = ImapConnection::open(stream, peer.ip(), mode, context, permit, registered).await;
-    if let Some(mut connection) = opened {
-        let _ = connection.run(&stop).await;
-        connection.close().await;
-    }
+    server.serve(socket, stop, move |client, stream| {
+        ImapConnection::new(context, client, stream).run()
+    })
 }

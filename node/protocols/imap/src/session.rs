@@ -41,7 +41,8 @@ use posthouse_store::{
     CallError, CallResult, Folder, FolderId, MailboxClient, MailboxId, StoreTransport,
 };
 
-pub use output::{ClosedError, ResponseOutput, ResponseStream};
+pub use output::{ResponseOutput, ResponseStream};
+pub use posthouse_auth::client::{ClosedError, LoginRequest};
 pub(crate) use reply::CommandError;
 use reply::OkResponse;
 use view::FolderView;
@@ -83,19 +84,6 @@ pub trait SessionBackend: StoreTransport + Send + Sized {
     fn owner_of(&self, mailbox: MailboxId) -> Option<Arc<Account>> {
         self.directory()?.account(AccountId(mailbox.0))
     }
-}
-
-/// The arguments of a login attempt.
-#[derive(PartialEq)]
-pub enum LoginRequest {
-    /// LOGIN.
-    Password { user: String, password: String },
-    /// AUTHENTICATE.
-    Sasl {
-        mechanism: String,
-        /// The initial response, in base64.
-        initial: Option<Vec<u8>>,
-    },
 }
 
 /// The action that the connection must take after a command.

@@ -1,24 +1,22 @@
 //! The I/O layer: sockets, TLS and login. It also applies the changes that the session returns.
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use bytes::{Buf as _, BytesMut};
 use posthouse_auth::{
-    Authenticator, Base64Driver, Base64Step, ConnectionLimiter, ConnectionPermit, Identity,
-    LoginOrigin, RegisteredConnection, SaslProfile, ServerTls, SessionWatch,
+    Authenticator, Base64Driver, Base64Step, ConnectionLimiter, Identity, LoginOrigin, SaslProfile,
+    ServerTls,
+    client::{
+        Client, ClientServer, ClientStream, ClosedError, LoginRequest, TlsMode,
+        limits::{PRE_LOGIN_TIMEOUT, WRITE_TIMEOUT},
+    },
 };
-use posthouse_directory::{Actor, Change, Directory, key};
+use posthouse_directory::{Actor, Change, Directory};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{extensions, policy_violation, user_scripts};
-use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture, Stream};
+use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    time::timeout,
-};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -28,12 +26,7 @@ use crate::{
 
 /// The inactivity timeout after login.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
-/// The inactivity timeout before login.
-const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
-const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-const READ_CHUNK: usize = 8 << 10;
 /// The number of failed logins and invalid commands after which the connection is closed.
 const MAX_FAILURES: u32 = 10;
 /// The SASL profile of ManageSieve (RFC 5804 §2.1). SASL responses need no limit of their own,
@@ -52,20 +45,14 @@ pub struct ManageSieveContext {
     pub limiter: ConnectionLimiter,
 }
 
-/// The connection is closed or must be closed.
-struct ClosedError;
-
 type ConnectionResult<T> = Result<T, ClosedError>;
 
 struct ManageSieveConnection {
     context: Arc<ManageSieveContext>,
-    io: Option<Box<dyn Stream>>,
-    buffer: Vec<u8>,
-    origin: LoginOrigin,
-    authenticated: Option<(Identity, SessionWatch)>,
+    client: Client,
+    stream: ClientStream,
+    buffer: BytesMut,
     failures: u32,
-    permit: ConnectionPermit,
-    registered: RegisteredConnection,
 }
 
 /// Accepts connections until `stop` is cancelled.
@@ -74,47 +61,26 @@ pub fn serve(
     context: Arc<ManageSieveContext>,
     stop: CancellationToken,
 ) -> ServerFuture {
-    Box::pin(async move {
-        let listener =
-            Listener { socket, protocol: "ManageSieve", shutdown_timeout: SHUTDOWN_TIMEOUT };
-        let handler = |stream, peer: SocketAddr| {
-            let registered = context.auth.register_connection("ManageSieve", peer, &stop);
-            let stop = registered.stop_token();
-            let connection = handle_connection(stream, peer.ip(), context.clone(), registered);
-            async move { stop.run_until_cancelled(connection).await.unwrap_or_default() }
-        };
-        listener.run(&stop, handler).await;
-    })
+    let server = ClientServer {
+        protocol: "ManageSieve",
+        mode: TlsMode::StartTls,
+        origin: LoginOrigin::managesieve,
+        rejection: |refused| format!("BYE {}\r\n", encode_string(&refused.to_string())),
+        accepted: metrics::counter!("posthouse_managesieve_connections_total"),
+        refused: metrics::counter!("posthouse_managesieve_refused_total"),
+        auth: context.auth.clone(),
+        limiter: context.limiter.clone(),
+        tls: context.tls.clone(),
+        tls_timeout: HANDSHAKE_TIMEOUT,
+    };
+    server.serve(socket, stop, move |client, stream| handle_connection(context, client, stream))
 }
 
-async fn handle_connection(
-    stream: ClientSocket,
-    address: IpAddr,
-    context: Arc<ManageSieveContext>,
-    registered: RegisteredConnection,
-) {
-    let limit = |name| context.directory.integer(name);
-    let (total, per_address) = (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
-    let permit = match context.limiter.try_acquire(address, total, per_address) {
-        Ok(permit) => permit,
-        Err(refused) => {
-            let line = format!("BYE {}\r\n", encode_string(&refused.to_string()));
-            return context.limiter.reject(stream, None, &line).await;
-        }
-    };
-    metrics::counter!("posthouse_managesieve_connections_total").increment(1);
-    let local = Some(stream.endpoints().local.ip());
-    let mut connection = ManageSieveConnection {
-        context,
-        io: Some(Box::new(stream)),
-        buffer: Vec::new(),
-        origin: LoginOrigin::managesieve(address).with_local_address(local),
-        authenticated: None,
-        failures: 0,
-        permit,
-        registered,
-    };
-    let _ = connection.run().await;
+async fn handle_connection(context: Arc<ManageSieveContext>, client: Client, stream: ClientStream) {
+    let stop = client.stop_token();
+    let mut connection =
+        ManageSieveConnection { context, client, stream, buffer: BytesMut::new(), failures: 0 };
+    let _ = stop.run_until_cancelled(connection.run()).await;
 }
 
 impl ManageSieveConnection {
@@ -129,10 +95,8 @@ impl ManageSieveConnection {
                 Some(Token::Atom(word)) => word.clone(),
                 _ => String::new(),
             };
-            if let Some((_, session_watch)) = &self.authenticated
-                && let Err(reason) = session_watch.check()
-            {
-                let text = format!("BYE {}\r\n", encode_string(reason.client_message()));
+            if let Some(reason) = self.client.current_end_reason() {
+                let text = format!("BYE {}\r\n", encode_string(self.client.report_end(&reason)));
                 return self.send(&text).await;
             }
             match word.as_str() {
@@ -150,13 +114,12 @@ impl ManageSieveConnection {
                     };
                     self.send(&tag).await?;
                 }
-                "STARTTLS" if !self.origin.tls => self.start_tls().await?,
-                "AUTHENTICATE" if self.authenticated.is_none() => {
+                "STARTTLS" if !self.client.origin().tls => self.start_tls().await?,
+                "AUTHENTICATE" if self.client.account().is_none() => {
                     self.authenticate(&tokens).await?
                 }
-                "UNAUTHENTICATE" if self.authenticated.is_some() => {
-                    self.authenticated = None;
-                    self.registered.set_user(None);
+                "UNAUTHENTICATE" if self.client.account().is_some() => {
+                    self.client.set_unauthenticated();
                     self.send("OK\r\n").await?;
                 }
                 _ => self.handle_script_command(&tokens).await?,
@@ -165,26 +128,18 @@ impl ManageSieveConnection {
     }
 
     async fn send(&mut self, text: &str) -> ConnectionResult<()> {
-        let io = self.io.as_mut().ok_or(ClosedError)?;
-        let write = async {
-            io.write_all(text.as_bytes()).await?;
-            io.flush().await
-        };
-        match timeout(WRITE_TIMEOUT, write).await {
-            Ok(Ok(())) => Ok(()),
-            _ => Err(ClosedError),
-        }
+        self.stream.write(text.as_bytes(), Instant::now() + WRITE_TIMEOUT).await
     }
 
     async fn read_command(&mut self) -> ConnectionResult<Vec<Token>> {
-        let (max_len, idle_timeout) = match self.authenticated {
+        let (max_len, idle_timeout) = match self.client.account() {
             Some(_) => (MAX_COMMAND, IDLE_TIMEOUT),
             None => (MAX_COMMAND_PRE_LOGIN, PRE_LOGIN_TIMEOUT),
         };
         loop {
             match parse(&self.buffer, max_len) {
                 Ok(Some((tokens, length))) => {
-                    self.buffer.drain(..length);
+                    self.buffer.advance(length);
                     return Ok(tokens);
                 }
                 Ok(None) => {}
@@ -193,14 +148,9 @@ impl ManageSieveConnection {
                     return Err(ClosedError);
                 }
             }
-            let io = self.io.as_mut().ok_or(ClosedError)?;
-            let mut block = [0; READ_CHUNK];
-            match timeout(idle_timeout, io.read(&mut block)).await {
-                Ok(Ok(count)) if count > 0 => {
-                    self.buffer.extend_from_slice(block.get(..count).unwrap_or_default());
-                }
-                _ => return Err(ClosedError),
-            }
+            timeout(idle_timeout, self.stream.read(&mut self.buffer))
+                .await
+                .map_err(|_| ClosedError)??;
         }
     }
 
@@ -214,11 +164,11 @@ impl ManageSieveConnection {
         let mechanisms: Vec<String> = self
             .context
             .auth
-            .offered_mechanisms(&self.origin)
+            .offered_mechanisms(self.client.origin())
             .iter()
             .map(ToString::to_string)
             .collect();
-        let tls = if self.origin.tls { "" } else { "\"STARTTLS\"\r\n" };
+        let tls = if self.client.origin().tls { "" } else { "\"STARTTLS\"\r\n" };
         let text = format!(
             "\"IMPLEMENTATION\" \"Posthouse\"\r\n\"SASL\" {}\r\n\"SIEVE\" {}\r\n{tls}\"MAXREDIRECTS\" \"5\"\r\n\
              \"UNAUTHENTICATE\"\r\n\"VERSION\" \"1.0\"\r\nOK\r\n",
@@ -229,23 +179,8 @@ impl ManageSieveConnection {
     }
 
     async fn start_tls(&mut self) -> ConnectionResult<()> {
-        if !self.buffer.is_empty() {
-            // Input that was pipelined after STARTTLS may have been injected by a man in the
-            // middle, so the connection is closed.
-            return Err(ClosedError);
-        }
-        self.send("OK\r\n").await?;
-        let io = self.io.take().ok_or(ClosedError)?;
-        let address = self.origin.address;
-        match timeout(HANDSHAKE_TIMEOUT, self.context.tls.accept(io, address)).await {
-            Ok(Ok((stream, facts))) => {
-                self.io = Some(Box::new(stream));
-                self.origin = self.origin.clone().with_tls(facts);
-                self.registered.set_tls();
-                self.send_capabilities().await
-            }
-            _ => Err(ClosedError),
-        }
+        self.client.start_tls(&mut self.stream, b"OK\r\n", !self.buffer.is_empty()).await?;
+        self.send_capabilities().await
     }
 
     async fn authenticate(&mut self, tokens: &[Token]) -> ConnectionResult<()> {
@@ -257,9 +192,9 @@ impl ManageSieveConnection {
         else {
             return self.reject("an authentication mechanism is required").await;
         };
-        let (origin, initial) = (self.origin.clone(), text(tokens.get(2)));
+        let request = LoginRequest::Sasl { mechanism, initial: text(tokens.get(2)) };
         let mut sasl = Base64Driver::new(SASL_PROFILE);
-        let mut step = sasl.start(&self.context.auth, &mechanism, origin, initial.as_deref()).await;
+        let mut step = self.client.start_login(request, &mut sasl).await;
         loop {
             step = match step {
                 Base64Step::Challenge(challenge) => {
@@ -281,16 +216,11 @@ impl ManageSieveConnection {
     }
 
     async fn complete_login(&mut self, identity: Identity, data: &str) -> ConnectionResult<()> {
-        let per_user = self.context.directory.integer(key::SESSIONS_PER_ADDRESS);
-        if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
+        if let Err(refused) = self.client.assign_to_user(&identity) {
             self.send(&format!("BYE {}\r\n", encode_string(&refused.to_string()))).await?;
             return Err(ClosedError);
         }
-        let session_watch = self.context.auth.watch_session(&identity, &self.origin);
-        tracing::info!(target: "security", account = ?identity.account.id.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "ManageSieve login succeeded");
-        self.registered.set_user(Some(identity.account.id));
-        self.authenticated = Some((identity, session_watch));
+        self.client.set_authenticated(&identity);
         self.send(&format!("OK{data}\r\n")).await
     }
 
@@ -298,11 +228,7 @@ impl ManageSieveConnection {
         let Some(command) = ScriptCommand::from_tokens(tokens) else {
             return self.reject("unknown command or invalid arguments").await;
         };
-        let account = self.authenticated.as_ref().map(|(identity, _)| identity.account.clone());
-        let owner = match account {
-            Some(account) => account.id,
-            None => return self.reject("log in first").await,
-        };
+        let Some(owner) = self.client.account() else { return self.reject("log in first").await };
         let directory = &self.context.directory;
         let documents = MailboxDocuments::new(directory, &self.context.stores, owner);
         let scripts = match user_scripts(documents).await {
@@ -319,7 +245,7 @@ impl ManageSieveConnection {
         }
         let result = run(command, owner.0, &scripts);
         if result.may_redirect {
-            tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "new mail rule forwards mail");
+            tracing::info!(target: "security", account = ?owner.0, address = %self.client.origin().address, "new mail rule forwards mail");
         }
         if !result.changes.is_empty() {
             let change_result =

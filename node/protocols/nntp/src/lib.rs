@@ -11,4 +11,4 @@ pub mod fuzz;
 pub mod server;
 pub mod session;
 
-pub use server::{NntpContext, TlsMode, serve};
+pub use server::{NntpContext, serve};

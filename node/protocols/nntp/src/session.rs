@@ -17,6 +17,8 @@ use tokio::sync::Semaphore;
 
 use crate::codec::Command;
 
+pub use posthouse_auth::client::ClosedError;
+
 /// The number of bytes that one permit of the memory semaphore represents.
 pub(crate) const MEMORY_UNIT: usize = 1024;
 /// The number of permits for the articles that all connections hold in memory, which is 512 MiB.
@@ -27,10 +29,6 @@ const HELP: &[&str] = &[
     "ARTICLE AUTHINFO BODY CAPABILITIES DATE GROUP HDR HEAD HELP LAST LIST LISTGROUP MODE",
     "NEWGROUPS NEXT OVER POST QUIT STARTTLS STAT XHDR XOVER XPAT",
 ];
-
-/// The connection is no longer usable.
-#[derive(Debug)]
-pub struct ClosedError;
 
 /// Receives the bytes of responses.
 pub trait ResponseSink: Send {

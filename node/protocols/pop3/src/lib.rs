@@ -10,4 +10,4 @@ pub mod codec;
 pub mod server;
 pub mod session;
 
-pub use server::{Pop3Context, Pop3Services, TlsMode, serve};
+pub use server::{Pop3Context, Pop3Services, serve};

@@ -7,12 +7,15 @@ mod lock;
 mod login;
 mod transport;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
+use posthouse_auth::{
+    Authenticator, ConnectionLimiter, LoginOrigin, ServerTls, Service,
+    client::{ClientServer, TlsMode},
+};
 use posthouse_cluster::Environment;
-use posthouse_directory::{Directory, key};
-use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
+use posthouse_directory::Directory;
+use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -22,15 +25,6 @@ use connection::Pop3Connection;
 use lock::MaildropLocks;
 
 pub use lock::LockConfig;
-
-/// How a listener negotiates TLS.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TlsMode {
-    /// Port 110: plaintext until STLS.
-    StartTls,
-    /// Port 995: implicit TLS (RFC 8314).
-    Implicit,
-}
 
 /// The dependencies of the POP3 server.
 pub struct Pop3Services {
@@ -58,9 +52,6 @@ pub struct Pop3Context {
 /// The number of bytes that one permit of the message memory semaphore represents.
 pub(crate) const MEMORY_UNIT: usize = 1024;
 
-/// The time that connections have to close when the node shuts down.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-
 impl Pop3Context {
     pub fn new(services: Pop3Services) -> Arc<Self> {
         Self::with_timeouts(services, limits::Timeouts::DEFAULT, LockConfig::DEFAULT)
@@ -85,40 +76,19 @@ pub fn serve(
     context: Arc<Pop3Context>,
     stop: CancellationToken,
 ) -> ServerFuture {
-    Box::pin(async move {
-        let listener = Listener { socket, protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
-        let handler =
-            |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
-        listener.run(&stop, handler).await;
-    })
-}
-
-async fn handle_connection(
-    stream: ClientSocket,
-    peer: SocketAddr,
-    mode: TlsMode,
-    context: Arc<Pop3Context>,
-    stop: CancellationToken,
-) {
-    let directory = &context.services.directory;
-    let total = directory.integer(key::SESSIONS_TOTAL);
-    let per_address = directory.integer(key::SESSIONS_PER_ADDRESS);
-    let limiter = &context.services.limiter;
-    let permit = match limiter.try_acquire(peer.ip(), total, per_address) {
-        Ok(permit) => permit,
-        Err(refused) => {
-            metrics::counter!("posthouse_pop3_refused_total").increment(1);
-            tracing::warn!(target: "security", address = %peer.ip(), %refused, "POP3 connection rejected");
-            let tls = (mode == TlsMode::Implicit).then_some(&context.services.tls);
-            return limiter.reject(stream, tls, &format!("-ERR [SYS/TEMP] {refused}\r\n")).await;
-        }
+    let server = ClientServer {
+        protocol: "POP3",
+        mode,
+        origin: |address| LoginOrigin::new(Service::Pop3, address),
+        rejection: |refused| format!("-ERR [SYS/TEMP] {refused}\r\n"),
+        accepted: metrics::counter!("posthouse_pop3_connections_total"),
+        refused: metrics::counter!("posthouse_pop3_refused_total"),
+        auth: context.services.auth.clone(),
+        limiter: context.services.limiter.clone(),
+        tls: context.services.tls.clone(),
+        tls_timeout: context.timeouts.pre_login,
     };
-    metrics::counter!("posthouse_pop3_connections_total").increment(1);
-    let registered = context.services.auth.register_connection("POP3", peer, &stop);
-    let (stop, context) = (registered.stop_token(), context.clone());
-    let opened = Pop3Connection::open(stream, peer.ip(), mode, context, permit, registered).await;
-    if let Some(mut connection) = opened {
-        let _ = connection.run(&stop).await;
-        connection.close().await;
-    }
+    server.serve(socket, stop, move |client, stream| {
+        Pop3Connection::new(context, client, stream).run()
+    })
 }

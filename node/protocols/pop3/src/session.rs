@@ -17,7 +17,8 @@ use posthouse_mailbox::{MailboxView, MailboxWriter};
 use posthouse_store::StoreTransport;
 
 use maildrop::{Maildrop, MaildropMessage};
-pub use output::{ClosedError, ResponseOutput, ResponseStream};
+pub use output::{ResponseOutput, ResponseStream};
+pub use posthouse_auth::client::{ClosedError, LoginRequest};
 pub use reply::CommandError;
 
 use crate::{
@@ -34,19 +35,6 @@ pub trait SessionBackend: StoreTransport + Send {
     /// Waits until `bytes` of memory are available. Returns `None` on timeout.
     fn reserve_memory(&self, bytes: u32)
     -> impl Future<Output = Option<Self::MemoryPermit>> + Send;
-}
-
-/// The arguments of a login attempt.
-#[derive(PartialEq, Eq)]
-pub enum LoginRequest {
-    /// USER and PASS.
-    Password { user: String, password: String },
-    /// AUTH.
-    Sasl {
-        mechanism: String,
-        /// The initial response, in base64.
-        initial: Option<Vec<u8>>,
-    },
 }
 
 /// The action that the connection must take after a command.

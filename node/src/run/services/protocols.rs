@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use posthouse_api::HttpContext;
-use posthouse_auth::{ConnectionLimiter, ServerTls};
+use posthouse_auth::{ConnectionLimiter, ServerTls, client::TlsMode};
 use posthouse_datadir::Port;
 use posthouse_directory::{Directory, key};
 use posthouse_http::{ConnectionLimits, ServeOptions};
@@ -126,6 +126,10 @@ impl ProtocolServers {
         stop: CancellationToken,
     ) -> ServerFuture {
         let listener = self.with_trusted_proxies(port, listener);
+        let mode = match port {
+            Port::Imaps | Port::Pop3s | Port::Nntps => TlsMode::Implicit,
+            _ => TlsMode::StartTls,
+        };
         match port {
             Port::Smtp | Port::Submission | Port::Submissions => {
                 use posthouse_smtp::session::ListenerMode;
@@ -137,13 +141,9 @@ impl ProtocolServers {
                 posthouse_smtp::serve(listener, mode, self.smtp.clone(), stop)
             }
             Port::Imap | Port::Imaps => {
-                use posthouse_imap::TlsMode::{Implicit, StartTls};
-                let mode = if port == Port::Imap { StartTls } else { Implicit };
                 posthouse_imap::serve(listener, mode, self.imap.clone(), stop)
             }
             Port::Pop3 | Port::Pop3s => {
-                use posthouse_pop3::TlsMode::{Implicit, StartTls};
-                let mode = if port == Port::Pop3 { StartTls } else { Implicit };
                 posthouse_pop3::serve(listener, mode, self.pop3.clone(), stop)
             }
             Port::Sieve => posthouse_managesieve::serve(listener, self.sieve.clone(), stop),
@@ -153,8 +153,6 @@ impl ProtocolServers {
                 posthouse_ldap::serve(listener, mode, self.ldap.clone(), stop)
             }
             Port::Nntp | Port::Nntps => {
-                use posthouse_nntp::TlsMode::{Implicit, StartTls};
-                let mode = if port == Port::Nntp { StartTls } else { Implicit };
                 posthouse_nntp::serve(listener, mode, self.nntp.clone(), stop)
             }
             Port::Http | Port::Https | Port::Admin => {

@@ -10,7 +10,7 @@ use axum::{
     body::{Body, Bytes, to_bytes},
     http::{Request, Response},
 };
-use posthouse_auth::TlsSessionInfo;
+use posthouse_auth::{TlsSessionInfo, client::TlsMode};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Change, NodeInfo, Rights, StoreId, StoreInfo, User};
 use posthouse_http::{Peer, resolve_deferred};
@@ -208,13 +208,11 @@ async fn listen(node: &TestNode, mta: &Arc<Mta>, port: Port) -> SocketAddr {
                 host,
                 source_url,
             };
-            let mode = posthouse_imap::TlsMode::Implicit;
-            posthouse_imap::serve(socket, mode, ImapContext::new(all), stop)
+            posthouse_imap::serve(socket, TlsMode::Implicit, ImapContext::new(all), stop)
         }
         Port::Pop3s => {
             let all = Pop3Services { directory, auth, stores, tls, limiter, env, host };
-            let mode = posthouse_pop3::TlsMode::Implicit;
-            posthouse_pop3::serve(socket, mode, Pop3Context::new(all), stop)
+            posthouse_pop3::serve(socket, TlsMode::Implicit, Pop3Context::new(all), stop)
         }
         Port::Sieve => {
             let context = ManageSieveContext { directory, stores, auth, tls, limiter };

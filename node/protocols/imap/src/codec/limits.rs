@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use posthouse_auth::client::limits::*;
+
 /// The maximum length of a command line before login, in bytes.
 pub const MAX_LINE_PRE_LOGIN: usize = 8 * 1024;
 /// The maximum size of a literal before login, in bytes. Without TLS, no literals are accepted
@@ -12,11 +14,6 @@ pub const MAX_LINE: usize = 64 * 1024;
 /// The maximum size of a literal after login, in bytes, except for the message of APPEND.
 pub const MAX_LITERAL: usize = 64 * 1024;
 pub const MAX_LITERALS_PER_COMMAND: usize = 32;
-/// The maximum size of a decoded SASL message, in bytes.
-pub const MAX_SASL_MESSAGE: usize = 64 * 1024;
-/// The maximum length of a base64-encoded SASL line, in bytes, including room for the AUTHENTICATE
-/// command.
-pub const MAX_SASL_LINE: usize = MAX_SASL_MESSAGE / 3 * 4 + 256;
 /// The maximum number of keywords in the FLAGS response.
 pub const MAX_ADVERTISED_KEYWORDS: usize = 200;
 /// The maximum number of characters of the offending token that an error message quotes.
@@ -38,26 +35,15 @@ pub const MAX_LIST_COST: usize = 50_000_000;
 pub const MAX_MAILBOX_NAME: usize = 4 * 1024;
 /// The maximum depth of a part number in a section.
 pub const MAX_PART_DEPTH: usize = 100;
-/// The number of failed logins after which the connection is closed.
-pub const MAX_FAILED_LOGINS: u32 = 5;
-/// The number of consecutive invalid commands after which the connection is closed.
-pub const MAX_BAD_COMMANDS: u32 = 20;
-/// The time allowed before login for each command line, TLS handshake and SASL response.
-pub const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time after connecting within which a client must log in.
-pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The maximum time without input in the middle of a command.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time within which a client must accept [`WRITE_CHUNK`] bytes.
-pub const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The size in bytes of the chunks in which output is written to the network.
-pub const WRITE_CHUNK: usize = 64 * 1024;
 /// The memory in bytes that all connections together may use for literals larger than
 /// [`MAX_LITERAL`].
 pub const MAX_APPEND_MEMORY: usize = 512 << 20;
 /// The interval between keepalive responses during IDLE. Routers drop inactive connections, and the
 /// cheapest ones do so after 5 minutes.
 pub const IDLE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(4 * 60);
+
 /// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
@@ -78,22 +64,6 @@ impl Timeouts {
         read: READ_TIMEOUT,
         write: WRITE_TIMEOUT,
     };
-}
-
-/// The time that a large literal waits for memory before it is rejected.
-pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// An entry of the table of limits.
-#[derive(Clone, Copy, Debug)]
-pub struct LimitSpec {
-    /// The limited quantity and its unit.
-    pub description: &'static str,
-    pub value: u64,
-    pub when_exceeded: &'static str,
-}
-
-const fn row(description: &'static str, value: u64, when_exceeded: &'static str) -> LimitSpec {
-    LimitSpec { description, value, when_exceeded }
 }
 
 /// The table of limits that appears in the guide.

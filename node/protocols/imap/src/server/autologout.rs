@@ -1,9 +1,6 @@
 //! The autologout timer (RFC 9051 §5.4), and the shorter timeouts that apply before login and
 //! within a command.
 
-use std::time::Duration;
-
-use posthouse_directory::key;
 use tokio::time::Instant;
 
 use super::connection::ImapConnection;
@@ -13,17 +10,12 @@ impl ImapConnection {
     pub(super) fn read_deadline(&self, since: Instant) -> Instant {
         let timeouts = &self.context.timeouts;
         if self.session.mailbox().is_none() {
-            return (since + timeouts.pre_login).min(self.opened_at + timeouts.login);
+            return (since + timeouts.pre_login).min(self.client.opened_at() + timeouts.login);
         }
         if self.framer.has_pending_input() {
             Instant::now() + timeouts.read
         } else {
-            since + self.autologout_timeout()
+            since + self.client.idle_timeout()
         }
-    }
-
-    /// Returns how long an authenticated client may be inactive between commands.
-    fn autologout_timeout(&self) -> Duration {
-        Duration::from_secs(self.context.services.directory.integer(key::SESSION_IDLE))
     }
 }

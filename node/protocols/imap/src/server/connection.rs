@@ -1,12 +1,12 @@
 //! The command loop of one connection, from the greeting to BYE. Commands run in order.
 
-use std::{net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
 use posthouse_auth::{
-    ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
+    SessionEndReason,
+    client::{Client, ClientStream},
 };
 use posthouse_directory::{Share, key};
-use posthouse_net::ClientSocket;
 use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, timeout},
@@ -14,8 +14,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    ImapContext, MEMORY_UNIT, TlsMode, backend::StoreBackend, notifier::FolderWatch,
-    transport::Transport,
+    ImapContext, MEMORY_UNIT, backend::StoreBackend, notifier::FolderWatch, transport::Transport,
 };
 use crate::{
     codec::{
@@ -30,64 +29,42 @@ pub(super) struct ImapConnection {
     pub(super) session: ImapSession<StoreBackend>,
     pub(super) out: ResponseOutput<Transport>,
     pub(super) framer: Framer,
-    pub(super) origin: LoginOrigin,
+    pub(super) client: Client,
     pub(super) folder_watch: Option<FolderWatch>,
-    /// Reports when the authenticated user loses the right to continue the session.
-    pub(super) session_watch: Option<SessionWatch>,
-    pub(super) failed_logins: u32,
-    pub(super) permit: ConnectionPermit,
-    pub(super) registered: RegisteredConnection,
     pub(super) idling: bool,
-    bad_commands: u32,
-    pub(super) opened_at: Instant,
     memory_permit: Option<OwnedSemaphorePermit>,
 }
 
 impl ImapConnection {
-    /// Sets up an accepted connection, including the handshake for implicit TLS.
-    pub(super) async fn open(
-        stream: ClientSocket,
-        address: IpAddr,
-        mode: TlsMode,
-        context: Arc<ImapContext>,
-        permit: ConnectionPermit,
-        registered: RegisteredConnection,
-    ) -> Option<Self> {
-        let local = Some(stream.endpoints().local.ip());
-        let mut transport = Transport::new(stream, context.timeouts);
-        let mut origin = LoginOrigin::new(Service::Imap, address).with_local_address(local);
-        if mode == TlsMode::Implicit {
-            let facts = transport.start_tls(&context.services.tls, address).await.ok()?;
-            origin = origin.with_tls(facts);
-            registered.set_tls();
-        }
+    pub(super) fn new(context: Arc<ImapContext>, client: Client, stream: ClientStream) -> Self {
         let source_url = context.services.source_url.clone();
         let facts = ServerInfo { source_url, ..ServerInfo::default() };
-        let session = ImapSession::new(StoreBackend::new(context.clone()), facts);
-        Some(Self {
+        Self {
+            session: ImapSession::new(StoreBackend::new(context.clone()), facts),
+            out: ResponseOutput::new(Transport::new(stream, context.timeouts.write)),
             context,
-            session,
-            out: ResponseOutput::new(transport),
             framer: Framer::default(),
-            origin,
+            client,
             folder_watch: None,
-            session_watch: None,
-            failed_logins: 0,
-            permit,
-            registered,
             idling: false,
-            bad_commands: 0,
-            opened_at: Instant::now(),
             memory_permit: None,
-        })
+        }
+    }
+
+    pub(super) async fn run(mut self) {
+        let stop = self.client.stop_token();
+        let _ = self.serve(&stop).await;
+        let _ = self.out.flush().await;
+        self.folder_watch = None;
+        self.client.close(&mut self.out.stream.socket).await;
     }
 
     /// Updates the capabilities, because settings and SASL mechanisms can change at any time.
     pub(super) fn refresh_capabilities(&mut self) {
         let services = &self.context.services;
         let limit = services.directory.integer(key::MESSAGE_SIZE_LIMIT);
-        let mechanisms = services.auth.offered_mechanisms(&self.origin);
-        let tls = self.origin.tls;
+        let mechanisms = services.auth.offered_mechanisms(self.client.origin());
+        let tls = self.client.origin().tls;
         let supports_sort = services.stores.level() >= posthouse_store::Request::SORT_LEVEL;
         let supports_acl = services.directory.supports_level(Share::LEVEL);
         let capabilities = self.session.capabilities();
@@ -99,7 +76,7 @@ impl ImapConnection {
     }
 
     fn limits(&mut self) -> CommandLimits {
-        match (self.session.mailbox(), self.origin.tls) {
+        match (self.session.mailbox(), self.client.origin().tls) {
             (Some(_), _) => {
                 CommandLimits::authenticated(self.session.capabilities().append_limit as usize)
             }
@@ -109,7 +86,7 @@ impl ImapConnection {
     }
 
     /// Sends the greeting and handles commands until the connection ends.
-    pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), ClosedError> {
+    async fn serve(&mut self, stop: &CancellationToken) -> Result<(), ClosedError> {
         self.refresh_capabilities();
         let capabilities = self.session.capabilities().text();
         let names_product = self.context.services.directory.flag(key::GREETING_PRODUCT_NAME);
@@ -124,15 +101,6 @@ impl ImapConnection {
             }
         }
         Ok(())
-    }
-
-    /// Flushes pending output and closes the connection.
-    pub(super) async fn close(mut self) {
-        let _ = self.out.flush().await;
-        self.folder_watch = None;
-        // The session has ended, although the socket lingers until the client closes it.
-        drop(self.registered);
-        self.out.stream.close().await;
     }
 
     /// Reads the next command. Returns `None` if the connection must be closed.
@@ -194,7 +162,7 @@ impl ImapConnection {
     /// Tells the client why its command was rejected. Returns whether the connection stays open.
     fn reject_command(&mut self, tag: Option<String>, error: FrameError, close: bool) -> bool {
         metrics::counter!("posthouse_imap_refused_commands_total").increment(1);
-        let address = self.origin.address;
+        let address = self.client.origin().address;
         tracing::info!(target: "security", %address, refusal = ?error, "IMAP command rejected");
         let (kind, code, text) = match error {
             FrameError::LineTooLong => ("BAD", None, "the command line is too long"),
@@ -216,9 +184,7 @@ impl ImapConnection {
 
     /// Sends BYE to a user who may not continue the session.
     fn terminate_session(&mut self, reason: &SessionEndReason) {
-        let account = self.session.mailbox().map(|mailbox| mailbox.0);
-        tracing::info!(target: "security", ?account, cause = ?reason.to_string(), "IMAP session ended");
-        self.out.writer.untagged(format_args!("BYE {}", reason.client_message()));
+        self.out.writer.untagged(format_args!("BYE {}", self.client.report_end(reason)));
     }
 
     /// Returns the time of the next keepalive response, if the client is in IDLE.
@@ -244,22 +210,16 @@ impl ImapConnection {
                     None => std::future::pending().await,
                 }
             };
-            let session_ended = async {
-                match &self.session_watch {
-                    Some(session_watch) => session_watch.ended().await,
-                    None => std::future::pending().await,
-                }
-            };
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {
-                    self.out.writer.untagged(match self.registered.is_disconnected() {
+                    self.out.writer.untagged(match self.client.is_disconnected() {
                         true => "BYE disconnected by an administrator",
                         false => "BYE server shutting down",
                     });
                     return Ok(false);
                 }
-                reason = session_ended => {
+                reason = self.client.access_ended() => {
                     self.terminate_session(&reason);
                     return Ok(false);
                 }
@@ -315,9 +275,9 @@ impl ImapConnection {
             Ok(tagged) => tagged,
             Err(invalid) => return Ok(self.reject_invalid_command(&invalid)),
         };
-        self.bad_commands = 0;
+        self.client.reset_bad_commands();
         self.poll_changes();
-        if let Some(reason) = self.session_watch.as_ref().and_then(SessionWatch::end_reason) {
+        if let Some(reason) = self.client.end_reason() {
             self.terminate_session(&reason);
             return Ok(false);
         }
@@ -343,7 +303,6 @@ impl ImapConnection {
     }
 
     fn reject_invalid_command(&mut self, invalid: &InvalidCommandError) -> bool {
-        self.bad_commands += 1;
         let tag = invalid.tag.as_deref().unwrap_or("*");
         let (kind, code) = match &invalid.error {
             ParseError::Syntax(_) | ParseError::UnknownCommand => ("BAD", None),
@@ -351,7 +310,7 @@ impl ImapConnection {
             ParseError::UseAttr => ("NO", Some(ResponseCode::UseAttr.as_str())),
         };
         self.out.writer.status(tag, kind, code, &invalid.text);
-        if self.bad_commands >= limits::MAX_BAD_COMMANDS {
+        if !self.client.count_bad_command() {
             self.out.writer.untagged("BYE too many invalid commands");
             return false;
         }
@@ -359,20 +318,10 @@ impl ImapConnection {
     }
 
     async fn start_tls(&mut self) -> Result<bool, ClosedError> {
-        if self.framer.has_pending_input() {
-            // Input after STARTTLS closes the connection, because a man in the middle may have
-            // injected these plaintext commands (RFC 9051 §6.2.1).
-            let address = self.origin.address;
-            tracing::warn!(target: "security", %address, "IMAP commands pipelined after STARTTLS");
-            drop(self.out.writer.take());
-            return Err(ClosedError);
-        }
-        self.out.flush().await?;
-        let tls = self.context.services.tls.clone();
-        let facts = self.out.stream.start_tls(&tls, self.origin.address).await?;
+        let has_input = self.framer.has_pending_input() || self.out.stream.has_read_ahead();
+        let response = self.out.writer.take();
+        self.client.start_tls(&mut self.out.stream.socket, &response, has_input).await?;
         self.framer = Framer::default();
-        self.origin = self.origin.clone().with_tls(facts);
-        self.registered.set_tls();
         Ok(true)
     }
 

@@ -1,7 +1,6 @@
 //! LOGIN and AUTHENTICATE: relays the exchange between the client and the authenticator.
 
 use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
-use posthouse_directory::key;
 use posthouse_store::{CallError, MailboxId, Quota, Refusal};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -28,16 +27,8 @@ impl ImapConnection {
         request: LoginRequest,
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let auth = &self.context.services.auth;
         let mut sasl = Base64Driver::new(SASL_PROFILE);
-        let mut step = match request {
-            LoginRequest::Password { user, password } => {
-                auth.verify_password(&user, &password, &self.origin).await.into()
-            }
-            LoginRequest::Sasl { mechanism, initial } => {
-                sasl.start(auth, &mechanism, self.origin.clone(), initial.as_deref()).await
-            }
-        };
+        let mut step = self.client.start_login(request, &mut sasl).await;
         loop {
             step = match step {
                 Base64Step::Challenge(challenge) => {
@@ -87,10 +78,8 @@ impl ImapConnection {
         tag: &str,
         identity: &Identity,
     ) -> Result<bool, ClosedError> {
-        self.out.writer.trace =
-            self.context.services.auth.trace_connection(&self.registered, identity.account.id);
-        let per_user = self.context.services.directory.integer(key::SESSIONS_PER_ADDRESS);
-        if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
+        self.out.writer.trace = self.client.trace(identity);
+        if let Err(refused) = self.client.assign_to_user(identity) {
             self.out.writer.untagged(format!("BYE [UNAVAILABLE] {refused}"));
             return Ok(false);
         }
@@ -99,8 +88,7 @@ impl ImapConnection {
             return error.write_response(tag, &mut self.out.writer);
         }
         self.folder_watch = Some(self.context.notifier.watch(mailbox));
-        self.session_watch = Some(self.context.services.auth.watch_session(identity, &self.origin));
-        self.registered.set_user(Some(identity.account.id));
+        self.client.set_authenticated(identity);
         self.session.set_authenticated(mailbox);
         let user = identity.authenticated_user();
         let name = self.context.services.directory.address_of(user);
@@ -109,11 +97,9 @@ impl ImapConnection {
             id,
             name,
             "IMAP",
-            self.origin.address,
+            self.client.origin().address,
         ));
         self.refresh_capabilities();
-        tracing::info!(target: "security", account = ?mailbox.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "IMAP login succeeded");
         let capabilities = self.session.capabilities().text();
         let code = format!("CAPABILITY {capabilities}");
         self.out.writer.status(tag, "OK", Some(&code), "logged in");
@@ -144,7 +130,9 @@ impl ImapConnection {
 
     fn reject_login(&mut self, tag: &str, reason: &AuthError) -> bool {
         let code = match reason {
-            AuthError::NotAvailable(_) if !self.origin.tls => Some(ResponseCode::PrivacyRequired),
+            AuthError::NotAvailable(_) if !self.client.origin().tls => {
+                Some(ResponseCode::PrivacyRequired)
+            }
             AuthError::NotAvailable(_) | AuthError::Malformed(_) | AuthError::Cancelled => None,
             reason if reason.is_temporary() => Some(ResponseCode::Unavailable),
             AuthError::PasswordExpired => Some(ResponseCode::Expired),
@@ -155,8 +143,7 @@ impl ImapConnection {
     }
 
     fn count_failure(&mut self) -> bool {
-        self.failed_logins += 1;
-        if self.failed_logins >= limits::MAX_FAILED_LOGINS {
+        if !self.client.count_failed_login() {
             self.out.writer.untagged("BYE too many failed logins");
             return false;
         }

@@ -3,17 +3,13 @@
 use std::future::Future;
 
 use bytes::Bytes;
+use posthouse_auth::client::ClosedError;
 
 use crate::codec::{ResponseWriter, limits::WRITE_CHUNK};
 
 /// The buffer size at which output is flushed. It is slightly less than one chunk, so that the last
 /// line or two do not need a chunk of their own.
 const FLUSH_THRESHOLD: usize = WRITE_CHUNK - 4 * 1024;
-
-/// The connection is closed, or the client does not read its responses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the connection is closed")]
-pub struct ClosedError;
 
 /// The destination of response bytes. Sending waits for a slow client, up to a timeout.
 pub trait ResponseStream: Send {

@@ -8,8 +8,9 @@ use std::{
     time::Duration,
 };
 
+use posthouse_auth::client::TlsMode;
 use posthouse_directory::User;
-use posthouse_imap::{ImapContext, ImapServices, TlsMode, codec::limits::Timeouts, serve};
+use posthouse_imap::{ImapContext, ImapServices, codec::limits::Timeouts, serve};
 use posthouse_store::MailboxId;
 use posthouse_testkit::{HOST, LineConnection, TestNode};
 pub use posthouse_testkit::{PASSWORD, TEST_TIMEOUT};

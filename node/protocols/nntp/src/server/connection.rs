@@ -1,18 +1,21 @@
 //! The command loop of one connection, from the greeting to QUIT.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::BytesMut;
 use posthouse_auth::{
-    ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
+    SessionEndReason,
+    client::{
+        Client, ClientStream,
+        limits::{LINGER_TIMEOUT, WRITE_TIMEOUT},
+    },
 };
-use posthouse_directory::{AccountId, Share, key};
+use posthouse_directory::Share;
 use posthouse_mime::utc;
-use posthouse_net::ClientSocket;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use super::{NntpContext, TlsMode, transport::Transport};
+use super::{NntpContext, transport::Transport};
 use crate::{
     codec::{MAX_LINE, parse},
     session::{ClosedError, NextAction, NntpSession},
@@ -20,64 +23,29 @@ use crate::{
 
 /// The time in which a client must authenticate or select a group that is open to everyone.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(180);
-const MAX_FAILED_LOGINS: u32 = 5;
-/// The maximum number of consecutive lines that are not valid commands.
-const MAX_BAD_COMMANDS: u32 = 20;
-
-pub(super) struct Login {
-    pub(super) account: AccountId,
-    /// Reports when the user loses the right to continue the session.
-    pub(super) watch: SessionWatch,
-}
 
 pub(super) struct NntpConnection {
     pub(super) context: Arc<NntpContext>,
     pub(super) session: NntpSession<Transport>,
-    pub(super) origin: LoginOrigin,
-    pub(super) login: Option<Login>,
-    permit: ConnectionPermit,
-    registered: RegisteredConnection,
+    pub(super) client: Client,
     stop: CancellationToken,
-    failed_logins: u32,
-    bad_commands: u32,
-    opened_at: Instant,
 }
 
 impl NntpConnection {
-    pub(super) fn new(
-        stream: ClientSocket,
-        address: IpAddr,
-        context: Arc<NntpContext>,
-        permit: ConnectionPermit,
-        registered: RegisteredConnection,
-    ) -> Self {
-        let local = Some(stream.endpoints().local.ip());
+    pub(super) fn new(context: Arc<NntpContext>, client: Client, stream: ClientStream) -> Self {
         let (news, memory) = (context.news.clone(), context.memory.clone());
-        Self {
-            session: NntpSession::new(Transport::new(stream), news, memory),
-            origin: LoginOrigin::new(Service::Nntp, address).with_local_address(local),
-            login: None,
-            stop: registered.stop_token(),
-            context,
-            permit,
-            registered,
-            failed_logins: 0,
-            bad_commands: 0,
-            opened_at: Instant::now(),
-        }
+        let mut session = NntpSession::new(Transport::new(stream), news, memory);
+        session.is_tls = client.origin().tls;
+        Self { context, session, stop: client.stop_token(), client }
     }
 
-    pub(super) async fn run(mut self, mode: TlsMode) {
-        let _ = self.serve(mode).await;
-        // The session has ended, although the socket lingers until the client closes it.
-        drop(self.registered);
-        self.session.sink.close().await;
+    pub(super) async fn run(mut self) {
+        let _ = self.serve().await;
+        let _ = self.session.sink.flush(LINGER_TIMEOUT).await;
+        self.client.close(&mut self.session.sink.socket).await;
     }
 
-    async fn serve(&mut self, mode: TlsMode) -> Result<(), ClosedError> {
-        if mode == TlsMode::Implicit {
-            self.handshake().await?;
-        }
+    async fn serve(&mut self) -> Result<(), ClosedError> {
         self.session.status("200 Posthouse ready, posting allowed").await?;
         loop {
             let line = self.read_line().await?;
@@ -101,16 +69,14 @@ impl NntpConnection {
         &mut self,
         cause: SessionEndReason,
     ) -> Result<T, ClosedError> {
-        let account = self.login.as_ref().map(|login| login.account.0);
-        tracing::info!(target: "security", ?account, cause = ?cause.to_string(), "NNTP session ended");
-        self.disconnect(cause.client_message()).await
+        let text = self.client.report_end(&cause);
+        self.disconnect(text).await
     }
 
     async fn read_line(&mut self) -> Result<BytesMut, ClosedError> {
-        let idle = Duration::from_secs(self.context.news.directory.integer(key::SESSION_IDLE));
         let deadline = match self.session.is_established() {
-            true => Instant::now() + idle,
-            false => self.opened_at + LOGIN_TIMEOUT,
+            true => Instant::now() + self.client.idle_timeout(),
+            false => self.client.opened_at() + LOGIN_TIMEOUT,
         };
         loop {
             let input = &mut self.session.sink.input;
@@ -128,10 +94,10 @@ impl NntpConnection {
 
     /// Sends pending output and waits for more input.
     pub(super) async fn wait_for_input(&mut self, deadline: Instant) -> Result<(), ClosedError> {
-        self.session.sink.flush(&[]).await?;
+        self.session.sink.flush(WRITE_TIMEOUT).await?;
         let ended = tokio::select! {
             biased;
-            ended = interruption(&self.stop, self.login.as_ref()) => ended,
+            ended = self.stop.run_until_cancelled(self.client.access_ended()) => ended,
             // A timeout closes the connection without a response (RFC 3977 §3.1).
             () = sleep_until(deadline) => return Err(ClosedError),
             read = self.session.sink.read() => return read,
@@ -148,79 +114,50 @@ impl NntpConnection {
         let command = match parse(line, year.into()) {
             Ok(command) => command,
             Err(error) => {
-                self.bad_commands += 1;
                 self.session.status(&error.to_string()).await?;
-                let is_over = self.bad_commands >= MAX_BAD_COMMANDS;
+                let is_over = !self.client.count_bad_command();
                 return Ok(if is_over { NextAction::Close } else { NextAction::ReadCommand });
             }
         };
-        self.bad_commands = 0;
-        if let Some(cause) = self.login.as_ref().and_then(|login| login.watch.end_reason()) {
+        self.client.reset_bad_commands();
+        if let Some(cause) = self.client.end_reason() {
             return self.end_session(cause).await;
         }
         // An anonymous client is a member of no group, so the rules for all users apply to it.
-        self.session.allows_anonymous =
-            self.login.is_none() && self.context.auth.is_allowed(Share::EVERYBODY, &self.origin);
+        self.session.allows_anonymous = self.client.account().is_none()
+            && self.context.auth.is_allowed(Share::EVERYBODY, self.client.origin());
         tokio::select! {
             biased;
-            _ = interruption(&self.stop, self.login.as_ref()) => Err(ClosedError),
+            _ = self.stop.run_until_cancelled(self.client.access_ended()) => Err(ClosedError),
             action = self.session.run(command, now) => action,
         }
     }
 
     async fn log_in(&mut self, user: &str, password: &str) -> Result<(), ClosedError> {
-        let identity = match self.context.auth.verify_password(user, password, &self.origin).await {
+        let verified =
+            self.context.auth.verify_password(user, password, self.client.origin()).await;
+        let identity = match verified {
             Ok(identity) => identity,
             Err(error) => {
                 // Clients discard the stored password after 481, which an outage must not cause.
                 let code = if error.is_temporary() { 403 } else { 481 };
                 self.session.status(&format!("{code} {}", error.client_message())).await?;
-                self.failed_logins += 1;
-                return (self.failed_logins < MAX_FAILED_LOGINS).then_some(()).ok_or(ClosedError);
+                return self.client.count_failed_login().then_some(()).ok_or(ClosedError);
             }
         };
-        let account = identity.account.id;
-        let per_user = self.context.news.directory.integer(key::SESSIONS_PER_ADDRESS);
-        if let Err(refused) = self.permit.assign_to_user(account, per_user) {
+        if let Err(refused) = self.client.assign_to_user(&identity) {
             return self.disconnect(&refused.to_string()).await;
         }
-        let watch = self.context.auth.watch_session(&identity, &self.origin);
-        self.login = Some(Login { account, watch });
-        self.registered.set_user(Some(account));
-        self.session.set_user(account);
-        tracing::info!(target: "security", account = ?account.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "NNTP login succeeded");
+        self.client.set_authenticated(&identity);
+        self.session.set_user(identity.account.id);
         self.session.status("281 authentication accepted").await
     }
 
     async fn start_tls(&mut self) -> Result<(), ClosedError> {
-        // Input that follows STARTTLS may have been injected by a man in the middle.
-        if !self.session.sink.input.is_empty() {
-            let address = self.origin.address;
-            tracing::warn!(target: "security", %address, "NNTP commands pipelined after STARTTLS");
-            return Err(ClosedError);
-        }
-        self.session.sink.flush(&[]).await?;
-        self.handshake().await
-    }
-
-    async fn handshake(&mut self) -> Result<(), ClosedError> {
-        let handshake = self.session.sink.start_tls(&self.context.tls, self.origin.address);
-        let info = self.stop.run_until_cancelled(handshake).await.ok_or(ClosedError)??;
-        self.origin = self.origin.clone().with_tls(info);
+        let sink = &mut self.session.sink;
+        sink.flush(WRITE_TIMEOUT).await?;
+        self.client.start_tls(&mut sink.socket, &[], !sink.input.is_empty()).await?;
         self.session.is_tls = true;
-        self.registered.set_tls();
         Ok(())
     }
-}
-
-/// Completes when the user loses access, or with `None` when the server closes the connection.
-async fn interruption(stop: &CancellationToken, login: Option<&Login>) -> Option<SessionEndReason> {
-    let ended = async {
-        match login {
-            Some(login) => login.watch.ended().await,
-            None => std::future::pending().await,
-        }
-    };
-    stop.run_until_cancelled(ended).await
 }

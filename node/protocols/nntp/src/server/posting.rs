@@ -14,17 +14,17 @@ impl NntpConnection {
     pub(super) async fn post(&mut self) -> Result<(), ClosedError> {
         let context = self.context.clone();
         let directory = &context.news.directory;
-        let account = self.login.as_ref().and_then(|login| directory.account(login.account));
+        let account = self.client.account().and_then(|id| directory.account(id));
         let user = context.mta.session_user(&*account.ok_or(ClosedError)?, None);
         let limit = directory.integer(key::MESSAGE_SIZE_LIMIT);
         let limit = user.max_message_size.map_or(limit, |own| own.min(limit));
         let mut memory = Vec::new();
         let article = self.receive_article(limit, &mut memory).await?;
         // The transfer can take minutes, so the user's access is checked again.
-        if let Some(Err(cause)) = self.login.as_ref().map(|login| login.watch.check()) {
+        if let Some(cause) = self.client.current_end_reason() {
             return self.end_session(cause).await;
         }
-        let address = self.origin.address;
+        let address = self.client.origin().address;
         let result = match article {
             Ok(article) => context.store_article(address, &user, article).await,
             Err(error) => Err(describe(&Reply::from(error).into())),

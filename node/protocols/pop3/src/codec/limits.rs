@@ -2,38 +2,19 @@
 
 use std::time::Duration;
 
+pub use posthouse_auth::client::limits::*;
+
 /// The maximum length of a command line in bytes, without its line ending. RFC 2449 §4 specifies
 /// 255, but user names and passwords in UTF-8 can be longer.
 pub const MAX_LINE: usize = 1024;
-/// The maximum size of a decoded SASL message, in bytes.
-pub const MAX_SASL_MESSAGE: usize = 64 * 1024;
-/// The maximum length of a base64-encoded SASL line, in bytes, including room for the AUTH command.
-pub const MAX_SASL_LINE: usize = MAX_SASL_MESSAGE / 3 * 4 + 256;
-/// The number of failed logins after which the connection is closed.
-pub const MAX_FAILED_LOGINS: u32 = 5;
-/// The number of consecutive invalid commands after which the connection is closed.
-pub const MAX_BAD_COMMANDS: u32 = 20;
 /// The maximum number of messages in a maildrop. If the INBOX has more, a session lists only the
 /// oldest ones.
 pub const MAX_MESSAGES: usize = 500_000;
-/// The time allowed before login for each command line, TLS handshake and SASL response.
-pub const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time after connecting within which a client must log in.
-pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The inactivity timeout after login, unless a lower timeout is configured. It is the 10-minute
 /// minimum of RFC 1939 §3, because an idle client keeps the mailbox locked.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
-/// The time within which a client must accept [`WRITE_CHUNK`] bytes.
-pub const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The minimum download rate in bytes per second. A client must accept a whole message within
-/// [`WRITE_TIMEOUT`] plus the time that its size takes at this rate.
-pub const MIN_TRANSFER_RATE: u64 = 16 * 1024;
-/// The approximate size in bytes of the chunks in which output is written to the network.
-pub const WRITE_CHUNK: usize = 64 * 1024;
 /// The memory in bytes that all connections together may use for messages that are being sent.
 pub const MAX_MESSAGE_MEMORY: usize = 512 << 20;
-/// The time that RETR or TOP waits for memory before it fails.
-pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
@@ -63,19 +44,6 @@ impl Timeouts {
     pub fn message_timeout(&self, size: usize) -> Duration {
         self.write + Duration::from_secs_f64(size as f64 / self.min_transfer_rate.max(1) as f64)
     }
-}
-
-/// An entry of the table of limits.
-#[derive(Clone, Copy, Debug)]
-pub struct LimitSpec {
-    /// The limited quantity and its unit.
-    pub description: &'static str,
-    pub value: u64,
-    pub when_exceeded: &'static str,
-}
-
-const fn row(description: &'static str, value: u64, when_exceeded: &'static str) -> LimitSpec {
-    LimitSpec { description, value, when_exceeded }
 }
 
 /// The table of limits that appears in the guide.

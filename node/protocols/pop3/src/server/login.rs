@@ -3,13 +3,12 @@
 
 use bytes::Bytes;
 use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
-use posthouse_directory::key;
 use posthouse_mailbox::MailboxView;
 use posthouse_store::MailboxId;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{AuthenticatedState, Pop3Connection};
+use super::connection::Pop3Connection;
 use crate::{
     codec::{LineTooLongError, ResponseCode, limits},
     session::{ClosedError, LoginRequest},
@@ -29,16 +28,8 @@ impl Pop3Connection {
         request: LoginRequest,
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let auth = &self.context.services.auth;
         let mut sasl = Base64Driver::new(SASL_PROFILE);
-        let mut step = match request {
-            LoginRequest::Password { user, password } => {
-                auth.verify_password(&user, &password, &self.origin).await.into()
-            }
-            LoginRequest::Sasl { mechanism, initial } => {
-                sasl.start(auth, &mechanism, self.origin.clone(), initial.as_deref()).await
-            }
-        };
+        let mut step = self.client.start_login(request, &mut sasl).await;
         loop {
             step = match step {
                 Base64Step::Challenge(challenge) => {
@@ -51,7 +42,7 @@ impl Pop3Connection {
                 Base64Step::Failed(reason) => return Ok(self.reject_login(&reason)),
                 Base64Step::Aborted(text) => {
                     self.out.writer.err(None, text);
-                    return Ok(self.count_failure());
+                    return Ok(self.client.count_failed_login());
                 }
             };
         }
@@ -83,11 +74,8 @@ impl Pop3Connection {
 
     /// Locks and loads the maildrop. Returns whether the connection stays open.
     async fn complete_login(&mut self, identity: &Identity) -> Result<bool, ClosedError> {
-        let account = identity.account.id;
-        self.out.writer.trace =
-            self.context.services.auth.trace_connection(&self.registered, account);
-        let per_user = self.context.services.directory.integer(key::SESSIONS_PER_ADDRESS);
-        if let Err(refused) = self.permit.assign_to_user(account, per_user) {
+        self.out.writer.trace = self.client.trace(identity);
+        if let Err(refused) = self.client.assign_to_user(identity) {
             self.out.writer.err(Some(ResponseCode::SysTemp), refused);
             return Ok(false);
         }
@@ -103,9 +91,8 @@ impl Pop3Connection {
             error.write_response(&mut self.out.writer)?;
             return Ok(true);
         }
-        let session_watch = self.context.services.auth.watch_session(identity, &self.origin);
-        self.registered.set_user(Some(account));
-        self.authenticated = Some(AuthenticatedState { account, lock, session_watch });
+        self.client.set_authenticated(identity);
+        self.lock = Some(lock);
         let user = identity.authenticated_user();
         let name = self.context.services.directory.address_of(user);
         let (id, name) = (MailboxId(user.id.0), name.unwrap_or_else(|| user.name.clone()));
@@ -113,10 +100,8 @@ impl Pop3Connection {
             id,
             name,
             "POP3",
-            self.origin.address,
+            self.client.origin().address,
         ));
-        tracing::info!(target: "security", account = ?account.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "POP3 login succeeded");
         Ok(true)
     }
 
@@ -127,11 +112,6 @@ impl Pop3Connection {
             _ => Some(ResponseCode::Auth),
         };
         self.out.writer.err(code, reason.client_message());
-        self.count_failure()
-    }
-
-    fn count_failure(&mut self) -> bool {
-        self.failed_logins += 1;
-        self.failed_logins < limits::MAX_FAILED_LOGINS
+        self.client.count_failed_login()
     }
 }

@@ -1,103 +1,33 @@
-//! The byte stream of a connection: plaintext or TLS.
+//! Sends output in chunks, within the timeouts for a chunk and for a whole message.
 
-use std::{net::IpAddr, time::Duration};
-
-use bytes::{BufMut as _, Bytes, BytesMut};
-use posthouse_auth::{ServerTls, TlsSessionInfo};
-use posthouse_net::Stream;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    time::{Instant, timeout, timeout_at},
-};
+use bytes::Bytes;
+use posthouse_auth::client::{ClientStream, ClosedError};
+use tokio::time::Instant;
 
 use crate::{
     codec::limits::{Timeouts, WRITE_CHUNK},
-    session::{ClosedError, ResponseStream},
+    session::ResponseStream,
 };
 
-/// The maximum number of bytes that are read at once.
-const READ_CHUNK: usize = 8 * 1024;
-/// The time for which unread input is drained on close, so that the client receives the last
-/// response.
-const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_LINGER_BYTES: usize = 1 << 20;
-
 pub(crate) struct Transport {
-    io: Option<Box<dyn Stream>>,
+    pub(super) socket: ClientStream,
     timeouts: Timeouts,
     /// The time by which the client must have accepted the message that is being sent.
     message_deadline: Option<Instant>,
 }
 
 impl Transport {
-    pub(crate) fn new(io: impl Stream + 'static, timeouts: Timeouts) -> Self {
-        Self { io: Some(Box::new(io)), timeouts, message_deadline: None }
-    }
-
-    /// Reads some bytes and appends them to `into`. This method is cancel safe.
-    pub(crate) async fn read(&mut self, into: &mut BytesMut) -> Result<(), ClosedError> {
-        let io = self.io.as_mut().ok_or(ClosedError)?;
-        into.reserve(READ_CHUNK);
-        match io.read_buf(&mut into.limit(READ_CHUNK)).await {
-            Ok(count) if count > 0 => Ok(()),
-            _ => Err(ClosedError),
-        }
-    }
-
-    /// Performs the TLS handshake. The caller must have consumed all plaintext input that was read
-    /// before.
-    pub(crate) async fn start_tls(
-        &mut self,
-        tls: &ServerTls,
-        from: IpAddr,
-    ) -> Result<TlsSessionInfo, ClosedError> {
-        let io = self.io.take().ok_or(ClosedError)?;
-        match timeout(self.timeouts.pre_login, tls.accept(io, from)).await {
-            Ok(Ok((stream, facts))) => {
-                self.io = Some(Box::new(stream));
-                Ok(facts)
-            }
-            _ => Err(ClosedError),
-        }
-    }
-
-    /// Closes the connection gracefully, so that the client receives all output.
-    pub(crate) async fn close(&mut self) {
-        let Some(mut io) = self.io.take() else { return };
-        let drain = async {
-            let _ = io.shutdown().await;
-            let mut sink = vec![0; READ_CHUNK];
-            let mut total = 0;
-            while let Ok(count) = io.read(&mut sink).await {
-                total += count;
-                if count == 0 || total > MAX_LINGER_BYTES {
-                    break;
-                }
-            }
-        };
-        let _ = timeout(LINGER_TIMEOUT, drain).await;
+    pub(crate) fn new(socket: ClientStream, timeouts: Timeouts) -> Self {
+        Self { socket, timeouts, message_deadline: None }
     }
 }
 
 impl ResponseStream for Transport {
-    async fn send(&mut self, mut bytes: Bytes) -> Result<(), ClosedError> {
-        while !bytes.is_empty() {
-            let chunk = bytes.split_to(bytes.len().min(WRITE_CHUNK));
-            let io = self.io.as_mut().ok_or(ClosedError)?;
-            let write = async {
-                io.write_all(&chunk).await?;
-                io.flush().await
-            };
-            let write_deadline = Instant::now() + self.timeouts.write;
-            let write_deadline = self
-                .message_deadline
-                .map_or(write_deadline, |message_deadline| message_deadline.min(write_deadline));
-            if !matches!(timeout_at(write_deadline, write).await, Ok(Ok(()))) {
-                // The stream is dropped, because the client could not parse any further output
-                // after a partial write.
-                self.io = None;
-                return Err(ClosedError);
-            }
+    async fn send(&mut self, bytes: Bytes) -> Result<(), ClosedError> {
+        for chunk in bytes.chunks(WRITE_CHUNK) {
+            let deadline = Instant::now() + self.timeouts.write;
+            let deadline = self.message_deadline.map_or(deadline, |message| message.min(deadline));
+            self.socket.write(chunk, deadline).await?;
         }
         Ok(())
     }
@@ -110,6 +40,10 @@ impl ResponseStream for Transport {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use tokio::io::AsyncReadExt as _;
+
     use super::*;
 
     #[tokio::test]
@@ -120,7 +54,7 @@ mod tests {
             min_transfer_rate: 1 << 30,
             ..Timeouts::DEFAULT
         };
-        let mut transport = Transport::new(server_end, timeouts);
+        let mut transport = Transport::new(ClientStream::new(server_end), timeouts);
         let client = tokio::spawn(async move {
             let mut buffer = vec![0; WRITE_CHUNK];
             let mut received = 0;

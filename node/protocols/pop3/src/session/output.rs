@@ -3,13 +3,9 @@
 use std::future::Future;
 
 use bytes::Bytes;
+use posthouse_auth::client::ClosedError;
 
 use crate::codec::{ResponseWriter, limits::WRITE_CHUNK};
-
-/// The connection is closed, or the client does not read its responses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the connection is closed")]
-pub struct ClosedError;
 
 /// The destination of response bytes. Sending waits for a slow client, up to a timeout.
 pub trait ResponseStream: Send {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use posthouse_mailbox::MailboxError;
 use posthouse_store::{CallError, Refusal, StoreError};
 
-use super::output::ClosedError;
+use super::ClosedError;
 use crate::codec::{ResponseCode, ResponseWriter};
 
 /// The reason why a command failed.

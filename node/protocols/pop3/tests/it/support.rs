@@ -9,9 +9,10 @@ use std::{
 };
 
 use posthouse_auth::ConnectionLimiter;
+use posthouse_auth::client::TlsMode;
 use posthouse_directory::Change;
 use posthouse_pop3::{
-    Pop3Context, Pop3Services, TlsMode, codec::limits::Timeouts, serve, server::LockConfig,
+    Pop3Context, Pop3Services, codec::limits::Timeouts, serve, server::LockConfig,
 };
 use posthouse_store::{MailboxId, Request, Response};
 use posthouse_testkit::{HOST, LineConnection, TestNode};

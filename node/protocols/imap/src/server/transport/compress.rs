@@ -3,8 +3,7 @@
 use bytes::BytesMut;
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 
-use super::READ_CHUNK;
-use crate::session::ClosedError;
+use crate::{codec::limits::READ_CHUNK, session::ClosedError};
 
 pub(super) struct Deflate {
     compress: Compress,
@@ -25,7 +24,8 @@ impl Deflate {
         }
     }
 
-    /// Decompresses at most [`READ_CHUNK`] bytes and returns whether any were produced.
+    /// Decompresses at most [`READ_CHUNK`] bytes, which bounds the effect of a decompression bomb.
+    /// Returns whether any were produced.
     pub(super) fn inflate(&mut self, into: &mut BytesMut) -> Result<bool, ClosedError> {
         let mut out = [0; READ_CHUNK];
         let (before_in, before_out) = (self.decompress.total_in(), self.decompress.total_out());
