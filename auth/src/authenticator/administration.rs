@@ -59,6 +59,6 @@ impl Authenticator {
         account: AccountId,
         grant: Option<&ProxyGrant>,
     ) -> Result<(), ChangeError> {
-        self.inner.directory.change(actor, proxy_authz::grant_change(account, grant)?).await
+        self.inner.directory.change(actor, proxy_authz::grant_change(account, grant)).await
     }
 }

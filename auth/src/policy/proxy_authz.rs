@@ -2,16 +2,19 @@
 //! migration tool or a gateway, opens other users' mailboxes with its own credentials. Every use of
 //! a proxy grant is written to the audit log before it takes effect.
 
+mod stored;
+
 use std::{net::IpAddr, sync::Arc};
 
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, Document, DocumentSpace, Rights,
+    Account, AccountId, Actor, Change, Rights,
     network_group_names, parse_networks,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, timeout};
 use uuid::Uuid;
 
+pub use self::stored::StoredProxyGrant;
 use crate::{
     AuthError, Identity, LoginOrigin, Service,
     context::AuthContext,
@@ -49,30 +52,6 @@ pub struct ProxyGrant {
     pub domains: Vec<Uuid>,
 }
 
-/// The stored form of a proxy grant. A grant that is limited by service or target is stored in
-/// `limited`, and `networks` then holds an unparsable marker. Older releases read only `networks`,
-/// so they treat such a grant as allowing nothing rather than as unlimited.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct StoredProxyGrant {
-    networks: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    limited: Option<ProxyGrant>,
-}
-
-impl Document for StoredProxyGrant {
-    const SPACE: DocumentSpace = DocumentSpace::Proxy;
-    type Key = AccountId;
-}
-
-impl From<StoredProxyGrant> for ProxyGrant {
-    fn from(StoredProxyGrant { networks, limited }: StoredProxyGrant) -> Self {
-        limited.unwrap_or(Self { networks, ..Self::default() })
-    }
-}
-
-const LIMITED_GRANT_MARKER: &str = "limited, see below";
-
 impl ProxyGrant {
     /// Validates the grant. Returns the name of the invalid field and a message, or `None` if the
     /// grant is valid.
@@ -101,18 +80,6 @@ impl ProxyGrant {
             (_, true) => Some(("domains", text())),
             _ => None,
         }
-    }
-
-    fn to_json(&self) -> serde_json::Result<String> {
-        let old = Self { networks: self.networks.clone(), ..Self::default() };
-        let stored = match *self == old {
-            true => StoredProxyGrant { networks: old.networks, limited: None },
-            false => StoredProxyGrant {
-                networks: LIMITED_GRANT_MARKER.to_owned(),
-                limited: Some(self.clone()),
-            },
-        };
-        serde_json::to_string(&stored)
     }
 
     /// Returns whether the grant applies to this service and address. An unparsable network list
@@ -265,18 +232,14 @@ pub(crate) fn list_grants(directory: &dyn DirectoryAccess) -> Vec<(AccountId, Pr
 }
 
 /// Returns the change that stores a proxy grant, or revokes it if `grant` is `None`.
-pub(crate) fn grant_change(
-    account: AccountId,
-    grant: Option<&ProxyGrant>,
-) -> Result<Change, ChangeError> {
-    let value = grant.map(ProxyGrant::to_json).transpose();
-    let value = value.map_err(|error| ChangeError::Storage(error.to_string()))?;
-    let key = account.0.as_bytes().to_vec();
-    Ok(Change::PutDocument { space: DocumentSpace::Proxy, key, value })
+pub(crate) fn grant_change(account: AccountId, grant: Option<&ProxyGrant>) -> Change {
+    Change::put_or_remove(account, grant.map(StoredProxyGrant::from).as_ref())
 }
 
 #[cfg(test)]
 mod tests {
+    use posthouse_directory::DocumentSpace;
+
     use super::*;
     use crate::{
         Authenticator, Step,
@@ -442,12 +405,6 @@ mod tests {
                 let got = plain(&auth, "tool", target).await;
                 assert_eq!(got.is_ok(), allowed, "{grant:?} as {target}");
             }
-            // An older release, which reads only `networks`, must not treat a limited grant as
-            // unlimited.
-            let text = fake.document(DocumentSpace::Proxy, tool.id.0.as_bytes()).unwrap();
-            let old: serde_json::Value = serde_json::from_str(&text).unwrap();
-            let unlimited = parse_networks(old["networks"].as_str().unwrap()).is_ok();
-            assert_eq!(unlimited, grant == ProxyGrant::default(), "{text}");
         }
         // An open session ends when the grant stops covering its target.
         auth.set_proxy(actor(), tool.id, Some(&grant(&[], &[team], &[]))).await.unwrap();
