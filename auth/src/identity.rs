@@ -129,11 +129,9 @@ pub(crate) fn check_proxy_target(account: &Account, now: Timestamp) -> Result<()
 /// Checks that an account may log in or stay logged in.
 pub(crate) fn check_usable(account: &Account, now: Timestamp) -> Result<(), AuthError> {
     let Some(user) = account.user() else { return Err(AuthError::UnknownUser) };
-    match &account.state {
-        AccountState::Disabled(cause) => Err(AuthError::Disabled(cause.clone())),
-        AccountState::Enabled if user.expires.is_some_and(|at| at <= now) => {
-            Err(AuthError::Expired)
-        }
-        AccountState::Enabled => Ok(()),
+    match account.state.reason() {
+        Some(reason) => Err(AuthError::Disabled(reason.to_owned())),
+        None if user.expires.is_some_and(|at| at <= now) => Err(AuthError::Expired),
+        None => Ok(()),
     }
 }

@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Person, name};
+use crate::{AccountStateView, Person, name};
 
 /// The id of an account of any kind. An id is never reused. A user's mailbox has the same id as the
 /// user.
@@ -60,14 +60,20 @@ pub enum AccountOrigin {
     },
 }
 
-/// Whether an account is enabled.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Whether an account can log in, and otherwise why not. `state_encoding` defines the stored form.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum AccountState {
     #[default]
     Enabled,
     /// The account cannot log in, but mail is still delivered. The string is the reason, such as
     /// `disabled by administrator`, `disabled in the directory` or `no longer in the directory`.
     Disabled(String),
+    /// A mailbox such as `info@`, which its members open with their own accounts.
+    SharedMailbox,
+    /// A mailbox whose owner logs in with an account of another Active Directory domain.
+    LinkedMailbox,
+    /// The mailbox that holds the public folders of its domain.
+    PublicFolders,
 }
 
 impl AccountState {
@@ -80,42 +86,40 @@ impl AccountState {
     pub const NOT_SELECTED: &str = "not chosen from the directory";
     /// The disable reason of a mapped account whose source has been removed.
     pub const SOURCE_REMOVED: &str = "the source was removed";
-    /// The disable reason that marks a shared mailbox, such as `info@`. The account cannot log in,
-    /// but it receives mail and appears in the address book. Requires level 8.
-    pub const SHARED: &str = "a shared mailbox: nobody signs on as it";
-    /// The disable reason that marks a linked mailbox, whose owner has an account in another
-    /// domain. It receives mail and appears in the address book. Requires level 8.
-    pub const LINKED: &str = "its owner signs on with an account of another domain";
 
-    /// The disable reason that marks the account whose mailbox holds the public folders of its
-    /// domain. Requires level 10.
-    pub const PUBLIC: &str = "the public folders of its domain: nobody signs on as it";
+    /// Returns the borrowed form.
+    pub fn view(&self) -> AccountStateView<'_> {
+        match self {
+            Self::Enabled => AccountStateView::Enabled,
+            Self::Disabled(reason) => AccountStateView::Disabled(reason),
+            Self::SharedMailbox => AccountStateView::SharedMailbox,
+            Self::LinkedMailbox => AccountStateView::LinkedMailbox,
+            Self::PublicFolders => AccountStateView::PublicFolders,
+        }
+    }
+
+    /// See [`AccountStateView::reason`].
+    pub fn reason(&self) -> Option<&str> {
+        self.view().reason()
+    }
 
     /// Returns whether the account was disabled by a local decision, rather than by its source or
     /// by one of the sync conflicts in `problems`.
     pub fn is_disabled_locally(&self, problems: &[String]) -> bool {
-        let by_source = [
-            Self::DISABLED_IN_SOURCE,
-            Self::REMOVED_FROM_SOURCE,
-            Self::NOT_SELECTED,
-            Self::SHARED,
-            Self::LINKED,
-        ];
+        let by_source = [Self::DISABLED_IN_SOURCE, Self::REMOVED_FROM_SOURCE, Self::NOT_SELECTED];
         match self {
             Self::Disabled(cause) => {
                 !by_source.contains(&cause.as_str()) && !problems.contains(cause)
             }
-            Self::Enabled => false,
+            Self::PublicFolders => true,
+            Self::Enabled | Self::SharedMailbox | Self::LinkedMailbox => false,
         }
     }
 
     /// Returns whether the account receives mail normally and appears in the address book. This
     /// includes shared and linked mailboxes, which cannot log in.
     pub fn is_in_use(&self) -> bool {
-        match self {
-            Self::Enabled => true,
-            Self::Disabled(cause) => [Self::SHARED, Self::LINKED].contains(&cause.as_str()),
-        }
+        self.view().is_in_use()
     }
 }
 
@@ -324,12 +328,12 @@ pub struct Account {
 impl Account {
     /// Returns whether the account is a shared mailbox, such as `info@`.
     pub fn is_shared_mailbox(&self) -> bool {
-        matches!(&self.state, AccountState::Disabled(cause) if cause == AccountState::SHARED)
+        self.state == AccountState::SharedMailbox
     }
 
     /// Returns whether the account's mailbox holds the public folders of its domain.
     pub fn is_public(&self) -> bool {
-        matches!(&self.state, AccountState::Disabled(cause) if cause == AccountState::PUBLIC)
+        self.state == AccountState::PublicFolders
     }
 
     /// Returns the display name, or the account name if the display name is empty.
@@ -362,27 +366,5 @@ pub(crate) fn own_rights(account: &Account) -> Rights {
         AccountKind::User(user) => user.rights,
         AccountKind::Group(group) => group.rights,
         AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => Rights::None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::AccountState;
-
-    /// Stored accounts are recognised by these texts. Rewording the first one would turn every
-    /// existing shared mailbox into a disabled user.
-    #[test]
-    fn stored_disable_reasons_never_change() {
-        for (reason, stored) in [
-            (AccountState::SHARED, "a shared mailbox: nobody signs on as it"),
-            (AccountState::LINKED, "its owner signs on with an account of another domain"),
-            (AccountState::PUBLIC, "the public folders of its domain: nobody signs on as it"),
-            (AccountState::DISABLED_IN_SOURCE, "disabled in the directory"),
-            (AccountState::REMOVED_FROM_SOURCE, "no longer in the directory"),
-            (AccountState::NOT_SELECTED, "not chosen from the directory"),
-            (AccountState::SOURCE_REMOVED, "the source was removed"),
-        ] {
-            assert_eq!(reason, stored);
-        }
     }
 }

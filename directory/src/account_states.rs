@@ -5,7 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Account, AccountId, AccountOrigin, AccountState, Directory, Document, DocumentSpace};
+use crate::{
+    Account, AccountId, AccountOrigin, AccountState, AccountStateView, Directory, Document,
+    DocumentSpace,
+};
 
 /// The state of an entry according to its source. An expiry date is in [`crate::User::expires`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,12 +33,10 @@ pub enum SourceState {
 }
 
 impl SourceState {
-    const REASONS: [(Self, &str); 7] = [
+    const REASONS: [(Self, &str); 5] = [
         (Self::Disabled, AccountState::DISABLED_IN_SOURCE),
         (Self::Removed, AccountState::REMOVED_FROM_SOURCE),
         (Self::NotSelected, AccountState::NOT_SELECTED),
-        (Self::Shared, AccountState::SHARED),
-        (Self::Linked, AccountState::LINKED),
         (Self::Unknown, "the state in the directory has not been read yet"),
         (Self::Disconnected, AccountState::SOURCE_REMOVED),
     ];
@@ -44,6 +45,9 @@ impl SourceState {
     pub fn decode(state: &AccountState) -> Option<Self> {
         match state {
             AccountState::Enabled => Some(Self::Enabled),
+            AccountState::SharedMailbox => Some(Self::Shared),
+            AccountState::LinkedMailbox => Some(Self::Linked),
+            AccountState::PublicFolders => None,
             AccountState::Disabled(cause) => {
                 Self::REASONS.iter().find(|(_, reason)| reason == cause).map(|(state, _)| *state)
             }
@@ -52,8 +56,12 @@ impl SourceState {
 
     /// Returns the form in which a [`crate::SyncBatch`] carries this state.
     pub fn encode(self) -> AccountState {
-        let reason = Self::REASONS.iter().find(|(state, _)| *state == self);
-        reason.map_or(AccountState::Enabled, |(_, text)| AccountState::Disabled((*text).to_owned()))
+        match (self, Self::REASONS.iter().find(|(state, _)| *state == self)) {
+            (_, Some((_, reason))) => AccountState::Disabled((*reason).to_owned()),
+            (Self::Shared, None) => AccountState::SharedMailbox,
+            (Self::Linked, None) => AccountState::LinkedMailbox,
+            (_, None) => AccountState::Enabled,
+        }
     }
 }
 
@@ -112,12 +120,10 @@ impl AccountStates {
 
     /// Applies the state of [`crate::Change::SetState`], which cannot enable the source's side.
     pub(crate) fn set(&mut self, state: &AccountState) {
-        match (state, SourceState::decode(state)) {
-            (AccountState::Enabled, _) => self.local = LocalState::Enabled,
-            (AccountState::Disabled(_), Some(source)) => self.report(source),
-            (AccountState::Disabled(reason), None) => {
-                self.local = LocalState::Disabled(reason.clone());
-            }
+        match (state.view().stored_reason(), SourceState::decode(state)) {
+            (None, _) => self.local = LocalState::Enabled,
+            (Some(_), Some(source)) => self.report(source),
+            (Some(reason), None) => self.local = LocalState::Disabled(reason.into_owned()),
         }
     }
 
@@ -127,7 +133,9 @@ impl AccountStates {
         use SourceState::{Disabled, Disconnected, NotSelected, Removed};
         match (self.source, &self.local) {
             (Disabled | Removed | NotSelected, _) => self.source.encode(),
-            (_, LocalState::Disabled(reason)) => AccountState::Disabled(reason.clone()),
+            (_, LocalState::Disabled(reason)) => {
+                AccountStateView::from_stored_reason(reason).into()
+            }
             (Disconnected, LocalState::Enabled) => AccountState::Enabled,
             (_, LocalState::Enabled) => self.source.encode(),
         }

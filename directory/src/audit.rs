@@ -40,10 +40,7 @@ pub(crate) fn kind_name(account: &Account) -> &'static str {
 }
 
 fn describe_state(state: &AccountState) -> String {
-    match state {
-        AccountState::Enabled => "enabled".into(),
-        AccountState::Disabled(cause) => format!("disabled ({cause})"),
-    }
+    state.reason().map_or_else(|| "enabled".into(), |reason| format!("disabled ({reason})"))
 }
 
 fn push_if_changed<T: PartialEq>(out: &mut Vec<String>, what: &str, a: &T, b: &T) {

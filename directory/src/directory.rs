@@ -28,7 +28,7 @@ use posthouse_cluster::{
 use tokio::sync::{Semaphore, broadcast};
 
 use crate::{
-    Account, AccountEntry, AccountId, AccountKindView, AccountStateView, AccountView, Actor,
+    Account, AccountEntry, AccountId, AccountKindView, AccountState, AccountView, Actor,
     AuditEntry, Change, ChangeError, ChangeOutcome, ChangeRefusedError, Collision, DeliveryTarget,
     DirectoryUpdate, DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy,
     MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal,
@@ -82,9 +82,8 @@ pub struct AccountFilter {
     pub kind: Option<&'static str>,
     /// Matches only accounts created before this time.
     pub created_before: Option<Timestamp>,
-    /// Matches only accounts disabled for this reason, such as [`crate::AccountState::SHARED`] or
-    /// [`crate::AccountState::PUBLIC`].
-    pub disabled_reason: Option<&'static str>,
+    /// Matches only accounts in this state.
+    pub state: Option<AccountState>,
     pub excluded: HashSet<AccountId>,
     /// The number of matches to skip.
     pub offset: usize,
@@ -683,9 +682,7 @@ impl Directory {
             filter.domain.is_none_or(|domain| domain == account.domain)
                 && filter.kind.is_none_or(|kind| kind == account.kind_name())
                 && filter.created_before.is_none_or(|before| account.created < before)
-                && filter
-                    .disabled_reason
-                    .is_none_or(|cause| account.state == AccountStateView::Disabled(cause))
+                && filter.state.as_ref().is_none_or(|state| account.state == state.view())
                 && !filter.excluded.contains(&account.id)
                 && filter.among.as_ref().is_none_or(|among| among.contains(&account.id))
         };

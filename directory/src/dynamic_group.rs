@@ -9,8 +9,7 @@ use std::collections::HashSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AccountId, AccountState, AccountStateView, AccountView, Directory, Document, DocumentSpace,
-    DomainId, name,
+    AccountId, AccountStateView, AccountView, Directory, Document, DocumentSpace, DomainId, name,
 };
 
 /// The condition of a dynamic group. A user must match every field that is set. The texts are
@@ -37,10 +36,8 @@ impl DynamicGroup {
     /// Returns whether the account is an enabled person who matches all fields except the site.
     pub(crate) fn matches_attributes(&self, account: &AccountView<'_>) -> bool {
         let Some(user) = account.user() else { return false };
-        let is_person = matches!(
-            account.state,
-            AccountStateView::Enabled | AccountStateView::Disabled(AccountState::LINKED)
-        );
+        let is_person =
+            matches!(account.state, AccountStateView::Enabled | AccountStateView::LinkedMailbox);
         is_person
             && self.domain.is_none_or(|domain| domain == account.domain)
             && matches_pattern(self.department.as_deref(), user.person.department)

@@ -152,18 +152,21 @@ pub enum AccountOriginView<'a> {
 }
 
 /// A borrowed [`crate::AccountState`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AccountStateView<'a> {
     #[default]
     Enabled,
     /// The account is disabled for the given reason.
     Disabled(&'a str),
+    SharedMailbox,
+    LinkedMailbox,
+    PublicFolders,
 }
 
 impl AccountStateView<'_> {
     /// See [`AccountState::is_in_use`].
     pub fn is_in_use(&self) -> bool {
-        matches!(self, Self::Enabled | Self::Disabled(AccountState::SHARED | AccountState::LINKED))
+        matches!(self, Self::Enabled | Self::SharedMailbox | Self::LinkedMailbox)
     }
 }
 
@@ -172,6 +175,9 @@ impl From<AccountStateView<'_>> for AccountState {
         match state {
             AccountStateView::Enabled => Self::Enabled,
             AccountStateView::Disabled(cause) => Self::Disabled(cause.to_owned()),
+            AccountStateView::SharedMailbox => Self::SharedMailbox,
+            AccountStateView::LinkedMailbox => Self::LinkedMailbox,
+            AccountStateView::PublicFolders => Self::PublicFolders,
         }
     }
 }

@@ -58,6 +58,7 @@ mod sid;
 mod site;
 mod source_access;
 mod source_attributes;
+mod state_encoding;
 mod store_site;
 mod submit;
 mod sync_omissions;

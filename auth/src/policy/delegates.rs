@@ -93,7 +93,7 @@ mod tests {
             user.login_names = vec!["example\\anna".to_owned(), "anna@example.test".to_owned()];
         }
         let ben = user("ben", Some(verifier.clone()));
-        let shared = AccountState::Disabled(AccountState::SHARED.to_owned());
+        let shared = AccountState::SharedMailbox;
         let info = Account { state: shared, ..user("info", Some(verifier)) };
         let all = [anna, ben, info];
         all.iter().for_each(|account| fake.put(account.clone()));

@@ -7,8 +7,7 @@ mod stored;
 use std::{net::IpAddr, sync::Arc};
 
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Rights,
-    network_group_names, parse_networks,
+    Account, AccountId, Actor, Change, Rights, network_group_names, parse_networks,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, timeout};

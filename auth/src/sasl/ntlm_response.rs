@@ -147,7 +147,7 @@ async fn verify_response(
     // The access rules are checked first, so that a login that is denied anyway reveals nothing
     // about the password.
     inner.admission.check_access_rules(account.id, origin)?;
-    match (&account.origin, &account.state) {
+    match (&account.origin, account.state.reason()) {
         (AccountOrigin::Local, _) => {
             let hash = local::stored_hash(inner, &account);
             // If no hash is stored, a random one is checked so that the timing is the same.
@@ -157,10 +157,8 @@ async fn verify_response(
             Ok((account, key))
         }
         // A disabled account is rejected without risking a failure at the domain controller.
-        (AccountOrigin::Mapped { .. }, AccountState::Disabled(cause)) => {
-            Err(AuthError::Disabled(cause.clone()))
-        }
-        (AccountOrigin::Mapped { .. }, AccountState::Enabled) => {
+        (AccountOrigin::Mapped { .. }, Some(reason)) => Err(AuthError::Disabled(reason.to_owned())),
+        (AccountOrigin::Mapped { .. }, None) => {
             let logon = NetworkLogon {
                 user: response.user.clone(),
                 domain: response.domain.clone(),

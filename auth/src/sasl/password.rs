@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, AccountOrigin, AccountState, Actor, Change};
+use posthouse_directory::{Account, AccountOrigin, Actor, Change};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -282,7 +282,7 @@ async fn verify_account_password(
     password: &Password,
     may_have_expired: bool,
 ) -> Result<VerifiedPassword, AuthError> {
-    match (&account.origin, &account.state) {
+    match (&account.origin, account.state.reason()) {
         (AccountOrigin::Local, _) => {
             let verifier = account.user().and_then(|user| user.password.as_ref());
             match inner.hasher.verify(verifier, password).await {
@@ -292,10 +292,11 @@ async fn verify_account_password(
             }
         }
         // A disabled account is rejected without risking a failure at the domain controller.
-        (AccountOrigin::Mapped { .. }, AccountState::Disabled(cause)) => {
-            Err(fail_after_dummy_hash(inner, password, AuthError::Disabled(cause.clone())).await)
+        (AccountOrigin::Mapped { .. }, Some(reason)) => {
+            Err(fail_after_dummy_hash(inner, password, AuthError::Disabled(reason.to_owned()))
+                .await)
         }
-        (AccountOrigin::Mapped { .. }, AccountState::Enabled) => {
+        (AccountOrigin::Mapped { .. }, None) => {
             match verify_upstream(inner, &account, password).await {
                 Ok(()) => {
                     inner.observe_password(&account, password).await;

@@ -735,12 +735,11 @@ fn sanitize_name(name: &str) -> String {
 fn source_state(entry: &MappedEntry) -> AccountState {
     match &entry.kind {
         MappedKind::User(user) if user.disabled || user.is_state_unreadable => {
-            let cause = match entry.mail.mailbox {
-                MailboxType::User => DISABLED_IN_SOURCE,
-                MailboxType::Shared => AccountState::SHARED,
-                MailboxType::Linked => AccountState::LINKED,
-            };
-            AccountState::Disabled(cause.to_owned())
+            match entry.mail.mailbox {
+                MailboxType::User => AccountState::Disabled(DISABLED_IN_SOURCE.to_owned()),
+                MailboxType::Shared => AccountState::SharedMailbox,
+                MailboxType::Linked => AccountState::LinkedMailbox,
+            }
         }
         _ => AccountState::Enabled,
     }

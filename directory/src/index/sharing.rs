@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use super::Index;
 use crate::{
-    AccountId, AccountKindView, AccountState, AccountStateView, BookingPolicy, Delegate,
-    DocumentSpace, MailboxAccess, Share, ShareAccess, key, shares::parse_key,
+    AccountId, AccountKindView, AccountStateView, BookingPolicy, Delegate, DocumentSpace,
+    MailboxAccess, Share, ShareAccess, key, shares::parse_key,
 };
 
 const MIN_ID: AccountId = AccountId(Uuid::nil());
@@ -86,8 +86,7 @@ impl Index {
     }
 
     fn is_shared_mailbox(&self, account: AccountId) -> bool {
-        self.view(account)
-            .is_some_and(|view| view.state == AccountStateView::Disabled(AccountState::SHARED))
+        self.view(account).is_some_and(|view| view.state == AccountStateView::SharedMailbox)
     }
 
     /// See [`crate::Directory::shared_with`]. If `only` is set, the result is limited to that

@@ -503,7 +503,7 @@ impl CommandContext<'_> {
         }
         let mut account = before.clone();
         validate::validate_state(&AccountState::Disabled(cause.clone()))?;
-        account.state = AccountState::Disabled(cause);
+        account.state = crate::AccountStateView::from_stored_reason(&cause).into();
         if let Some(mut states) = states {
             states.set(&account.state);
             account.state = self.save_states(&before, &states)?;

@@ -147,7 +147,7 @@ pub(crate) fn validate_state(state: &AccountState) -> Result<(), ChangeRefusedEr
         AccountState::Disabled(cause) if cause.len() > MAX_TEXT_LEN => {
             Err(invalid(format!("the reason for disabling is longer than {MAX_TEXT_LEN} bytes")))
         }
-        AccountState::Disabled(_) | AccountState::Enabled => Ok(()),
+        _ => Ok(()),
     }
 }
 

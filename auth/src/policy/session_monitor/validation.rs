@@ -3,7 +3,7 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use posthouse_directory::{Account, AccountId, AccountState, Change, DocumentSpace};
+use posthouse_directory::{Account, AccountId, Change, DocumentSpace};
 
 use crate::{
     AuthError, Passkey, Service,
@@ -129,10 +129,10 @@ impl AuthContext {
         let account = self.directory.account(grant.account).ok_or(SessionEndReason::Removed)?;
         let check_state = if grant.acting.is_some() { check_proxy_target } else { check_usable };
         if check_state(&account, self.now()).is_err() {
-            return Err(match (&account.state, account.user()) {
+            return Err(match (account.state.reason(), account.user()) {
                 (_, None) => SessionEndReason::Removed,
-                (AccountState::Disabled(cause), _) => SessionEndReason::Disabled(cause.clone()),
-                (AccountState::Enabled, _) => SessionEndReason::Expired,
+                (Some(reason), _) => SessionEndReason::Disabled(reason.to_owned()),
+                (None, _) => SessionEndReason::Expired,
             });
         }
         if grant.password != verifier_hash(&account) {

@@ -659,12 +659,12 @@ fn shared_and_linked_mailboxes_are_not_leavers() {
         entry.mail = MailAttributes { mailbox, ..MailAttributes::default() };
         run(&mapping(), &KnownAccounts::default(), &full(vec![entry])).accounts.remove(0).state
     };
-    for (mailbox, cause) in [
-        (MailboxType::User, DISABLED_IN_SOURCE),
-        (MailboxType::Shared, AccountState::SHARED),
-        (MailboxType::Linked, AccountState::LINKED),
+    for (mailbox, state) in [
+        (MailboxType::User, AccountState::Disabled(DISABLED_IN_SOURCE.into())),
+        (MailboxType::Shared, AccountState::SharedMailbox),
+        (MailboxType::Linked, AccountState::LinkedMailbox),
     ] {
-        assert_eq!(with(mailbox), AccountState::Disabled(cause.to_owned()));
+        assert_eq!(with(mailbox), state);
     }
 }
 
@@ -923,7 +923,7 @@ fn unreadable_state_neither_enables_nor_disables_a_user() {
         (Some(disabled(DISABLED_IN_SOURCE)), disabled(DISABLED_IN_SOURCE)),
         (Some(disabled(DELETED_IN_SOURCE)), disabled(DISABLED_IN_SOURCE)),
         (Some(disabled(NOT_SELECTED)), disabled(DISABLED_IN_SOURCE)),
-        (Some(disabled(AccountState::SHARED)), disabled(AccountState::SHARED)),
+        (Some(AccountState::SharedMailbox), AccountState::SharedMailbox),
         (Some(disabled("on leave")), disabled("on leave")),
     ] {
         let with_state =

@@ -59,7 +59,7 @@ fn members_follow_users_and_the_condition() {
         ("joins", put(employee(11, "bob", "Sales")), &["anna", "bob", "carl"]),
         ("leaves", put(employee(10, "anna", "")), &["bob", "carl"]),
         ("disabled", state(11, disabled("left")), &["carl"]),
-        ("shared", state(11, disabled(AccountState::SHARED)), &["carl"]),
+        ("shared", state(11, AccountState::SharedMailbox), &["carl"]),
         ("enabled", state(11, AccountState::Enabled), &["bob", "carl"]),
         ("removed", Change::RemoveAccount(id(9)), &["bob"]),
         ("stored members", put(group(STAFF, "Staff", &["staff"], &[10])), &["bob"]),

@@ -17,7 +17,7 @@ fn fixture() -> TestDirectory {
     let mut fixture = TestDirectory::new();
     fixture.ok(Change::SetLevel(Share::LEVEL));
     let (mut carl, mut info) = (user(CARL, "carl", &[]), user(INFO, "info", &[]));
-    (carl.domain, info.state) = (OTHER, AccountState::Disabled(AccountState::SHARED.into()));
+    (carl.domain, info.state) = (OTHER, AccountState::SharedMailbox);
     for account in [user(ANNA, "anna", &[]), user(BOB, "bob", &[]), carl, info] {
         fixture.put(account);
     }
@@ -96,10 +96,7 @@ fn delegates_open_shared_mailboxes_but_only_send_for_users() {
     }
     fixture.put(left);
     assert_eq!(sends_for(&fixture, BOB, "anna@example.test"), None);
-    fixture.ok(Change::SetState {
-        account: id(ANNA),
-        state: AccountState::Disabled(AccountState::SHARED.into()),
-    });
+    fixture.ok(Change::SetState { account: id(ANNA), state: AccountState::SharedMailbox });
     assert_eq!(access(&fixture, BOB, ANNA, 7), None, "delegates do not become members");
     fixture.ok(Delegate { owner: id(INFO), delegate: id(TEAM) }.set(false));
     assert_eq!(access(&fixture, BOB, INFO, 7), None);

@@ -194,20 +194,19 @@ fn source_forwarding_is_followed() {
 #[test]
 fn shared_mailbox_receives_mail_and_is_listed() {
     let mut fixture = fixture(8);
-    let state = |cause: &str| AccountState::Disabled(cause.into());
-    for (number, cause, in_use) in [
-        (20, AccountState::SHARED, true),
-        (21, AccountState::LINKED, true),
-        (22, AccountState::DISABLED_IN_SOURCE, false),
+    for (number, state, in_use) in [
+        (20, AccountState::SharedMailbox, true),
+        (21, AccountState::LinkedMailbox, true),
+        (22, AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into()), false),
     ] {
         let name = format!("u{number}");
         let account = mapped(user(number, &name, &[]), number as u8);
-        fixture.ok(sync(vec![Account { state: state(cause), ..account }]));
+        fixture.ok(sync(vec![Account { state, ..account }]));
         fixture.ok(LeaverMail::set(id(number), Some(&LeaverMail::Reject)));
         let index = fixture.shared.index.read();
-        assert_eq!(index.entry(id(number)).unwrap().view().is_in_address_book(), in_use, "{cause}");
+        assert_eq!(index.entry(id(number)).unwrap().view().is_in_address_book(), in_use, "{name}");
         drop(index);
-        assert_eq!(!fixture.targets(&format!("{name}@example.test")).is_empty(), in_use, "{cause}");
+        assert_eq!(!fixture.targets(&format!("{name}@example.test")).is_empty(), in_use, "{name}");
     }
     // The source enables the account for login again.
     fixture.ok(sync(vec![mapped(user(20, "u20", &[]), 20)]));

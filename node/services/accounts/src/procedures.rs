@@ -204,7 +204,7 @@ impl<'a> Case<'a> {
 
     async fn convert(&self, members: Vec<AccountId>) -> Result<(), AccountError> {
         let owner = self.user.id;
-        let state = AccountState::Disabled(AccountState::SHARED.to_owned());
+        let state = AccountState::SharedMailbox;
         let mut changes = self.remove_expiry()?;
         changes.push(Change::SetState { account: owner, state });
         changes.push(Change::Audit(format!("converted {} to a shared mailbox", self.name())));

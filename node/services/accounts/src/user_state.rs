@@ -109,9 +109,9 @@ pub async fn set_state(
         removal::check_not_being_removed(context, account.id)?;
         directory_state::check_can_enable(context, &account)?;
     }
-    match state(&account, input.enabled, &input.because)? {
-        AccountState::Enabled => enable(context, account.id).await,
-        AccountState::Disabled(reason) => disable(context, account.id, reason).await,
+    match state(&account, input.enabled, &input.because)?.reason() {
+        None => enable(context, account.id).await,
+        Some(reason) => disable(context, account.id, reason.to_owned()).await,
     }
 }
 

@@ -208,7 +208,7 @@ pub async fn create_shared_mailbox(
     groups: &[String],
 ) -> Result<Arc<Account>, AccountError> {
     let mut planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
-    planned.account.state = AccountState::Disabled(AccountState::SHARED.to_owned());
+    planned.account.state = AccountState::SharedMailbox;
     planned.password = None;
     let (account, changes) = finalise(context, planned).await?;
     put_new(context, account, changes).await

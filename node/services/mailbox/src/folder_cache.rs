@@ -56,8 +56,8 @@ impl FolderCache {
         let owners = shares.filter_map(|(key, _)| key.first_chunk().copied());
         let mut all: BTreeSet<_> = owners.map(|id| MailboxId(Uuid::from_bytes(id))).collect();
         all.extend(directory.rooms().into_iter().map(|room| MailboxId(room.0)));
-        let disabled_reason = Some(AccountState::SHARED);
-        let mut filter = AccountFilter { disabled_reason, limit: usize::MAX, ..Default::default() };
+        let state = Some(AccountState::SharedMailbox);
+        let mut filter = AccountFilter { state, limit: usize::MAX, ..Default::default() };
         loop {
             let (page, total) = directory.list(&filter);
             all.extend(page.iter().map(|account| MailboxId(account.id.0)));

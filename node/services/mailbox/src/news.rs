@@ -89,8 +89,8 @@ pub struct NewsService {
 impl NewsService {
     /// Returns the groups of all domains, for administrators. It stores no names.
     pub async fn all_groups(&self) -> Result<Vec<Newsgroup>, MailboxError> {
-        let disabled_reason = Some(AccountState::PUBLIC);
-        let filter = AccountFilter { disabled_reason, limit: usize::MAX, ..Default::default() };
+        let state = Some(AccountState::PublicFolders);
+        let filter = AccountFilter { state, limit: usize::MAX, ..Default::default() };
         self.groups_of(self.directory.list(&filter).0.iter().map(|owner| owner.id).collect()).await
     }
 

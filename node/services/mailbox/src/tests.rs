@@ -157,8 +157,8 @@ async fn rights_depend_on_mailbox_type_grants_and_folder_name() {
     use ShareAccess::{Busy, Own, Read, Write};
 
     let user = &AccountState::Enabled;
-    let shared = &AccountState::Disabled(AccountState::SHARED.into());
-    let public = &AccountState::Disabled(AccountState::PUBLIC.into());
+    let shared = &AccountState::SharedMailbox;
+    let public = &AccountState::PublicFolders;
     let cases = [
         (user, Owner, "oooooooo yyyyyyyy yyyyyyyy y"),
         (user, Shares(&[(ALL, Busy)]), "-------- -------- -------- -"),

@@ -58,10 +58,7 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         AccountOrigin::Local => (false, String::new()),
         AccountOrigin::Mapped { dn, .. } => (true, dn.clone()),
     };
-    let (enabled, disabled_because) = match context.directory.effective_state(account) {
-        AccountState::Enabled => (true, String::new()),
-        AccountState::Disabled(cause) => (false, cause),
-    };
+    let state = context.directory.effective_state(account);
     AccountView {
         id: account.id.0,
         domain: account.domain.0,
@@ -72,8 +69,8 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         addresses: account.addresses.clone(),
         mapped,
         dn,
-        enabled,
-        disabled_because,
+        enabled: state == AccountState::Enabled,
+        disabled_because: state.reason().unwrap_or_default().to_owned(),
         published: account.published,
         description: account.description.clone(),
         created: account.created.0,

@@ -4,8 +4,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use posthouse_accounts::sites;
 use posthouse_directory::{
-    Account, AccountFilter, AccountKindView, AccountOriginView, AccountStateView, AccountView,
-    name::sort_key,
+    Account, AccountFilter, AccountKindView, AccountOriginView, AccountView, name::sort_key,
 };
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -81,10 +80,9 @@ impl SortBy {
             (Self::DisplayName, _) => first(account.display_name, account.name),
             (Self::Mail, _) => first(account.primary_address(), account.name),
             (Self::Origin, _) => number(u64::from(account.origin == AccountOriginView::Local)),
-            (Self::State, _) => match account.state {
-                AccountStateView::Enabled => number(0),
-                AccountStateView::Disabled(cause) => (1, cause.to_owned()),
-            },
+            (Self::State, _) => {
+                account.state.reason().map_or(number(0), |reason| (1, reason.to_owned()))
+            }
             (Self::LastLogin, _) => {
                 number(context.auth.last_login(account.id).map_or(0, |last| last.at.0))
             }

@@ -303,6 +303,21 @@ async fn dry_run_validates_the_members_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reason_for_disabling_does_not_change_the_kind_of_mailbox() {
+    use posthouse_directory::AccountState::{LinkedMailbox, PublicFolders, SharedMailbox};
+
+    let mut office = Office::start().await;
+    let directory = office.node.context.directory.clone();
+    for kind in [SharedMailbox, LinkedMailbox, PublicFolders] {
+        let change = json!({"enabled": false, "because": kind.reason()});
+        send(&mut office.admin, "PATCH", "users/anna", change, 200).await;
+        let anna = directory.account(office.anna).unwrap();
+        assert!(!anna.state.is_in_use() && !anna.is_public(), "{:?}", anna.state);
+        send(&mut office.admin, "PATCH", "users/anna", json!({"enabled": true}), 200).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn synchronised_user_stays_disabled_and_gets_no_password() {
     for procedure in ["secure", "offboard"] {
         let mut office = Office::start().await;

@@ -157,10 +157,8 @@ async fn apple_sharing_works_and_unmounting_affects_only_the_sharee() {
 async fn shared_mailboxes_rooms_and_public_folders_are_mounted() {
     let site = TestServer::new().await;
     let ben = &site.ben;
-    let disabled_user =
-        |cause: &str| (AccountKind::User(User::default()), AccountState::Disabled(cause.into()));
-    let (kind, state) = disabled_user(AccountState::SHARED);
-    let info = site.add_account("info", kind, state).await;
+    let user = || AccountKind::User(User::default());
+    let info = site.add_account("info", user(), AccountState::SharedMailbox).await;
     site.change(Delegate { owner: info, delegate: ben.id }.set(true)).await;
     assert_eq!(ben.calendar_names().await[2..], ["Calendar (INFO)", "Tasks (INFO)"]);
     let path = ben.path(&format!("shared-{}/", site.folder_id(info, FolderUse::Calendar).await));
@@ -182,8 +180,7 @@ async fn shared_mailboxes_rooms_and_public_folders_are_mounted() {
     assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
     assert_eq!(site.directory.mailbox_access(ben.id, room), None);
 
-    let (kind, state) = disabled_user(AccountState::PUBLIC);
-    let public = site.add_account("public", kind, state).await;
+    let public = site.add_account("public", user(), AccountState::PublicFolders).await;
     site.create_mailbox(public, None).await;
     let (name, value) = (Property::NAME.to_owned(), Some("Holidays".to_owned()));
     let properties = vec![Property { viewer: None, name, value }];
@@ -263,8 +260,8 @@ async fn owner_of_every_listed_calendar_resolves() {
     let user = || AccountKind::User(User::default());
     let disabled = |reason: &str| AccountState::Disabled(reason.to_owned());
     for (name, kind, state) in [
-        ("public", user(), disabled(AccountState::PUBLIC)),
-        ("shared", user(), disabled(AccountState::SHARED)),
+        ("public", user(), AccountState::PublicFolders),
+        ("shared", user(), AccountState::SharedMailbox),
         ("disabled", user(), disabled("on leave")),
         ("hidden", user(), AccountState::Enabled),
         ("room", AccountKind::Resource(ResourceInfo::default()), AccountState::Enabled),
@@ -328,7 +325,7 @@ async fn manager_of_a_shared_calendar_keeps_the_etags_of_earlier_releases() {
     let site = TestServer::new().await;
     let TestServer { anna, ben, .. } = &site;
     anna.put_event("a", "SUMMARY:Doctor\nCLASS:PRIVATE").await;
-    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let state = AccountState::SharedMailbox;
     site.change(Change::SetState { account: anna.id, state }).await;
     let response = ben.get(&format!("{}a.ics", site.share(Some(ShareAccess::Own)).await)).await;
     assert!(response.text.contains("Doctor"), "{response:?}");

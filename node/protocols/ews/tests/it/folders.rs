@@ -345,7 +345,7 @@ async fn shared_folders_are_limited_to_the_granted_rights() {
 async fn public_folders_are_below_their_own_root() {
     let server = TestServer::new().await;
     let public = account(server.domain, "public", AccountKind::User(User::default()));
-    let public = Account { state: AccountState::Disabled(AccountState::PUBLIC.into()), ..public };
+    let public = Account { state: AccountState::PublicFolders, ..public };
     let (owner, mailbox, session) = (public.id, MailboxId(public.id.0), &server.anna.session);
     server.change(Change::PutAccount(Box::new(public))).await;
     let client = session.store_client(mailbox);

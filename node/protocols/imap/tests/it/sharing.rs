@@ -11,10 +11,14 @@ use crate::support::{TestClient, TestServer};
 const OFFER: &[u8] = b"Subject: =?utf-8?q?Angebot_f=C3=BCr_Sie?=\r\n\r\nsecret text\r\n";
 
 /// Creates an account that cannot log in, together with its mailbox.
-async fn create_disabled_account(server: &TestServer, name: &str, reason: &str) -> AccountId {
+async fn create_disabled_account(
+    server: &TestServer,
+    name: &str,
+    state: AccountState,
+) -> AccountId {
     let ada = server.directory.account(AccountId(server.ada.0)).unwrap();
     let (id, kind) = (AccountId(new_id()), AccountKind::User(User::default()));
-    let (name, state) = (name.to_owned(), AccountState::Disabled(reason.into()));
+    let name = name.to_owned();
     let account = Account { id, name, state, kind, ..Account::clone(&ada) };
     server.change(Change::PutAccount(Box::new(account))).await;
     let request = Request::BeginMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
@@ -199,7 +203,7 @@ async fn cross_mailbox_move_is_complete_and_failed_copy_rolls_back() {
 #[tokio::test]
 async fn shared_mailbox_audit_folder_is_visible_and_read_only() {
     let server = TestServer::start().await;
-    let info = create_disabled_account(&server, "info", AccountState::SHARED).await;
+    let info = create_disabled_account(&server, "info", AccountState::SharedMailbox).await;
     for member in [server.ada, server.bob] {
         server.change(Delegate { owner: info, delegate: AccountId(member.0) }.set(true)).await;
     }
@@ -247,7 +251,8 @@ async fn shared_mailbox_audit_folder_is_visible_and_read_only() {
 #[tokio::test]
 async fn managers_create_public_folders_without_hiding_personal_ones() {
     let server = TestServer::start().await;
-    let public = create_disabled_account(&server, "public-folders", AccountState::PUBLIC).await;
+    let public =
+        create_disabled_account(&server, "public-folders", AccountState::PublicFolders).await;
     let (mut ada, mut bob) = (server.login("ada").await, server.login("bob").await);
     run_script(&mut bob, &[("CREATE Public/Archive", " OK")]).await;
     bob.append("Public/Archive", b"Subject: mine\r\n\r\n").await;

@@ -208,14 +208,10 @@ async fn sharee_can_access_only_the_shared_folder() {
 async fn shared_mailbox_keeps_activity_log_and_public_folders_have_no_inbox() {
     let server = TestServer::new().await;
     let mut owners = Vec::new();
-    for (name, cause) in [("sales", AccountState::SHARED), ("public", AccountState::PUBLIC)] {
-        let id = server
-            .add_account(
-                name,
-                AccountKind::User(User::default()),
-                AccountState::Disabled(cause.into()),
-            )
-            .await;
+    for (name, state) in
+        [("sales", AccountState::SharedMailbox), ("public", AccountState::PublicFolders)]
+    {
+        let id = server.add_account(name, AccountKind::User(User::default()), state).await;
         server.create_mailbox(id, None).await;
         server.change(Share::set(id, Share::ALL, server.ben.id, Some(ShareAccess::Own))).await;
         owners.push(id);

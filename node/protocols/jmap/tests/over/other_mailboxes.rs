@@ -43,7 +43,7 @@ pub async fn grant(server: &TestServer, role: Role) -> AccountId {
         Role::Delegate(access) => access,
         Role::TrustedDelegate => ShareAccess::Own,
         Role::Member => {
-            let state = AccountState::Disabled(AccountState::SHARED.into());
+            let state = AccountState::SharedMailbox;
             let owner = server.add_account("info", AccountKind::User(User::default()), state).await;
             server.create_mailbox(owner, None).await;
             for delegate in [anna, ben] {

@@ -209,11 +209,7 @@ async fn each_permitted_sender_address_has_an_identity() {
     let team = server.add_account("team", group(), AccountState::Enabled).await;
     server.change(SendAs { members: true }.set(team)).await;
     let info = server
-        .add_account(
-            "info",
-            AccountKind::User(User::default()),
-            AccountState::Disabled(AccountState::SHARED.into()),
-        )
+        .add_account("info", AccountKind::User(User::default()), AccountState::SharedMailbox)
         .await;
     for owner in [info, ben.id] {
         server.change(Delegate { owner, delegate: anna.id }.set(true)).await;
@@ -360,7 +356,7 @@ async fn preferences_quota_and_principals() {
         (json!(["ben@example.test"]), &json!([id(bernd)]))
     );
 
-    hidden.state = AccountState::Disabled(AccountState::SHARED.into());
+    hidden.state = AccountState::SharedMailbox;
     server.change(Change::PutAccount(Box::new(hidden))).await;
     server.change(Delegate { owner: bernd, delegate: anna.id }.set(true)).await;
     let got = anna.call("Principal/get", both).await;

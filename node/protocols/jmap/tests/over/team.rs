@@ -31,7 +31,7 @@ struct Team {
 impl Team {
     async fn new() -> Self {
         let server = TestServer::new().await;
-        let state = AccountState::Disabled(AccountState::SHARED.into());
+        let state = AccountState::SharedMailbox;
         let owner = server.add_account("info", AccountKind::User(User::default()), state).await;
         server.create_mailbox(owner, None).await;
         for delegate in [server.anna.id, server.ben.id] {

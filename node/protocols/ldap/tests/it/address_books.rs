@@ -46,7 +46,7 @@ async fn contacts(ldap: &mut ldap3::Ldap, base: &str) -> String {
 async fn search_finds_the_address_books_that_the_user_may_read() {
     let server = TestServer::start().await;
     let [anna, bob] = ["anna", "bob"].map(|name| AccountId(server.mailbox(name).0));
-    let state = AccountState::Disabled(AccountState::PUBLIC.into());
+    let state = AccountState::PublicFolders;
     let public = server.add_account("public", AccountKind::User(User::default()), state).await;
     add_contact(&server, anna, "own").await;
     let bobs_book = add_contact(&server, bob, "shared").await;

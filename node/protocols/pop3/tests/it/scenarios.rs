@@ -193,7 +193,7 @@ async fn disabled_account_is_disconnected_whether_active_or_idle() {
 #[tokio::test(flavor = "multi_thread")]
 async fn deletion_in_a_shared_mailbox_is_recorded_under_the_member() {
     let server = TestServer::start().await;
-    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let state = AccountState::SharedMailbox;
     let info = server.add_account("info", AccountKind::User(User::default()), state).await;
     server.create_mailbox(info, None).await;
     server.change(Delegate { owner: info, delegate: AccountId(server.bob.0) }.set(true)).await;

@@ -27,7 +27,7 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
         assert!(messages[0].contains("\r\nSender: <anna@example.test>\r\n"), "{messages:?}");
     }
 
-    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let state = AccountState::SharedMailbox;
     site.change(Change::SetState { account: ben, state }).await;
     site.change(Delegate { owner: ben, delegate: anna }.set(true)).await;
     let sent = client.mail("ben@example.test", &["anna@example.test"], from_ben).await;

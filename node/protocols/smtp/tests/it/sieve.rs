@@ -247,7 +247,7 @@ async fn script_cannot_file_into_the_activity_log() {
     site.stores.mailbox(site.mailbox("ben")).create_folder(log, FolderUse::None).await.unwrap();
     let script = format!(r#"require ["fileinto", "mailbox"]; fileinto :create "{log}"; keep;"#);
     rules(&site, "ben", &script).await;
-    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let state = AccountState::SharedMailbox;
     site.change(Change::SetState { account, state }).await;
     site.transfer().await.mail("pal@far.test", &["ben@example.test"], &mail("forged")).await;
     site.wait_for_inbox("ben", 1).await;

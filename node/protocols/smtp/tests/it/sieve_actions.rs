@@ -148,11 +148,11 @@ async fn shared_and_linked_mailboxes_forward_and_reply_externally() {
     site.dns.domain("far.test", "127.0.0.6");
     let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
     let script = r#"require "vacation"; vacation "Thank you"; redirect "desk@far.test";"#;
-    for (name, cause, sent) in [("eve", AccountState::SHARED, 2), ("ben", AccountState::LINKED, 4)]
+    for (name, state, sent) in
+        [("eve", AccountState::SharedMailbox, 2), ("ben", AccountState::LinkedMailbox, 4)]
     {
         let account = AccountId(site.mailbox(name).0);
-        site.change(Change::SetState { account, state: AccountState::Disabled(cause.into()) })
-            .await;
+        site.change(Change::SetState { account, state }).await;
         set_script(&site, account.0, script).await;
         deliver(&site, &format!("{name}@example.test"), name).await;
         assert_eq!(hop.wait(sent).await.len(), sent);

@@ -71,7 +71,7 @@ async fn permission_covers_new_users_but_no_hidden_disabled_or_shared_mailbox() 
         ("new", true, AccountState::Enabled, true),
         ("hidden", false, AccountState::Enabled, false),
         ("left", true, disabled("left"), false),
-        ("info", true, disabled(AccountState::SHARED), false),
+        ("info", true, AccountState::SharedMailbox, false),
     ] {
         let owner = Account { published, state, ..account(anna.domain, name, anna.kind.clone()) };
         let id = owner.id;

@@ -7,7 +7,7 @@ use crate::support::Fixture;
 
 #[tokio::test]
 async fn new_delegate_is_subscribed_to_a_folder_that_is_shared_again() {
-    let fixture = Fixture::start(AccountState::SHARED).await;
+    let fixture = Fixture::start(AccountState::SharedMailbox).await;
     let folder = fixture.folder("INBOX").await.id.0;
     let Fixture { node, team, ben } = fixture;
     node.change(Share::subscribe(ben, team, folder, Some(false))).await;
@@ -25,7 +25,7 @@ async fn new_delegate_is_subscribed_to_a_folder_that_is_shared_again() {
 
 #[tokio::test]
 async fn delegate_must_be_another_account() {
-    let Fixture { node, team, ben } = Fixture::start(AccountState::SHARED).await;
+    let Fixture { node, team, ben } = Fixture::start(AccountState::SharedMailbox).await;
     let update = |grantee| AccessUpdate::new(&node.directory, team, grantee);
     assert_eq!(update(team).add_delegate(None), Err(AccessError::Owner));
     assert_eq!(update(team).share(Share::ALL, Some(ShareAccess::Read)), Err(AccessError::Owner));

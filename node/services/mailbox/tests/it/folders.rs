@@ -12,7 +12,7 @@ use crate::support::{DENIED, Fixture, HIDDEN, OK, PROTECTED, outcome};
 
 #[tokio::test]
 async fn only_a_manager_changes_folders() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     test.grant(test.create("Managed").await.id.0, Some(Own)).await;
     let folder = test.create("Managed/Work").await;
     for (access, expected) in
@@ -42,7 +42,7 @@ async fn only_a_manager_changes_folders() {
 
 #[tokio::test]
 async fn new_folders_inherit_shares_and_moved_folders_keep_theirs() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     test.grant(test.create("Work").await.id.0, Some(Write)).await;
     let view = test.owner_view(test.team);
     let writer = test.writer(&view);
@@ -60,7 +60,7 @@ async fn new_folders_inherit_shares_and_moved_folders_keep_theirs() {
 
 #[tokio::test]
 async fn public_folders_are_readable_by_the_domain_and_have_no_special_use() {
-    let test = Fixture::start(AccountState::PUBLIC).await;
+    let test = Fixture::start(AccountState::PublicFolders).await;
     let view = test.owner_view(test.team);
     let writer = test.writer(&view);
     assert_eq!(outcome(writer.add_folder("Outside", NewFolder::default()).await), DENIED);
@@ -76,7 +76,7 @@ async fn public_folders_are_readable_by_the_domain_and_have_no_special_use() {
 
 #[tokio::test]
 async fn special_use_and_quota_need_full_access() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let work = test.create("Work").await.id.0;
     for (managed, name, is_allowed) in [(work, "Work/A", false), (Share::ALL, "Work/B", true)] {
         test.grant(managed, Some(Own)).await;
@@ -90,7 +90,7 @@ async fn special_use_and_quota_need_full_access() {
 
 #[tokio::test]
 async fn inbox_stays_and_only_its_owner_moves_its_content() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let inbox = test.fill("INBOX", 1).await.id;
     test.grant(Share::ALL, Some(Own)).await;
     for (view, expected) in [(test.shared_view(), DENIED), (test.owner_view(test.team), OK)] {
@@ -104,7 +104,7 @@ async fn inbox_stays_and_only_its_owner_moves_its_content() {
 
 #[tokio::test]
 async fn recursive_deletion_spares_default_folders() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let view = test.owner_view(test.team);
     let writer = test.writer(&view);
     let old = test.create("Old").await.id;
@@ -121,7 +121,7 @@ async fn recursive_deletion_spares_default_folders() {
 
 #[tokio::test]
 async fn deleted_subfolders_leave_no_shares_or_subscriptions() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let view = test.owner_view(test.team);
     let writer = test.writer(&view);
     let new = NewFolder { shares: vec![(test.ben, Some(Read))], ..NewFolder::default() };
@@ -137,7 +137,7 @@ async fn deleted_subfolders_leave_no_shares_or_subscriptions() {
 
 #[tokio::test]
 async fn new_share_is_subscribed_and_shares_are_limited() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let folder = test.create("Work").await;
     test.grant(folder.id.0, Some(Read)).await;
     test.writer(&test.shared_view()).set_subscription("Work", false).await.unwrap();

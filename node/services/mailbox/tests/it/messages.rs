@@ -18,7 +18,7 @@ fn add_flag(system: u8) -> FlagUpdate {
 
 #[tokio::test]
 async fn every_change_of_messages_needs_write_access() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let inbox = test.fill("INBOX", 5).await;
     let archive = test.fill("Archive", 2).await;
     test.grant(archive.id.0, Some(Write)).await;
@@ -53,7 +53,7 @@ async fn every_change_of_messages_needs_write_access() {
 
 #[tokio::test]
 async fn activity_log_records_real_changes_outside_the_drafts_folder() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let view = test.owner_view(test.team);
     let writer = test.writer(&view);
     let rights = FolderRights::load(&view, &test.node.stores).await.unwrap();
@@ -79,7 +79,7 @@ async fn activity_log_records_real_changes_outside_the_drafts_folder() {
 
 #[tokio::test]
 async fn repeated_move_takes_effect_once_and_survives_a_full_mailbox() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let inbox = test.fill("INBOX", 2).await;
     test.grant(Share::ALL, Some(Write)).await;
     let shared = test.shared_view();

@@ -9,7 +9,7 @@ use crate::support::Fixture;
 
 #[tokio::test]
 async fn xref_names_the_readable_copies_and_replaces_the_posters_field() {
-    let test = Fixture::start(AccountState::PUBLIC).await;
+    let test = Fixture::start(AccountState::PublicFolders).await;
     let mut folders = Vec::new();
     for (name, earlier) in [("Public/a", 1), ("Public/b", 4), ("Public/secret", 1)] {
         test.create(name).await;

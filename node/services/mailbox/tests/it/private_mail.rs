@@ -46,7 +46,7 @@ async fn visible_count(test: &Fixture) -> u32 {
 async fn only_permitted_delegates_and_members_see_private_messages() {
     for (test, access, counts) in [
         (personal().await, Own, [1, 1, 2, 1]),
-        (Fixture::start(AccountState::SHARED).await, Read, [1, 2, 2, 1]),
+        (Fixture::start(AccountState::SharedMailbox).await, Read, [1, 2, 2, 1]),
     ] {
         add(&test, "INBOX", vec![item(OPEN, 0), item(PRIVATE, 0)]).await;
         test.grant(Share::ALL, Some(access)).await;
@@ -122,7 +122,7 @@ async fn draft_that_becomes_private_is_not_found_by_its_first_uid() {
 
 #[tokio::test]
 async fn activity_log_withholds_private_subjects() {
-    let test = Fixture::start(AccountState::SHARED).await;
+    let test = Fixture::start(AccountState::SharedMailbox).await;
     let items = [OPEN, PRIVATE, OPEN, PRIVATE].map(|text| item(text, 0));
     let folder = add(&test, "INBOX", items.into()).await;
     let view = test.owner_view(test.team);

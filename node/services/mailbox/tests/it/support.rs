@@ -21,10 +21,9 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// `kind` is [`AccountState::SHARED`] or [`AccountState::PUBLIC`].
-    pub(crate) async fn start(kind: &str) -> Self {
+    /// `state` is [`AccountState::SharedMailbox`] or [`AccountState::PublicFolders`].
+    pub(crate) async fn start(state: AccountState) -> Self {
         let node = TestNode::builder().users(&["ben"]).start().await;
-        let state = AccountState::Disabled(kind.into());
         let team = node.add_account("team", AccountKind::User(User::default()), state).await;
         node.create_mailbox(team, None).await;
         let ben = AccountId(node.mailbox("ben").0);

@@ -279,7 +279,7 @@ async fn a_service_account_reads_shared_mailboxes_and_rooms() {
     let managers = vec![old.id("chen")];
     let room =
         ResourceInfo { kind: ResourceKind::Room, capacity: None, place: String::new(), managers };
-    let shared = AccountState::Disabled(AccountState::SHARED.into());
+    let shared = AccountState::SharedMailbox;
     for (name, kind, new_kind, state) in [
         ("info", AccountKind::User(User::default()), AccountKind::User(User::default()), shared),
         (
@@ -307,7 +307,7 @@ async fn a_service_account_reads_shared_mailboxes_and_rooms() {
 async fn public_folders_arrive_with_their_permissions() {
     let (old, new) = tokio::join!(Company::new(), Company::new());
     let add = async |company| {
-        let state = AccountState::Disabled(AccountState::PUBLIC.into());
+        let state = AccountState::PublicFolders;
         add_mailbox(company, "public-folders", AccountKind::User(User::default()), state).await
     };
     let (source, target) = tokio::join!(add(&old), add(&new));

@@ -200,7 +200,7 @@ async fn mail_comes_over_imap_and_all_else_from_the_store() {
 async fn public_folders_come_from_both_sources_without_the_borrowed_mailbox() {
     let mut route = Route::new().await;
     let node = &route.company.node;
-    let state = AccountState::Disabled(AccountState::PUBLIC.into());
+    let state = AccountState::PublicFolders;
     let public =
         node.add_account("public-folders", AccountKind::User(User::default()), state).await;
     node.create_mailbox(public, None).await;

@@ -136,7 +136,7 @@ pub(super) async fn public_site() -> TestNode {
     let owner = directory.account(AccountId(site.target.mailbox.0)).unwrap();
     let mut account = Arc::unwrap_or_clone(owner);
     (account.id, account.name) = (AccountId(Uuid::new_v4()), "public-folders".into());
-    account.state = AccountState::Disabled(AccountState::PUBLIC.into());
+    account.state = AccountState::PublicFolders;
     account.kind = AccountKind::User(posthouse_directory::User::default());
     let target = TargetMailbox { mailbox: MailboxId(account.id.0), ..site.target.clone() };
     directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();

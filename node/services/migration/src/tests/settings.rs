@@ -253,7 +253,7 @@ async fn rules_are_split_and_those_that_are_refused_are_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delegate_does_not_become_a_member_of_a_shared_mailbox() {
     let company = Company::new().await;
-    let shared = AccountState::Disabled(AccountState::SHARED.into());
+    let shared = AccountState::SharedMailbox;
     let info = company.node.add_account("info", AccountKind::User(User::default()), shared).await;
     company.node.create_mailbox(info, None).await;
     copy(

@@ -43,11 +43,11 @@ fn plan_account(
     context: &HttpContext,
     caller: &Caller,
     input: &AccountInput,
-    cause: &str,
+    state: AccountState,
 ) -> Result<MailboxAccess, Problem> {
     let user = User { store: Some(users::new_store(&context.admin(caller))), ..User::default() };
     let mut account = account::build(&context.admin(caller), None, input, AccountKind::User(user))?;
-    account.state = AccountState::Disabled(cause.to_owned());
+    account.state = state;
     context.directory.validate_new_account(&account)?;
     Ok(MailboxAccess::for_administrator(caller, Arc::new(account)))
 }
@@ -60,7 +60,7 @@ async fn list_shared_mailboxes(
     Params(page): Params<Page>,
 ) -> Json<SharedMailboxPage> {
     let filter =
-        AccountFilter { disabled_reason: Some(AccountState::SHARED), ..AccountFilter::default() };
+        AccountFilter { state: Some(AccountState::SharedMailbox), ..AccountFilter::default() };
     let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
     Json(SharedMailboxPage { items: found.iter().map(|one| view(&context, one)).collect(), total })
 }
@@ -79,7 +79,7 @@ async fn create_shared_mailbox(
             format!("at most {} members are allowed: use a group", Delegate::MAX),
         ));
     }
-    let home = plan_account(&context, &caller, &input.account, AccountState::SHARED)?;
+    let home = plan_account(&context, &caller, &input.account, AccountState::SharedMailbox)?;
     let mut members = Vec::new();
     for delegate in &input.members {
         let delegate =
@@ -92,10 +92,10 @@ async fn create_shared_mailbox(
 }
 
 pub(super) fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFoldersView {
-    let (domain, disabled_reason) = (Some(domain), Some(AccountState::PUBLIC));
+    let (domain, state) = (Some(domain), Some(AccountState::PublicFolders));
     let (found, _) = context.directory.list(&AccountFilter {
         domain,
-        disabled_reason,
+        state,
         limit: 1,
         ..AccountFilter::default()
     });
@@ -128,7 +128,7 @@ async fn begin_public_folders(
             display_name: "Public folders".to_owned(),
             ..AccountInput::default()
         };
-        let home = plan_account(&context, &caller, &input, AccountState::PUBLIC)?;
+        let home = plan_account(&context, &caller, &input, AccountState::PublicFolders)?;
         let mut account = Account::clone(&home.owner);
         if let AccountKind::User(user) = &mut account.kind {
             user.quota_bytes = Some(User::UNLIMITED);

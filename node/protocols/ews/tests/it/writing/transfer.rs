@@ -68,7 +68,7 @@ async fn messages_leave_a_shared_mailbox_with_an_entry_in_its_activity_log() {
     let (anna, ben) = (&server.anna, &server.ben);
     let id = add(anna, "INBOX", MESSAGE).await;
     let mut shared = (**anna.session.account()).clone();
-    shared.state = AccountState::Disabled(AccountState::SHARED.into());
+    shared.state = AccountState::SharedMailbox;
     server.change(Change::PutAccount(Box::new(shared))).await;
     share_with_ben(&server, ShareAccess::Write).await;
     for verb in ["Copy", "Move"] {

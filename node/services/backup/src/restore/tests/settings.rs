@@ -116,7 +116,7 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     policy.allow.forward_outside = Some(false);
     fixture.apply(policy.set(None)).await;
     documents(id(new)).change(actor(), Change::put(id(new), &preferences("new"))).await.unwrap();
-    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let state = AccountState::SharedMailbox;
     fixture.apply(Change::SetState { account: id(new), state }).await;
 
     let expected = [
