@@ -278,7 +278,7 @@ impl Change {
                 SourceKind::Scim => 16,
             },
             Self::SetRights { rights, .. } => rights.level(),
-            Self::Set(setting) => settings::required_level(setting),
+            Self::Set(setting) => settings::required_feature(setting).map_or(1, crate::Feature::level),
             Self::PutAccount(account) => required_level(account),
             Self::Sync(batch) => batch.upserts.iter().map(required_level).max().unwrap_or(1),
             Self::PutDocument { space, .. } => space.level(),

@@ -400,15 +400,12 @@ impl Directory {
     }
 
     /// Returns the groups that `address` reaches through aliases and to which `sender` may not
-    /// send. There are none unless [`crate::key::RESTRICT_THROUGH_ALIASES`] is on.
+    /// send.
     pub fn closed_groups_behind_alias<'a>(
         &self,
         address: &str,
         sender: impl Into<SenderIdentity<'a>>,
     ) -> Result<Vec<AccountId>, UnreadableDocument> {
-        if !self.flag(crate::key::RESTRICT_THROUGH_ALIASES) {
-            return Ok(Vec::new());
-        }
         let now = self.inner.environment.clock.now();
         self.read(|index| index.closed_groups_behind_alias(address, sender.into(), now))
     }
@@ -889,6 +886,11 @@ impl Directory {
     /// not exist.
     pub fn setting(&self, key: &str) -> Option<String> {
         self.read(|index| index.configuration.setting(key))
+    }
+
+    /// Returns the JSON value that a reset gives a setting.
+    pub fn setting_default(&self, spec: &settings::SettingSpec) -> &'static str {
+        self.read(|index| settings::stored::default_at(spec, index.configuration.level))
     }
 
     /// Returns the encrypted blob stored under `name`.

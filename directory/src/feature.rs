@@ -21,6 +21,8 @@ pub enum Feature {
     NtlmMailBinding,
     /// [`crate::PersonDetails`], and the country code of the address book.
     PersonDetails,
+    /// The defaults of settings are those of a new installation.
+    SettingDefaults,
     /// The [`crate::SourceAccess`] of mapped users.
     SourceAccess,
     /// The rules of a sync for former addresses of groups and hosted addresses of contacts.

@@ -69,8 +69,9 @@ impl DirectoryConfig {
     /// Returns the JSON value of a setting, or its default. Returns `None` if the setting does not
     /// exist.
     pub(crate) fn setting(&self, key: &str) -> Option<String> {
-        let set = || self.settings.get(key).cloned();
-        settings::spec(key).map(|spec| set().unwrap_or_else(|| spec.default.to_owned()))
+        let spec = settings::spec(key)?;
+        let stored = self.settings.get(spec.stored_key).cloned();
+        stored.or_else(|| Some(settings::stored::default_at(spec, self.level).to_owned()))
     }
 
     /// Returns the value of a text setting, or its default. Returns an empty string if `key` is not

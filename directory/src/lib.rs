@@ -56,6 +56,7 @@ mod sharee;
 mod shares;
 mod sid;
 mod site;
+mod source;
 mod source_access;
 mod source_attributes;
 mod state_encoding;
@@ -132,6 +133,7 @@ pub use site::{
     AccountSite, MailboxPlacer, SiteAssignment, SiteAttribute, SiteCondition, SiteReason, SiteRule,
     SiteRules, SiteSubject,
 };
+pub use source::{SourceKind, SourceSpec, SourceTls};
 pub use source_access::{PasswordSet, SourceAccess, SourcePassword};
 pub use source_attributes::{
     Forward, ForwardTo, SenderIdentity, SenderRestrictions, SourceAttributes,

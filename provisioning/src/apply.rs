@@ -9,7 +9,6 @@ use posthouse_directory::{
     ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SettingChange, SourceId,
     SourceKind, SourceSpec, StoreId, StoreInfo, User, key, new_id,
 };
-use posthouse_net::dns::BuiltinResolver;
 use posthouse_store::{MailboxId, Quota};
 
 use crate::{
@@ -216,21 +215,6 @@ impl<'a> DomainBuilder<'a> {
             self.set(key::FILTER_DNSBLS, "zen.spamhaus.org");
             self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");
         }
-        // These are not the settings' defaults, because an existing installation may depend on
-        // public office networks or internal zones that it has never had to list, on an alias
-        // that opens a restricted group, or on reminders and rules that only their owner can change.
-        self.set(key::DELEGATE_REMINDERS, true);
-        self.set(key::FULL_ACCESS_MANAGES, true);
-        self.set(key::RESTRICT_THROUGH_ALIASES, true);
-        self.set(
-            key::KERBEROS_AUTOMATIC_NETWORKS,
-            "10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 127.0.0.0/8, fc00::/7, ::1",
-        );
-        // An update must not allow longer sessions than the administrator has chosen.
-        self.set(key::WEB_PERSISTENT_SESSION, 30);
-        if BuiltinResolver::installed().is_some() {
-            self.set(key::DNS_RESOLVER, "auto");
-        }
         self.add_user(&answers.administrator, Rights::Full, &answers.domain).await;
         for user in &answers.users {
             self.add_user(user, Rights::None, &answers.domain).await;
@@ -253,8 +237,8 @@ impl<'a> DomainBuilder<'a> {
         }
     }
 
-    fn set(&mut self, name: &str, value: impl Into<serde_json::Value>) {
-        let value = Some(value.into().to_string());
+    fn set(&mut self, name: &str, value: &str) {
+        let value = Some(serde_json::Value::from(value).to_string());
         self.changes.push(Change::Set(SettingChange { name: name.to_owned(), value }));
     }
 

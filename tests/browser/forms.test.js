@@ -62,12 +62,12 @@ async function assertUsable(name) {
 }
 
 scenario("a scanner is allowed to relay: a list is edited in rows, and a wrong entry is marked", async () => {
-  resetAfterwards("smtp.sending_networks");
+  resetAfterwards("smtp.relay_networks");
   ({ page } = await signedIn(browser));
   assert.match(await relay(), /^5/);
   // The setting's former page redirects to its present one.
-  await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
-  await expect(page).toHaveURL(`${URL}/admin/relay#smtp.sending_networks`);
+  await page.goto(`${URL}/admin/sending#smtp.relay_networks`);
+  await expect(page).toHaveURL(`${URL}/admin/relay#smtp.relay_networks`);
   const form = page.getByRole("form", { name: "Settings" });
   const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
   await focused(rows);
@@ -76,11 +76,11 @@ scenario("a scanner is allowed to relay: a list is edited in rows, and a wrong e
   await page.keyboard.type("127.0.0.1\n192.0.2\n\n");
   await form.getByRole("alert").getByText(/^"192.0.2" is not a network such as/).waitFor();
   await expect.poll(() => rows.evaluateAll((all) => all.map((row) => row.ariaInvalid))).toEqual([null, "true", null]);
-  await expect.poll(() => stored("smtp.sending_networks")).toEqual("");
+  await expect.poll(() => stored("smtp.relay_networks")).toEqual("");
   await assertUsable("forms-list");
   await rows.nth(1).fill("192.0.2.0/24");
   await save(form);
-  await expect.poll(() => stored("smtp.sending_networks")).toEqual("127.0.0.1, 192.0.2.0/24");
+  await expect.poll(() => stored("smtp.relay_networks")).toEqual("127.0.0.1, 192.0.2.0/24");
   assert.match(await relay(), /^250/);
   await form.getByRole("button", { name: "Remove 127.0.0.1" }).click();
   await save(form);
@@ -125,13 +125,13 @@ scenario("several settings are discarded, saved and reset together", async () =>
 });
 
 scenario("one Save button stores the settings of several groups", async () => {
-  resetAfterwards("filter.junk_points", "filter.spam_subject_tag");
+  resetAfterwards("filter.junk_score", "filter.spam_subject_tag");
   ({ page } = await openConsole(browser, { path: "/filter", title: "Spam and antivirus" }));
   await page.getByRole("textbox", { name: "Subject tag for spam" }).fill("SPAM");
   await page.getByRole("textbox", { name: "Spam score threshold for Junk" }).fill("7");
   await expect(page.getByText("2 unsaved changes")).toBeInViewport();
   await save(page);
-  assert.deepEqual([await stored("filter.junk_points"), await stored("filter.spam_subject_tag")], [7, "SPAM"]);
+  assert.deepEqual([await stored("filter.junk_score"), await stored("filter.spam_subject_tag")], [7, "SPAM"]);
 });
 
 scenario("one Save button stores the smart hosts and the split-domain server", async () => {

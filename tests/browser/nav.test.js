@@ -148,8 +148,8 @@ scenario("a result leads to the setting's field or to the user's page", async ()
   await page.getByRole("button", { name: "Quick find" }).click();
   await find(page, "RBL");
   await page.keyboard.press("Enter");
-  await page.waitForURL(`${URL}/admin/filter#filter.address_lists`);
-  await page.locator('[id="filter.address_lists"]:focus-within').waitFor();
+  await page.waitForURL(`${URL}/admin/filter#filter.dnsbl`);
+  await page.locator('[id="filter.dnsbl"]:focus-within').waitFor();
 
   const user = await addUser({ name: "zoe", display_name: "Zoe <b>Quill</b>" });
   await page.keyboard.press("Control+k");

@@ -62,7 +62,9 @@ pub(crate) fn compare_setting(spec: &SettingSpec, [old, new]: [Option<&str>; 2])
     });
     let mut comparison = Comparison::new(&|_| None, &[]);
     comparison.field("value", &before, &after, is_public);
-    let names = [Some(spec.name), spec.alias].into_iter().flatten();
+    let names = [Some(spec.stored_key), (spec.name != spec.stored_key).then_some(spec.name)]
+        .into_iter()
+        .flatten();
     AuditDetails {
         objects: names.map(|name| AuditObject { name: name.to_owned(), id: None }).collect(),
         revert: (is_public && before != after)

@@ -3,7 +3,7 @@
 //! Both come from settings and never from the `Host` header of a request, which the client chooses.
 
 use super::Directory;
-use crate::{key, parse_host, parse_hosts, parse_https_origin, settings};
+use crate::{key, parse_host, parse_hosts, parse_https_origin};
 
 impl Directory {
     /// Returns the client host name in lower-case ASCII, or `None` if it is not set.
@@ -42,10 +42,5 @@ impl Directory {
         let mut listed = parse_hosts(&self.text(key::TLS_NAMES)).unwrap_or_default();
         listed.retain(|name| Some(name) != client_host.as_ref());
         client_host.into_iter().chain(listed).collect()
-    }
-
-    /// Returns whether all nodes run a release that has the `clients.*` settings.
-    pub fn supports_client_settings(&self) -> bool {
-        settings::spec(key::CLIENT_HOST_NAME).is_some_and(|spec| self.supports_level(spec.level))
     }
 }

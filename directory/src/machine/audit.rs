@@ -16,6 +16,7 @@ use crate::{
     DocumentWrite, DomainId, Rights, SourceId,
     account::own_rights,
     audit::{self, Audited, NameOf},
+    settings::stored::decode_audit_entry,
 };
 
 /// The number of audit entries that are retained.
@@ -134,8 +135,7 @@ impl CommandContext<'_> {
         let drafts = std::mem::take(&mut self.effect.audit_entries);
         for AuditAction { text, details } in AuditDraft::combine(drafts) {
             let actor = self.actor.clone();
-            let entry = AuditEntry { sequence: 0, at: self.at, actor, text, details };
-            tracing::info!(target: "config", actor = self.actor_name(), "{}", entry.line());
+            let mut entry = AuditEntry { sequence: 0, at: self.at, actor, text, details };
             let details = Some(&entry.details).filter(|all| **all != AuditDetails::default());
             let details = details.map(schema::encode).transpose()?;
             self.db
@@ -144,6 +144,8 @@ impl CommandContext<'_> {
             self.db
                 .prepare_cached("delete from audit where sequence <= ?")?
                 .execute([self.db.last_insert_rowid() - MAX_AUDIT_ENTRIES])?;
+            decode_audit_entry(&mut entry);
+            tracing::info!(target: "config", actor = self.actor_name(), "{}", entry.line());
         }
         Ok(())
     }
@@ -171,6 +173,7 @@ pub(crate) fn read_audit(
         if let Some(details) = row.get_ref(2).ok().and_then(|value| value.as_blob().ok()) {
             entry.details = schema::decode("audit", details)?;
         }
+        decode_audit_entry(&mut entry);
         if predicate(&entry) {
             entries.push(entry);
         }

@@ -1,14 +1,14 @@
 //! Applies changes to settings, sources and secrets.
 
-use rusqlite::{OptionalExtension, params};
+use rusqlite::params;
 
 use super::{
     context::{CommandContext, CommandResult},
-    rows,
+    metadata, rows,
 };
 use crate::{
     AccountId, AccountState, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name,
-    settings,
+    settings::stored,
 };
 
 /// The maximum size of a secret, in bytes.
@@ -23,30 +23,42 @@ fn invalid(text: impl Into<String>) -> ChangeRefusedError {
 impl CommandContext<'_> {
     /// Applies [`crate::Change::Set`].
     pub(super) fn set_setting(&mut self, change: SettingChange) -> CommandResult<()> {
-        let Some(spec) = settings::spec(&change.name) else {
+        let Some(spec) = &stored::spec_at(&change.name, metadata::level(self.db)?) else {
             return Err(ChangeRefusedError::NotFound(format!("setting {}", change.name)).into());
         };
+        let key = spec.stored_key;
         self.effect.configuration = true;
-        let sql = "select value from setting where name = ?";
-        let old: Option<String> =
-            self.db.query_row(sql, [&change.name], |row| row.get(0)).optional()?;
+        let old = rows::setting(self.db, key)?;
         let new = change.value.map(|value| spec.validate(&value)).transpose();
         let new = new.map_err(ChangeRefusedError::Invalid)?;
         let text = match &new {
             None => {
-                self.db.execute("delete from setting where name = ?", [&change.name])?;
-                format!("reset {} to its default {}", change.name, spec.default)
+                self.db.execute("delete from setting where name = ?", [key])?;
+                format!("reset {key} to its default {}", spec.default)
             }
             Some(value) => {
                 let sql = "insert or replace into setting (name, value) values (?, ?)";
-                self.db.execute(sql, params![change.name, value])?;
+                self.db.execute(sql, params![key, value])?;
                 match audit::may_be_secret(spec, value) && self.audits_details()? {
-                    true => format!("set {}", change.name),
-                    false => format!("set {} to {value}", change.name),
+                    true => format!("set {key}"),
+                    false => format!("set {key} to {value}"),
                 }
             }
         };
-        self.audit_with(text, audit::compare_setting(spec, [old.as_deref(), new.as_deref()]))
+        // An entry without a previous value reverts to the former default, so a new one is recorded.
+        let is_new = stored::former_default(spec.name).is_some_and(|former| former != spec.default);
+        let old = old.as_deref().or(is_new.then_some(spec.default));
+        self.audit_with(text, audit::compare_setting(spec, [old, new.as_deref()]))
+    }
+
+    /// Stores the former defaults that an existing installation still uses.
+    pub(super) fn migrate_setting_defaults(&self) -> CommandResult<()> {
+        let sql = "insert or ignore into setting (name, value) \
+                   select ?, ? where exists (select 1 from domain)";
+        for (name, value) in stored::FORMER_DEFAULTS {
+            self.db.execute(sql, [name, value])?;
+        }
+        Ok(())
     }
 
     /// Applies [`crate::Change::PutSource`].

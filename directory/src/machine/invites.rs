@@ -1,7 +1,5 @@
 //! Applies changes to invitations, and admits the nodes that use them.
 
-use rusqlite::params;
-
 use super::{
     context::{CommandContext, CommandResult},
     metadata::{self, MetadataKey},
@@ -163,17 +161,8 @@ impl CommandContext<'_> {
 
     /// Returns the number of replicas of a new store.
     pub(super) fn default_replicas(&self) -> CommandResult<u8> {
-        let wanted = u8::try_from(self.integer_setting(key::CLUSTER_REPLICAS)?).unwrap_or(u8::MAX);
+        let wanted = u8::try_from(rows::setting_value::<u64>(self.db, key::CLUSTER_REPLICAS)?)
+            .unwrap_or(u8::MAX);
         Ok(wanted.clamp(1, StoreInfo::MAX_REPLICAS))
-    }
-
-    /// Returns the value of an integer setting as of the commands applied so far.
-    fn integer_setting(&self, key: &str) -> CommandResult<u64> {
-        use rusqlite::OptionalExtension;
-        let sql = "select value from setting where name = ?";
-        let set: Option<String> =
-            self.db.prepare_cached(sql)?.query_row(params![key], |row| row.get(0)).optional()?;
-        let default = crate::settings::spec(key).map_or("0", |spec| spec.default);
-        Ok(set.as_deref().unwrap_or(default).parse().unwrap_or(0))
     }
 }

@@ -260,6 +260,7 @@ impl CommandContext<'_> {
         if agreed < crate::AccountStates::LEVEL && level >= crate::AccountStates::LEVEL {
             self.migrate_scim_states()?;
             self.migrate_disconnected_states()?;
+            self.migrate_setting_defaults()?;
         }
         self.effect.configuration = true;
         self.audit(format!("raised the cluster's feature level to {level}"));

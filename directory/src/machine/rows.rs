@@ -145,12 +145,20 @@ pub(crate) fn document(
     Ok(db.prepare_cached(sql)?.query_row(params![space.key(), key], |row| row.get(0)).optional()?)
 }
 
-/// Reads the value of a text setting, or returns its default.
-pub(crate) fn text_setting(db: &Connection, name: &str) -> Result<String> {
+/// Reads the JSON value of a setting, unless it is unset.
+pub(crate) fn setting(db: &Connection, stored_key: &str) -> Result<Option<String>> {
     let sql = "select value from setting where name = ?";
-    let stored: Option<String> = db.query_row(sql, [name], |row| row.get(0)).optional()?;
-    let json = stored.as_deref().or_else(|| settings::spec(name).map(|spec| spec.default));
-    Ok(json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default())
+    Ok(db.prepare_cached(sql)?.query_row([stored_key], |row| row.get(0)).optional()?)
+}
+
+/// Reads the value of a setting, or returns its default. Replay depends on that default.
+pub(crate) fn setting_value<T: serde::de::DeserializeOwned + Default>(
+    db: &Connection,
+    name: &str,
+) -> Result<T> {
+    let Some(spec) = settings::spec(name) else { return Ok(T::default()) };
+    let stored = setting(db, spec.stored_key)?;
+    Ok(serde_json::from_str(stored.as_deref().unwrap_or(spec.default)).unwrap_or_default())
 }
 
 /// Finds a mapped account by its key in the source.

@@ -18,6 +18,7 @@ mod names;
 mod person_details;
 mod references;
 mod replay;
+mod settings;
 mod store_sites;
 mod sync;
 
@@ -510,15 +511,6 @@ fn concurrent_group_edits_do_not_overwrite_each_other() {
     assert!(
         fixture.run(Change::EditMembers { group: id(10), add: vec![], remove: vec![] }).is_err()
     );
-}
-
-#[test]
-fn setting_change_requires_level_of_setting() {
-    let set = |name: &str| Change::Set(SettingChange { name: name.into(), value: None }).level();
-    assert_eq!(set(crate::key::SMTP_MAX_RECIPIENTS), 1);
-    assert_eq!(set(crate::key::CLUSTER_REPLICAS), 2);
-    assert_eq!(set(crate::key::NTLM_NETWORKS), 5);
-    assert_eq!(set("no.such.setting"), 1, "refused with its name");
 }
 
 #[test]

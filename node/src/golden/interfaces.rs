@@ -164,7 +164,9 @@ fn settings() {
         };
         facts.push(format!("{name}: type {kind}"));
         facts.push(format!("{name}: default {}", setting.default));
-        facts.push(format!("{name}: level {}", setting.level));
+        if setting.stored_key != name {
+            facts.push(format!("{name}: stored as {}", setting.stored_key));
+        }
     }
     assert_facts("settings", facts);
 }

@@ -341,11 +341,9 @@ async fn successful_join_closes_api_and_refused_join_can_be_retried() {
 }
 
 #[tokio::test]
-async fn setup_enters_private_networks_and_only_requested_block_lists() {
-    use posthouse_directory::key;
-
-    for (chosen, expected) in [(true, ["zen.spamhaus.org", "dbl.spamhaus.org"]), (false, ["", ""])]
-    {
+async fn new_installation_differs_from_the_defaults_only_by_its_answers() {
+    let lists = [r#"filter.dnsbl="zen.spamhaus.org""#, r#"filter.uribl="dbl.spamhaus.org""#];
+    for (chosen, expected) in [(true, &lists[..]), (false, &[][..])] {
         let node = TestNode::new().await;
         let request = json!({
             "mail_domain": "example.test", "host": "mail.example.test", "block_lists": chosen,
@@ -353,12 +351,10 @@ async fn setup_enters_private_networks_and_only_requested_block_lists() {
         });
         let request: types::SetupRequest = serde_json::from_value(request).unwrap();
         crate::apply(&request.into_answers(), &node.parts).await.unwrap();
-        let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS];
-        assert_eq!(lists.map(|name| node.parts.directory.text(name)), expected);
-        assert!(node.parts.directory.flag(key::DELEGATE_REMINDERS));
-        assert!(node.parts.directory.flag(key::FULL_ACCESS_MANAGES));
-        assert_eq!(node.parts.directory.integer(key::WEB_PERSISTENT_SESSION), 30);
-        let networks = node.parts.directory.text(key::KERBEROS_AUTOMATIC_NETWORKS);
-        assert!(networks.starts_with("10.0.0.0/8") && !networks.contains("/0"), "{networks}");
+        let changed = posthouse_directory::SETTINGS.iter().filter_map(|spec| {
+            let value = node.parts.directory.setting(spec.name).unwrap();
+            (value != spec.default).then(|| format!("{}={value}", spec.name))
+        });
+        assert_eq!(Vec::from_iter(changed), expected);
     }
 }

@@ -45,7 +45,7 @@ impl<'a> Replacements<'a> {
     ) -> CommandResult<Self> {
         let aliases =
             rows::aliases(db)?.iter().map(|one| mail_key(one.domain, &one.name)).collect();
-        let separator = rows::text_setting(db, key::SUBADDRESS_SEPARATOR)?;
+        let separator: String = rows::setting_value(db, key::SUBADDRESS_SEPARATOR)?;
         Ok(Self { db, moved, released_domain_names, aliases, separator })
     }
 

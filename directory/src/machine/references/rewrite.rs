@@ -245,7 +245,7 @@ impl CommandContext<'_> {
 
     /// Rewrites a setting that is a comma-separated list.
     fn rewrite_setting(&mut self, name: &str, new: &Replacements<'_>) -> CommandResult<()> {
-        let text = rows::text_setting(self.db, name)?;
+        let text: String = rows::setting_value(self.db, name)?;
         let mut entries: Vec<_> = text.split(',').map(|entry| entry.trim().to_owned()).collect();
         let mut edit = Edit::new(new, None);
         entries.iter_mut().try_for_each(|entry| edit.address(entry))?;

@@ -367,8 +367,8 @@ fn entry_of_a_setting_holds_the_change_that_reverts_it() {
 fn settings_that_can_hold_secrets_are_neither_shown_nor_reverted() {
     let mut directory = office(AuditDetails::LEVEL);
     for (name, value) in [
-        ("filter.address_lists", "hush.zen.list.test"),
-        ("filter.link_lists", "hush.dbl.list.test"),
+        ("filter.dnsbl", "hush.zen.list.test"),
+        ("filter.uribl", "hush.dbl.list.test"),
         ("tls.acme.directory", "https://ca.test/?token=hush"),
         ("filter.scanners", "icap://user:hush@scanner.test/"),
     ] {

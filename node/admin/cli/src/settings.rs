@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 use super::{CliSession, output::TableColumn, units::parse_value};
 
 const SETTINGS: &[TableColumn<SettingView>] = &[
-    ("SETTING", |setting| json!(setting.alias.as_ref().unwrap_or(&setting.name))),
-    ("STORED KEY", |setting| json!(setting.alias.as_ref().map(|_| &setting.name))),
+    ("SETTING", |setting| json!(setting.name)),
     ("VALUE", |setting| json!(setting.value)),
     ("DEFAULT", |setting| json!(setting.default)),
     ("DESCRIPTION", |setting| json!(setting.description)),
@@ -18,18 +17,18 @@ const SETTINGS: &[TableColumn<SettingView>] = &[
 
 #[derive(Debug, Subcommand)]
 pub enum SettingCommand {
-    /// List settings. Where the stored key of a setting differs from its name, both are shown.
+    /// List settings.
     List,
     /// Change a setting.
     Set {
-        /// Name or stored key of the setting.
+        /// Name of the setting.
         name: String,
         /// The new value. Sizes and durations accept units, such as 500MB or 2h; 1 MB is 1024 KB.
         value: String,
     },
     /// Reset a setting to its default.
     Reset {
-        /// Name or stored key of the setting.
+        /// Name of the setting.
         name: String,
     },
 }
@@ -51,24 +50,5 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
             session.put(&path(&name), &SettingInput { value: Value::Null }).await?;
             session.print_success(&format!("{name} was reset to its default."), &Value::Null)
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn alias_is_shown_as_the_name_beside_the_stored_key() {
-        let names = |alias: Option<&str>| {
-            let view = json!({
-                "name": "old", "alias": alias, "description": "", "kind": "bool", "choices": [],
-                "value": true, "default": true,
-            });
-            let view: SettingView = serde_json::from_value(view).unwrap();
-            SETTINGS.iter().take(2).map(|(_, select)| select(&view)).collect::<Vec<_>>()
-        };
-        assert_eq!(names(Some("new")), [json!("new"), json!("old")]);
-        assert_eq!(names(None), [json!("old"), Value::Null]);
     }
 }

@@ -9,9 +9,6 @@ use utoipa::ToSchema;
 pub struct SettingView {
     /// The setting's name.
     pub name: String,
-    /// The setting's standard name, if it differs from `name`. Requests accept either.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub alias: Option<String>,
     /// A description, including the unit.
     pub description: String,
     /// `bool`, `integer`, `text`, `choice`, `host`, `hosts`, `https_origin`, `domain_addresses` or

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Share, ShareAccess,
-    key,
 };
 use posthouse_mailbox::shared_store;
 use posthouse_store::{
@@ -78,11 +77,9 @@ impl CalendarService {
             return None;
         }
         let has_private_permission = access >= ShareAccess::Read && opened.sees_private();
-        let may_send = self.directory.acts_for(viewer.id, owner.id);
         Some(CollectionView {
             viewer: viewer.id.0,
-            may_send,
-            has_alarm_permission: may_send && self.directory.flag(key::DELEGATE_REMINDERS),
+            may_send: self.directory.acts_for(viewer.id, owner.id),
             // Shared mailboxes, resources and public folders have no personal owner, so users with
             // `Own` access may read their private events.
             sees_private: (access == ShareAccess::Own
@@ -100,7 +97,6 @@ impl CalendarService {
             slug,
             access: Some(access),
             may_send: false,
-            has_alarm_permission: false,
             sees_private: false,
             has_private_permission: false,
             ..own

@@ -30,8 +30,6 @@ pub struct CollectionView {
     pub access: Option<ShareAccess>,
     /// Whether the viewer may send on behalf of the owner.
     pub may_send: bool,
-    /// Whether write access extends to the owner's alarms.
-    pub(crate) has_alarm_permission: bool,
     /// Whether the viewer may read private events.
     pub sees_private: bool,
     /// Whether `sees_private` comes from the owner's permission, and not from the access level.
@@ -82,7 +80,6 @@ impl CollectionView {
             folder: folder.clone(),
             access: None,
             may_send: true,
-            has_alarm_permission: true,
             sees_private: true,
             has_private_permission: false,
             is_default: is_default(folder, all),
@@ -115,7 +112,7 @@ impl CollectionView {
 
     /// Returns whether the viewer sees and sets the alarms, which always remind the owner.
     pub fn manages_alarms(&self) -> bool {
-        self.has_alarm_permission && self.allows(ShareAccess::Write)
+        self.may_send && self.allows(ShareAccess::Write)
     }
 
     /// Returns whether the viewer manages the alarms of another account. When this changes, clients

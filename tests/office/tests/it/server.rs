@@ -171,8 +171,6 @@ async fn configure(node: &TestNode) {
     let store = StoreInfo { id: StoreId(1), home: 1, replicas: vec![1], ..StoreInfo::default() };
     node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
     node.change(Change::All(vec![Change::PutNode(info), Change::PutStore(store)])).await;
-    node.set("smtp.restrict_through_aliases", "true").await;
-    node.set("calendar.delegate_reminders", "true").await;
     node.set("auth.lockout.account_failures", "1000").await;
     node.add_user("admin", User { rights: Rights::Full, ..User::default() }).await;
 }

@@ -118,7 +118,7 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     let (_pebble, directory) = start_pebble(folder.path(), dns, challenge_port, lifetime)?;
     let set = |name: &str, value: &str| cluster.node(1).json(["setting", "set", name, value]);
     let trusted = fs::read_to_string(folder.path().join("ca.pem"))?;
-    set("tls.acme.authorities", &serde_json::Value::from(trusted).to_string())?;
+    set("tls.acme.trusted_cas", &serde_json::Value::from(trusted).to_string())?;
     set("tls.acme.directory", &directory)?;
     set("tls.acme.names", "lost.example.test")?;
     set("tls.acme.agreed", "true")?;

@@ -161,7 +161,7 @@ fn imap_collects_the_spam_folder_and_renumbered_mail_is_not_collected_again() ->
 fn collected_mail_is_external_and_held_instead_of_refused() -> Result<()> {
     let (node, provider) = start()?;
     // The provider's address is that of a device, which would be exempt from the spam filter.
-    cli(&node, "setting set smtp.sending_networks 127.0.0.1")?;
+    cli(&node, "setting set smtp.relay_networks 127.0.0.1")?;
     cli(&node, "setting set attachments.executables refuse")?;
     let hops = "Received: from mx.provider.test ([198.51.100.1]) by store.provider.test with LMTP\r\n\
         Received: from mx.remote.example ([192.0.2.1]) by mx.provider.test with ESMTP\r\n";

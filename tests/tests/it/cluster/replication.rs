@@ -650,7 +650,7 @@ fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
 
     // The daily limit and the lockout apply across both nodes. The result is only checked if the
     // day did not change during the test.
-    set("smtp.outside_recipients_daily", "2");
+    set("smtp.external_recipients_daily", "2");
     let sent = std::cell::Cell::new(0);
     let send = |number: usize| {
         let node = cluster.node(number);

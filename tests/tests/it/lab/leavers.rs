@@ -211,7 +211,7 @@ fn start(lab: &AdLab, ca: &TestCa) -> Result<TestCluster> {
     for (name, value) in [
         ("auth.certificates.ask", "true"),
         // The PEM is passed as JSON, because its leading hyphen would be parsed as an option.
-        ("auth.certificates.authorities", &Value::from(ca.pem.as_str()).to_string()),
+        ("auth.certificates.trusted_cas", &Value::from(ca.pem.as_str()).to_string()),
         ("auth.lockout.account_failures", "1000"),
         ("auth.lockout.address_failures", "100000"),
     ] {

@@ -196,7 +196,7 @@ impl MechanismFixture {
             ("auth.ntlm.local_hashes", "true"),
             ("auth.ntlm.mail_require_channel_binding", "true"),
             ("auth.certificates.ask", "true"),
-            ("auth.certificates.authorities", &trusted_cas),
+            ("auth.certificates.trusted_cas", &trusted_cas),
             // This test causes many failed logins.
             ("auth.lockout.account_failures", "1000"),
             ("auth.lockout.address_failures", "100000"),

@@ -19,7 +19,7 @@ fn sizes_and_durations_accept_units() {
     let (_, error) = run(&node, "user set anna quota_bytes=lots", 1);
     assert!(error.contains("quota_bytes") && error.contains("5GB"), "{error}");
 
-    let (text, _) = run(&node, "setting set queue.give_up_hours 2d", 0);
+    let (text, _) = run(&node, "setting set queue.lifetime_hours 2d", 0);
     assert!(text.contains("was set to 48."), "{text}");
 }
 
@@ -55,7 +55,7 @@ fn log_is_filtered_by_text_and_category() {
 }
 
 #[test]
-fn settings_are_listed_and_changed_by_alias() {
+fn settings_are_listed_and_changed() {
     let node = TestNode::start().unwrap();
     let row = || -> Vec<String> {
         let (list, _) = run(&node, "setting list", 0);
@@ -64,7 +64,7 @@ fn settings_are_listed_and_changed_by_alias() {
     };
     let default = row();
     run(&node, "setting set queue.lifetime_hours 47h", 0);
-    assert_eq!(row(), ["queue.lifetime_hours", "queue.give_up_hours", "47"]);
+    assert_eq!(row(), ["queue.lifetime_hours", "47", "120"]);
     run(&node, "setting reset queue.lifetime_hours", 0);
     assert_eq!(row(), default);
 }

@@ -19,8 +19,7 @@ fn missing_in_cluster(context: &HttpContext) -> Option<Finding> {
     let message = "the cluster has no client host name, so automatically configured clients depend on one node";
     let remedy = "Create a DNS name that reaches the cluster, and enter it under System › Services \
         (clients.host_name).";
-    (members > 1 && context.directory.supports_client_settings())
-        .then(|| Finding::new(kind::CLIENT_NAME_MISSING, "", message, remedy))
+    (members > 1).then(|| Finding::new(kind::CLIENT_NAME_MISSING, "", message, remedy))
 }
 
 fn missing_from_certificate(context: &HttpContext, name: &str) -> Option<Finding> {

@@ -6,9 +6,7 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_certificates::admin::record_acme_consent;
-use posthouse_directory::{
-    Change, SETTINGS, SettingChange, SettingSpec, SettingType, key, resolve_setting,
-};
+use posthouse_directory::{Change, SETTINGS, SettingChange, SettingSpec, SettingType, key};
 use posthouse_filter::scan::ScannerAddress;
 use serde_json::Value;
 
@@ -31,10 +29,9 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
         _ => &[],
     };
     let json = |text: &str| serde_json::from_str(text).unwrap_or(Value::Null);
-    let default = json(spec.default);
+    let default = json(context.directory.setting_default(spec));
     SettingView {
         name: spec.name.to_owned(),
-        alias: spec.alias.map(str::to_owned),
         description: spec.description.trim().to_owned(),
         kind: kind.to_owned(),
         choices: choices.iter().map(|&choice| choice.to_owned()).collect(),
@@ -92,7 +89,7 @@ async fn set_setting(
     PathParams(name): PathParams<String>,
     Input(mut input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
-    let spec = resolve_setting(&name).ok_or_else(|| Problem::not_found("setting"))?;
+    let spec = posthouse_directory::spec(&name).ok_or_else(|| Problem::not_found("setting"))?;
     if let (SettingType::Hosts { .. }, Value::String(list)) = (&spec.kind, &mut input.value) {
         *list = without_trailing_dots(list);
     }

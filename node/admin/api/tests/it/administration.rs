@@ -322,22 +322,17 @@ async fn lists_of_host_names_accept_trailing_dots() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn setting_alias_changes_the_stored_key() {
-    let (node, mut admin) = started().await;
-    let (alias, stored) = ("queue.lifetime_hours", "queue.give_up_hours");
-    for (name, value) in [(alias, 48), (stored, 72)] {
-        let path = format!("/api/v1/settings/{name}");
-        let view = expect(admin.send("PUT", &path, Some(json!({"value": value}))).await, 200);
-        assert_eq!(view["name"], stored);
-        assert_eq!(view["alias"], alias);
-        assert_eq!(node.context.directory.integer(stored), value);
+async fn settings_have_only_their_documented_name() {
+    let (_node, mut admin) = started().await;
+    let body = || Some(json!({"value": 48}));
+    let view =
+        expect(admin.send("PUT", "/api/v1/settings/queue.lifetime_hours", body()).await, 200);
+    assert_eq!((&view["name"], &view["value"]), (&json!("queue.lifetime_hours"), &json!(48)));
+    expect(admin.send("PUT", "/api/v1/settings/queue.give_up_hours", body()).await, 404);
+    for path in ["/api/v1/settings", "/api/v1/audit"] {
+        let text = admin.get(path).await.text();
+        assert!(text.contains("queue.lifetime_hours") && !text.contains("give_up"), "{text}");
     }
-    let path = format!("/api/v1/settings/{alias}");
-    let reset = expect(admin.send("PUT", &path, Some(json!({"value": null}))).await, 200);
-    assert_eq!(reset["value"], reset["default"]);
-    let listed = expect(admin.get("/api/v1/settings").await, 200);
-    let plain = listed.as_array().unwrap().iter().find(|view| view["name"] == "smtp.max_hops");
-    assert!(plain.unwrap().get("alias").is_none(), "{listed}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

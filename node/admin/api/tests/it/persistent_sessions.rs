@@ -41,6 +41,7 @@ async fn age_sessions(node: &TestNode) {
 async fn persistent_session_needs_the_setting_and_a_private_device() {
     let node = TestNode::start().await;
     node.user("anna", Rights::None, node.domain).await;
+    set(&node, "persistent_session_days", 0).await;
     let offered =
         async || node.client().get("/api/v1/start").await.json()["stay_signed_in_days"].take();
     assert_eq!(offered().await, Value::Null);

@@ -262,6 +262,7 @@ async fn single_sign_on_is_automatic_only_in_the_configured_networks() {
     // NTLM makes single sign-on available without a keytab.
     set(key::NTLM_NETWORKS, json!("0.0.0.0/0, ::/0")).await;
     set(key::NTLM_LOCAL_HASHES, json!(true)).await;
+    set(key::KERBEROS_AUTOMATIC_NETWORKS, json!("0.0.0.0/0, ::/0")).await;
     expect("192.0.2.7", true, true).await;
     set(key::KERBEROS_AUTOMATIC_NETWORKS, json!("10.0.0.0/8, 192.168.0.0/16, fc00::/7")).await;
     for (address, is_automatic) in [

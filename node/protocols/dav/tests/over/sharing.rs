@@ -354,7 +354,6 @@ async fn failed_precondition_precedes_the_refusal_of_a_private_object() {
 #[tokio::test]
 async fn only_a_delegate_reads_and_replaces_the_owners_reminder() {
     let site = TestServer::new().await;
-    site.set("calendar.delegate_reminders", "true").await;
     let TestServer { anna, ben, .. } = &site;
     anna.put_event("a", ALARM).await;
     let path = format!("{}a.ics", site.share(Some(ShareAccess::Write)).await);
@@ -370,36 +369,14 @@ async fn only_a_delegate_reads_and_replaces_the_owners_reminder() {
 }
 
 #[tokio::test]
-async fn delegate_keeps_the_tags_and_tokens_of_earlier_releases_by_default() {
-    for (access, suffix) in [(ShareAccess::Write, "-w"), (ShareAccess::Own, "-o")] {
-        let site = TestServer::new().await;
-        let TestServer { anna, ben, .. } = &site;
-        anna.put_event("a", ALARM).await;
-        site.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
-        let folder = site.share(Some(access)).await;
-        let synced = ben.sync(&folder, "", "<getetag/>").await;
-        let token = synced.element_texts("sync-token").remove(0);
-        assert!(token.contains(&format!("{suffix}-")), "{token}");
-        let path = format!("{folder}a.ics");
-        let cached = ben.get(&path).await;
-        assert!(cached.header("etag").ends_with(&format!("{suffix}\"")), "{cached:?}");
-        assert!(!cached.text.contains("VALARM"), "{cached:?}");
-        assert_eq!(ben.put(&path, &event("a", "SUMMARY:Tea")).await.status, 204);
-        let stored = anna.get(&anna.path("calendar/a.ics")).await.text;
-        assert!(stored.contains("Tea") && stored.contains("-PT5M"), "{stored}");
-    }
-}
-
-#[tokio::test]
 async fn copy_from_before_reminders_were_shared_fails_its_precondition() {
     for (condition, tag) in [("if-match", "etag"), ("if-schedule-tag-match", "schedule-tag")] {
         let site = TestServer::new().await;
         let TestServer { anna, ben, .. } = &site;
         anna.put_event("a", ALARM).await;
-        site.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
         let path = format!("{}a.ics", site.share(Some(ShareAccess::Write)).await);
         let cached = ben.get(&path).await;
-        site.set("calendar.delegate_reminders", "true").await;
+        site.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
         let current = ben.get(&path).await;
         for (copy, status) in [(cached, 412), (current, 204)] {
             let headers = [("content-type", "text/calendar"), (condition, copy.header(tag))];

@@ -48,7 +48,7 @@ impl Office {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_updated_installation_still_reaches_unlisted_internal_domains() {
+async fn unvalidated_mode_reaches_unlisted_internal_domains() {
     let network = MockDns::start().await;
     let internet = MockDns::start().await;
     network.domain("unlisted.test", HOP);
@@ -61,6 +61,7 @@ async fn an_updated_installation_still_reaches_unlisted_internal_domains() {
     };
     let site = TestServer::with_options(Timeouts::default(), options).await;
     let _hop = NextHop::start(HOP, site.remote_port, SECURE).await;
+    site.set(key::DNS_RESOLVER, "\"unvalidated\"").await;
     expect(&site, &[("unlisted.test", "delivered")]).await;
 
     site.set(key::DNS_RESOLVER, "\"network\"").await;

@@ -83,7 +83,7 @@ async fn tracking_names_the_reason_for_each_discard() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn expiry_is_tracked_as_a_failure() {
     let server = TestServer::new().await;
-    server.set("queue.give_up_hours", "1").await;
+    server.set("queue.lifetime_hours", "1").await;
     server.set("queue.min_retry_minutes", "30").await;
     server.enqueue("pal@broken.test".into()).await;
     server.wait_for_spool(|spool| spool[0].recipients[0].attempts == 1).await;

@@ -195,7 +195,7 @@ async fn delayed_message_warns_once_and_bounces_at_expiry() {
     site.wait_for_spool(|s| s[0].recipients.iter().all(|r| r.attempts == 4)).await;
     // A clock jump alone does not expire a message. The attempts must cover half of the queue
     // lifetime.
-    site.set("queue.give_up_hours", "1").await;
+    site.set("queue.lifetime_hours", "1").await;
     site.advance_clock(Duration::from_secs(120 * 3600));
     let inbox = site.wait_for_inbox("anna", 4).await;
     assert!(inbox[2].contains("Action: failed\r\nStatus: 5.4.7"), "{}", inbox[2]);

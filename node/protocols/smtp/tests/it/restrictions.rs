@@ -204,9 +204,6 @@ async fn group_restriction_holds_through_aliases() {
     let mut external = site.transfer().await;
     external.expect("EHLO sender.test", 250).await;
     let bob = "bob@sender.test";
-    assert!(rcpt_reply(&mut external, bob, "everyone@example.test").await.starts_with("250"));
-
-    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
     for (from, name) in [(bob, "everyone+x"), (bob, "chain"), (bob, "all.of.us"), ("", "everyone")]
     {
         let to = format!("{name}@example.test");
@@ -227,7 +224,6 @@ async fn group_restriction_holds_through_aliases() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn named_users_may_send_and_invite_directly_and_through_aliases() {
     let site = TestServer::new().await;
-    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
     site.add_alias("everyone", &["team"]).await;
     let named = SenderRestrictions {
         only: Some(vec![id(&site, "ben")]),
@@ -253,7 +249,6 @@ async fn named_external_senders_must_be_authenticated() {
     const HOP: &str =
         "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP";
     let site = TestServer::new().await;
-    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
     site.add_alias("everyone", &["team"]).await;
     for domain in ["good.test", "sub.good.test", "partner.test"] {

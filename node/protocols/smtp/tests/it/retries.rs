@@ -55,7 +55,7 @@ async fn copy_that_was_not_stored_arrives_when_it_is_sent_again() {
         assert_eq!(send(&server, BEN, &text).await, copies, "{script}");
     }
 
-    server.set("queue.give_up_hours", "1").await;
+    server.set("queue.lifetime_hours", "1").await;
     server.set("queue.min_retry_minutes", "30").await;
     server.add_alias("pair", &["ben", "full"]).await;
     let text = message(&server, "bounced");

@@ -26,7 +26,6 @@ fn with_alarm(title: &str, minutes: u32) -> String {
 #[tokio::test]
 async fn reminders_conflict_only_if_the_editor_sees_and_changes_them() {
     let fixture = Fixture::start().await;
-    fixture.node.set("calendar.delegate_reminders", "true").await;
     let delegation = Delegate { owner: fixture.anna.id, delegate: fixture.ben.id };
     for (is_delegate, edited, is_merged) in [
         (false, "SUMMARY:New".to_owned(), true),

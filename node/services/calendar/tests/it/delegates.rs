@@ -75,7 +75,6 @@ async fn copy_is_for_the_owner_unless_it_addresses_the_delegate() {
 #[tokio::test]
 async fn only_a_delegate_who_can_edit_sees_and_sets_alarms() {
     let fixture = Fixture::start().await;
-    fixture.node.set("calendar.delegate_reminders", "true").await;
     let hers = fixture.annas_calendar().await;
     let with_alarm = |uid: &str, minutes: u32| {
         event(uid, 9, &format!("BEGIN:VALARM\nACTION:AUDIO\nTRIGGER:-PT{minutes}M\nEND:VALARM"))

@@ -62,7 +62,7 @@ function Authorities({ all }: { all: Found }) {
     <Stack gap="xs">
       <Group justify="space-between">
         <Title order={2} size="h4">{t("Trusted CAs")}</Title>
-        {rights.full && <Button id="auth.certificates.authorities" variant="default" onClick={() => setAdding(true)}>{t("Add a trusted CA")}</Button>}
+        {rights.full && <Button id="auth.certificates.trusted_cas" variant="default" onClick={() => setAdding(true)}>{t("Add a trusted CA")}</Button>}
       </Group>
       <Text size="sm" maw={640}>{t("A client certificate issued by one of these certificate authorities (CAs) authenticates the user whose email address or UPN it contains.")}</Text>
       {all.authorities.length === 0 ? (

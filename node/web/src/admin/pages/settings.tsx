@@ -23,7 +23,7 @@ export const PasswordsPage = only(t("Passwords"), t("Set the password policy and
 
 function searchText(setting: Setting): string {
   const { at, label } = homeOf(setting.name);
-  return [setting.name, setting.alias, label, helpOf(setting), setting.description, ...keywordsOf(setting.name), wayTo(at ?? "")].join(" ").toLowerCase();
+  return [setting.name, label, helpOf(setting), setting.description, ...keywordsOf(setting.name), wayTo(at ?? "")].join(" ").toLowerCase();
 }
 
 function groupsOf(all: Setting[]): SettingsGroup[] {

@@ -30,7 +30,7 @@ export function SettingField({ withName, ...props }: FieldProps & { withName?: b
       <div>
         <Text component="label" id={`${name}-label`} htmlFor={name} size="sm" fw={600}>{homeOf(name).label}</Text>
         <Text id={`${name}-help`} size="sm" c="dimmed" className="wrap">{helpOf(setting)}</Text>
-        {withName && <Text size="xs" c="dimmed" ff="monospace" className="wrap">{setting.alias ?? name}</Text>}
+        {withName && <Text size="xs" c="dimmed" ff="monospace" className="wrap">{name}</Text>}
       </div>
       <Stack gap={4}>
         <Control {...props} />

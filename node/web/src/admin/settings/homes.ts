@@ -53,7 +53,6 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/domains", title: t("Addresses"), settings: {
     "smtp.subaddress_sign": [t("Subaddress separator (plus addressing)"), t("With +, mail for anna+shop reaches anna, unless an account has exactly that address. This also applies to groups, aliases and rooms.")],
-    "smtp.restrict_through_aliases": [t("Apply the allowed senders of a group to its aliases"), t("If this is off, anyone can write to a restricted group through an alias.")],
     "auth.domain_addresses": [t("Default sign-in domain by IP address"), t("Each entry assigns a domain to an IP address of a node. Users of that domain who connect to the address can sign in without the domain name.")],
   } },
   { at: "/records", title: t("Encryption"), settings: {
@@ -68,8 +67,8 @@ export const SECTIONS: Section[] = [
     "dns.internal_zones": [t("Internal DNS zones"), t("The network’s DNS servers resolve these zones. Your mail domains, directory domains and private zones such as .local need no entry.")],
   } },
   { at: "/queue", title: t("Delayed mail"), settings: {
-    "queue.delay_report_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
-    "queue.give_up_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],
+    "queue.delay_warning_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
+    "queue.lifetime_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],
     "queue.min_retry_minutes": [t("Shortest retry interval"), t("The interval between attempts grows from 1 minute to 4 hours, within the shortest and the longest interval.")],
     "queue.max_retry_minutes": [t("Longest retry interval"), t("For a fixed interval, enter the same value as for the shortest interval.")],
     "queue.max_connections": [t("Concurrent outbound connections"), t("This limit applies to each node.")],
@@ -86,25 +85,25 @@ export const SECTIONS: Section[] = [
     "quarantine.retention_days": [t("Delete held mail after"), ""],
   } },
   { at: "/filter", title: t("Spam filter"), settings: {
-    "filter.junk_points": [t("Spam score threshold for Junk"), t("External mail with at least this score is delivered to the Junk folder. 0 disables this action.")],
-    "filter.refuse_points": [t("Spam score threshold for rejection"), t("External mail with at least this score is rejected. 0 disables this action.")],
-    "filter.policy": [t("Action on DMARC failure"), t("This applies if the sender’s domain requests rejection or quarantine.")],
+    "filter.junk_score": [t("Spam score threshold for Junk"), t("External mail with at least this score is delivered to the Junk folder. 0 disables this action.")],
+    "filter.reject_score": [t("Spam score threshold for rejection"), t("External mail with at least this score is rejected. 0 disables this action.")],
+    "filter.dmarc": [t("Action on DMARC failure"), t("This applies if the sender’s domain requests rejection or quarantine.")],
     "filter.spf_fail": [t("Action on SPF failure"), t("This applies if the SPF record forbids the sending server and no DKIM signature authenticates the sender.")],
-    "filter.address_lists": [t("IP block lists (DNSBL)"), t("By adding a list, you accept its terms of use. If the list requires an access key, the key is part of the name.")],
-    "filter.link_lists": [t("URL block lists (URIBL)"), t("These DNS block lists name the domains that links in spam point to.")],
-    "filter.traps": [t("Spam traps"), t("Senders to these unused addresses are treated as spammers, and other mail is compared with their messages.")],
-    "filter.rater": [t("External spam filter"), t("Enter rspamd://host:11333 for Rspamd or spamd://host:783 for SpamAssassin. It scores external mail in addition to the built-in filter.")],
+    "filter.dnsbl": [t("IP block lists (DNSBL)"), t("By adding a list, you accept its terms of use. If the list requires an access key, the key is part of the name.")],
+    "filter.uribl": [t("URL block lists (URIBL)"), t("These DNS block lists name the domains that links in spam point to.")],
+    "filter.spam_traps": [t("Spam traps"), t("Senders to these unused addresses are treated as spammers, and other mail is compared with their messages.")],
+    "filter.external": [t("External spam filter"), t("Enter rspamd://host:11333 for Rspamd or spamd://host:783 for SpamAssassin. It scores external mail in addition to the built-in filter.")],
     "filter.score_internal_mail": [t("Also score mail from your own users and devices"), t("Only the content is scored. Such mail is rejected at the threshold for rejection, but is never delivered to Junk.")],
     "smtp.trusted_networks": [t("Trusted inbound gateways"), t("Enter the networks of filtering services, gateways and backup MX servers that relay mail to this server. Their unknown recipients never count against their IP address.")],
   } },
   { at: "/filter", title: t("Antivirus and attachment filter"), settings: {
     "filter.scanners": [t("Virus scanners"), t("Enter clamd://host:3310 (ClamAV), icap://host:1344/service or milter://host:7357. The first scanner that responds decides. These scanners are used in addition to the built-in ClamAV.")],
-    "filter.scanner_patience_minutes": [t("Virus scanner timeout"), t("If no scanner responds within this time, mail is delivered and marked as not scanned. With 0, mail waits until a scanner responds.")],
-    "attachments.programs": [t("Executables and scripts"), t("This includes files inside archives.")],
+    "filter.scanner_timeout_minutes": [t("Virus scanner timeout"), t("If no scanner responds within this time, mail is delivered and marked as not scanned. With 0, mail waits until a scanner responds.")],
+    "attachments.executables": [t("Executables and scripts"), t("This includes files inside archives.")],
     "attachments.macros": [t("Office files with macros"), ""],
     "attachments.encrypted": [t("Password-protected files"), t("This applies to archives and documents.")],
     "attachments.unchecked": [t("Files that cannot be inspected"), t("These files are damaged, use an unknown archive format or exceed a limit.")],
-    "attachments.pages": [t("HTML attachments"), t("HTML attachments are often used for phishing.")],
+    "attachments.html": [t("HTML attachments"), t("HTML attachments are often used for phishing.")],
     "attachments.remove_infected": [t("Remove infected attachments and deliver the rest"), t("This applies to external mail. The message is scanned again and is delivered only if it is clean.")],
     "attachments.unpack_tnef": [t("Unpack winmail.dat"), t("The files in winmail.dat (TNEF) become ordinary attachments in the mailbox. Signed and encrypted messages are not changed.")],
     "attachments.unpack_uuencode": [t("Convert uuencoded files"), t("Uuencoded files in the message text become ordinary attachments in the mailbox.")],
@@ -137,7 +136,7 @@ export const SECTIONS: Section[] = [
     "antivirus.mirror": [t("Private mirror"), t("Enter the HTTP or HTTPS URL of a mirror. If empty, the signatures are downloaded from database.clamav.net.")],
   } },
   { at: "/relay", title: t("Devices and applications"), settings: {
-    "smtp.sending_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
+    "smtp.relay_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
     "smtp.plaintext_auth_networks": [t("Allow authentication without TLS from"), t("Old devices in these networks may send their password unencrypted on port 587. Give each device an app password that can only send mail.")],
     "smtp.hide_relay_clients": [t("Hide relay clients in the Received header"), t("Recipients then see neither the name nor the IP address of these devices.")],
   } },
@@ -153,15 +152,14 @@ export const SECTIONS: Section[] = [
     "mailbox.quota_warning_copy": [t("Send a copy to"), t("Enter the address of a local user, group or alias. If this is empty, no copy is sent.")],
   } },
   { at: "/limits", title: t("Sending limits"), settings: {
-    "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
-    "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
+    "smtp.external_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
+    "smtp.external_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
   } },
   { at: "/limits", title: t("Shared mailboxes"), settings: {
     "mailbox.full_access_manages": [t("Users with full access can manage a mailbox"), t("They can change its automatic reply, rules and blocked senders, cancel its scheduled messages and recover its deleted items. This also applies to delegates who manage all folders.")],
   } },
   { at: "/limits", title: t("Shared calendars and task lists"), settings: {
     "calendar.default_permission": [t("Default calendar permission"), t("This is what all users see of each colleague’s default calendar. Private events appear only as busy time.")],
-    "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],
   } },
   { at: "/limits", title: t("Internet calendars"), settings: {
     "calendar.internet_calendars_per_user": [t("Maximum Internet calendars per user"), t("With 0, users cannot subscribe, and their calendars are no longer refreshed. The calendars of a domain are not affected.")],
@@ -179,7 +177,7 @@ export const SECTIONS: Section[] = [
     "http.idle_seconds": [t("Idle session timeout"), t("Users are signed out after this time without keyboard or mouse activity. 0 disables the timeout. A domain can set a shorter one.")],
     "http.same_network": [t("Bind sessions to the client’s network"), t("A session is valid only in the network in which the user signed in (IPv4 /24, IPv6 /56). Phones change networks often.")],
   } },
-  { at: "/sessions", title: t("Images"), settings: { "http.remote_pictures": [t("Load remote images on request"), t("The nodes fetch the images for users who choose to view them. If this is off, remote images are never shown.")] } },
+  { at: "/sessions", title: t("Images"), settings: { "http.remote_images": [t("Load remote images on request"), t("The nodes fetch the images for users who choose to view them. If this is off, remote images are never shown.")] } },
   { at: "/sessions", title: t("Notifications"), settings: {
     "http.web_push": [t("Allow Web Push"), t("Users are notified of new mail and reminders even if webmail is closed. The nodes send encrypted notifications through the push services of browser vendors.")],
   } },
@@ -226,7 +224,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/client-certificates", title: t("Client certificates"), own: true, settings: {
     "auth.certificates.ask": [t("Request client certificates"), t("Mail and address book clients can then sign in with a TLS certificate (SASL EXTERNAL).")],
-    "auth.certificates.authorities": t("Trusted CAs for client certificates"),
+    "auth.certificates.trusted_cas": t("Trusted CAs for client certificates"),
   } },
   { at: "/admin-access", title: t("Admin access"), own: true, settings: { "admin.networks": [t("Networks from which administration is allowed"), t("If the list is empty, administration is allowed from anywhere. Webmail and mail clients are not restricted.")] } },
   { at: "/newsgroups", title: "NNTP", settings: {
@@ -246,7 +244,7 @@ export const SECTIONS: Section[] = [
     "cluster.replace_after_seconds": [t("Replace an unreachable node after"), t("The node’s replicas are reassigned to another node.")],
     "cluster.reseed_bytes_per_second": [t("Bandwidth limit for seeding replicas"), t("This limit covers the databases that a node sends and the messages that it fetches. 0 means unlimited.")],
     "cluster.move_bytes_per_second": [t("Bandwidth limit for mailbox moves"), t("This limit applies to each node. 0 means unlimited.")],
-    "cluster.moves_at_once": [t("Concurrent mailbox moves"), t("This limit applies to each store.")],
+    "cluster.concurrent_moves": [t("Concurrent mailbox moves"), t("This limit applies to each store.")],
   } },
   { at: "/cluster", title: t("New nodes"), settings: {
     "cluster.invite_minutes": [t("Invitation lifetime"), ""],
@@ -261,7 +259,7 @@ export const SECTIONS: Section[] = [
     "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the client host name, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
     "tls.acme.challenge": [t("ACME challenge"), t("Select HTTP-01 if port 443 is not reachable from the Internet, or if a proxy terminates TLS.")],
     "tls.acme.contact": [t("ACME contact address"), ""],
-    "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
+    "tls.acme.trusted_cas": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },
   { at: "/alerts", title: t("Backup reports"), settings: { "backup.report_success": [t("Send a message after each successful backup"), t("It goes to the email alert channels. Failures always raise an alert.")] } },
   { at: "/alerts", title: t("Alert delay"), settings: { "alerts.node_down_seconds": [t("Report an unreachable node after"), t("A shorter restart raises no alert.")] } },

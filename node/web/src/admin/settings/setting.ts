@@ -25,7 +25,7 @@ const ATTACHMENT_ACTIONS = { refuse: t("Reject"), hold: t("Hold in quarantine"),
 
 /** The labels of choices. The server types `auth.scram` as text, although it has only these values. */
 const CHOICES: Record<string, Record<string, string>> = {
-  "filter.policy": { domain: t("Follow the sender’s DMARC policy"), hold: t("Hold in quarantine"), junk: t("Deliver to Junk"), nothing: t("Count only") },
+  "filter.dmarc": { domain: t("Follow the sender’s DMARC policy"), hold: t("Hold in quarantine"), junk: t("Deliver to Junk"), nothing: t("Count only") },
   "filter.spf_fail": { ...ATTACHMENT_ACTIONS, score: t("Only add to the spam score") },
   "smtp.reverse_dns_check": { off: t("No check"), exists: t("Require a PTR record"), confirmed: t("Require a forward-confirmed name") },
   "smtp.mta_sts": { none: t("No policy"), testing: t("Testing (report TLS failures)"), enforce: t("Enforce (require TLS)") },
@@ -49,10 +49,10 @@ export function choicesOf(setting: Setting): { value: string; label: string }[] 
 
 /** Example entries of comma-separated lists, by setting or else by kind. */
 const LIST_EXAMPLES: Record<string, string> = {
-  "filter.address_lists": "zen.spamhaus.org",
-  "filter.link_lists": "dbl.spamhaus.org",
+  "filter.dnsbl": "zen.spamhaus.org",
+  "filter.uribl": "dbl.spamhaus.org",
   "dns.internal_zones": "branch.example",
-  "filter.traps": "trap@example.com",
+  "filter.spam_traps": "trap@example.com",
   "filter.scanners": "clamd://host:3310",
   "attachments.exempt": "partner.example",
   "filter.partner_domains": "partner.example",

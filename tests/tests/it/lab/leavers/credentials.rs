@@ -44,7 +44,7 @@ impl Office {
             ("auth.ntlm.networks", "127.0.0.0/8"),
             ("auth.ntlm.local_hashes", "true"),
             ("auth.certificates.ask", "true"),
-            ("auth.certificates.authorities", &Value::from(ca.pem.as_str()).to_string()),
+            ("auth.certificates.trusted_cas", &Value::from(ca.pem.as_str()).to_string()),
             ("auth.lockout.account_failures", "1000"),
             ("auth.lockout.address_failures", "100000"),
             ("nntp.enabled", "true"),

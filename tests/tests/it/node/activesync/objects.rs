@@ -355,10 +355,8 @@ fn a_deletion_that_overlaps_with_its_repetition_succeeds() -> Result<()> {
 }
 
 #[test]
-fn a_delegates_key_is_valid_until_reminders_are_shared() -> Result<()> {
+fn sync_key_is_valid_until_reminders_are_shared() -> Result<()> {
     let node = TestNode::start()?;
-    let set = |value| node.json(["setting", "set", "calendar.delegate_reminders", value]);
-    set("false")?;
     Phone::set_up(&node, "bob", "phone")?;
     let own = Phone::set_up(&node, "anna", "tablet")?.folders;
     node.json(["folder", "share", "bob", "Calendar", "anna", "--access", "write"])?;
@@ -367,13 +365,14 @@ fn a_delegates_key_is_valid_until_reminders_are_shared() -> Result<()> {
     let shared = phone.id(13);
     assert!(!own.contains_key(&shared));
     phone.sync(&shared)?;
-    node.json(["delegate", "add", "bob", "anna"])?;
-    for (value, is_refused) in [("false", false), ("true", true)] {
-        set(value)?;
+    for is_delegate in [false, true] {
+        if is_delegate {
+            node.json(["delegate", "add", "bob", "anna"])?;
+        }
         let response = phone.connection.send(&phone.sync_request(&shared, &[]))?;
         let path = [air_sync::Collections, air_sync::Collection, air_sync::Status];
         let status = response.as_ref().and_then(|one| one.at(&path)).map(Element::as_text);
-        assert_eq!(status == Some("3"), is_refused, "{response:?}");
+        assert_eq!(status == Some("3"), is_delegate, "{response:?}");
     }
     Ok(())
 }

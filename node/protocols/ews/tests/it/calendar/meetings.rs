@@ -116,7 +116,6 @@ async fn share_calendar(server: &TestServer) {
 #[tokio::test]
 async fn delegates_copy_is_answered_and_removed_for_the_owner() {
     let server = TestServer::new().await;
-    server.set("calendar.delegate_reminders", "true").await;
     let TestServer { anna, ben, .. } = &server;
     server.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
     let copy = receive(ben, "REQUEST", &format!("{SERIES}{INVITED}")).await;

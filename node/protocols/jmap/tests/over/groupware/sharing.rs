@@ -126,7 +126,6 @@ async fn sharee_access_is_limited_to_granted_rights() {
 #[tokio::test]
 async fn delegate_learns_the_owner_of_a_copy_and_the_default_reminder() {
     let server = TestServer::new().await;
-    server.set("calendar.delegate_reminders", "true").await;
     let TestServer { anna, ben, .. } = &server;
     let calendars = typed_client(anna, anna, "Calendar");
     let id = calendars.first_id().await;

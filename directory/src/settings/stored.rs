@@ -1,0 +1,72 @@
+//! Where stored settings differ from the table: keys, deleted settings and former defaults.
+
+use super::{SETTINGS, SettingSpec, SettingType, key};
+use crate::{AuditEntry, Feature};
+
+/// The defaults until [`Feature::SettingDefaults`]. An existing installation then stores them, so
+/// that an update grants no right, lengthens no session and does not change how names resolve.
+pub(crate) const FORMER_DEFAULTS: [(&str, &str); 4] = [
+    (key::DNS_RESOLVER, "\"unvalidated\""),
+    (key::FULL_ACCESS_MANAGES, "false"),
+    (key::KERBEROS_AUTOMATIC_NETWORKS, "\"0.0.0.0/0, ::/0\""),
+    (key::WEB_PERSISTENT_SESSION, "0"),
+];
+
+/// The deleted settings, all of which were flags. They have no effect, but the state machine
+/// accepts them, because old log entries and nodes of the previous release set them.
+const DELETED: [&str; 3] =
+    ["auth.kerberos.require_tls", "calendar.delegate_reminders", "smtp.restrict_through_aliases"];
+
+pub(crate) fn former_default(name: &str) -> Option<&'static str> {
+    FORMER_DEFAULTS.iter().find(|(changed, _)| *changed == name).map(|(_, value)| *value)
+}
+
+/// Returns the default on which all nodes agree at a cluster level.
+pub(crate) fn default_at(spec: &SettingSpec, level: u32) -> &'static str {
+    let former = former_default(spec.name).filter(|_| level < Feature::SettingDefaults.level());
+    former.unwrap_or(spec.default)
+}
+
+/// Returns the definition with which the state machine applies a change at a cluster level.
+pub(crate) fn spec_at(name: &str, level: u32) -> Option<SettingSpec> {
+    if let Some(spec) = super::spec(name) {
+        return Some(SettingSpec { default: default_at(spec, level), ..*spec });
+    }
+    let name = DELETED.into_iter().find(|deleted| *deleted == name)?;
+    let kind = SettingType::Bool;
+    Some(SettingSpec { name, stored_key: name, kind, default: "false", description: "" })
+}
+
+pub(crate) fn name_of(stored_key: &str) -> &str {
+    SETTINGS.iter().find(|spec| spec.stored_key == stored_key).map_or(stored_key, |spec| spec.name)
+}
+
+/// Translates a stored audit entry about a setting into today's terms. Entries are written with
+/// the stored key, because the replicas of all releases must write the same ones.
+pub(crate) fn decode_audit_entry(entry: &mut AuditEntry) {
+    let mut words = entry.text.split(' ');
+    if let (Some("set" | "reset"), Some(stored_key)) = (words.next(), words.next()) {
+        entry.text = entry.text.replace(stored_key, name_of(stored_key));
+        for object in &mut entry.details.objects {
+            object.name = name_of(&object.name).to_owned();
+        }
+        entry.details.objects.dedup();
+    }
+    entry.details.revert.take_if(|revert| super::spec(&revert.name).is_none());
+    if let Some(revert) = entry.details.revert.as_mut().filter(|revert| revert.value.is_none()) {
+        revert.value = former_default(&revert.name).map(str::to_owned);
+    }
+}
+
+/// Encodes the name of a setting as its stored key.
+pub(super) mod as_key {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(name: &str, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(crate::settings::spec(name).map_or(name, |spec| spec.stored_key))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+        Ok(super::name_of(&String::deserialize(from)?).to_owned())
+    }
+}
