@@ -150,9 +150,6 @@ impl MailAttributes {
         is_group: bool,
     ) -> Self {
         let facts = Self::from_entry(entry, options, member_from_extended_dn);
-        if !options.supports_mail_attributes() {
-            return facts;
-        }
         let is_true = |name: &str| entry.text(name).eq_ignore_ascii_case("true");
         let all = |names: &[&str]| -> Vec<MemberRef> {
             let texts = names.iter().flat_map(|name| entry.texts(name));

@@ -10,9 +10,7 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use posthouse_directory::{
-    Directory, Document, DocumentSpace, PersonDetails, SourceId, SourceKind,
-};
+use posthouse_directory::{Directory, Document, DocumentSpace, Feature, SourceId, SourceKind};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -222,18 +220,14 @@ fn validate_filter(filter: &str) -> Result<(), OptionsError> {
 pub struct EffectiveOptions {
     kind: SourceKind,
     overrides: SourceOptions,
-    /// The highest of `LEVELS` that the cluster has reached. Fields that need a higher level are
-    /// not mapped.
-    level: u32,
+    /// The features of fields that some node lacks. Those fields are not mapped.
+    missing: Vec<Feature>,
 }
-
-/// The cluster levels that introduced fields, newest first.
-const LEVELS: [u32; 3] = [PersonDetails::LEVEL, fields::MIN_LEVEL_MAIL_ATTRIBUTES, 6];
 
 impl EffectiveOptions {
     /// Applies the administrator's overrides to the defaults for `kind`.
     pub fn new(kind: SourceKind, overrides: SourceOptions) -> Self {
-        Self { kind, overrides, level: LEVELS[0] }
+        Self { kind, overrides, missing: Vec::new() }
     }
 
     /// Loads and validates the stored options of a source.
@@ -246,29 +240,27 @@ impl EffectiveOptions {
             overrides.validate(kind)?;
             Ok(overrides)
         });
-        let level = LEVELS.into_iter().find(|level| directory.supports_level(*level)).unwrap_or(1);
-        overrides.map(|overrides| Self { kind, overrides, level }).map_err(SourceError::BadMapping)
+        let features = FIELDS.iter().filter_map(|row| row.field.feature());
+        let missing = features.filter(|feature| !directory.supports(*feature)).collect();
+        overrides
+            .map(|overrides| Self { kind, overrides, missing })
+            .map_err(SourceError::BadMapping)
     }
 
     /// Returns the attributes of a field, in order of precedence.
     pub fn attributes(&self, field: Field) -> Vec<&str> {
         let row = FIELDS.iter().find(|row| row.field == field);
-        let Some(row) = row.filter(|_| field.min_level() <= self.level) else { return Vec::new() };
+        let is_missing = field.feature().is_some_and(|feature| self.missing.contains(&feature));
+        let Some(row) = row.filter(|_| !is_missing) else { return Vec::new() };
         match self.overrides.attributes.get(row.name) {
             Some(overrides) => overrides.iter().map(String::as_str).collect(),
             None => row.defaults(self.kind).to_vec(),
         }
     }
 
-    /// Returns whether the cluster level allows [`crate::mail_attributes::MailAttributes`] to be
-    /// stored.
-    pub(crate) fn supports_mail_attributes(&self) -> bool {
-        self.level >= fields::MIN_LEVEL_MAIL_ATTRIBUTES
-    }
-
-    /// Returns whether the cluster level allows [`PersonDetails`] to be stored.
+    /// Returns whether all nodes can store [`posthouse_directory::PersonDetails`].
     pub(crate) fn supports_person_details(&self) -> bool {
-        self.level >= PersonDetails::LEVEL
+        !self.missing.contains(&Feature::PersonDetails)
     }
 
     /// Returns all attributes in the mapping table, except photos.
@@ -331,8 +323,9 @@ impl EffectiveOptions {
             true => String::new(),
             false => self.overrides.to_document(),
         };
-        // Including the level forces a full sync once all nodes support more fields.
-        if self.level > 1 { format!("{overrides} {}", self.level) } else { overrides }
+        // The stored suffix forces a full sync once all nodes support more fields.
+        let field_set = if self.missing.is_empty() { 68 } else { 8 };
+        format!("{overrides} {field_set}")
     }
 }
 

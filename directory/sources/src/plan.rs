@@ -83,9 +83,7 @@ pub struct PlanConfig {
     pub since_failover: Option<Duration>,
     /// [`SyncPlan::unseen`] of the last listing since that switch, if there was one.
     pub unseen: Option<HashSet<Vec<u8>>>,
-    /// Whether the cluster level allows mail attributes to be stored.
-    pub mail_attributes: bool,
-    /// Whether the cluster level allows [`SourceAccess`] to be stored.
+    /// Whether all nodes can store [`SourceAccess`].
     pub stores_access: bool,
     pub now: Timestamp,
 }
@@ -102,7 +100,7 @@ pub struct KnownAccounts {
     /// The sync conflicts of each account that could not be stored as its source defines it. They
     /// distinguish an account that a conflict disabled from one that an administrator disabled.
     pub collisions: HashMap<AccountId, Vec<String>>,
-    /// The stored states of the accounts, or `None` below [`AccountStates::LEVEL`].
+    /// The stored states of the accounts, or `None` until all nodes can store them.
     pub states: Option<HashMap<AccountId, AccountStates>>,
 }
 
@@ -241,11 +239,9 @@ pub fn plan_sync(
     let to_disable = planner.finish();
     plan_removals(config, previous, read, (existing.as_ref(), &rekeyed), &entries, &mut plan);
     plan.disables.extend(to_disable.into_iter().map(|id| (id, DISABLED_IN_SOURCE.to_owned())));
-    if config.mail_attributes && !read.is_full {
+    if !read.is_full {
         plan.competitors =
             precedence::unread_competitors(config, previous, (&read.entries, &entries), &plan);
-    }
-    if !read.is_full {
         let groups = removals::groups_with_removed_members(previous, &plan);
         plan.competitors.extend(groups);
     }
@@ -357,8 +353,7 @@ fn rekeyed_accounts<'a>(
     known: &HashMap<&[u8], &AccountEntry>,
 ) -> Vec<(&'a [u8], &'a AccountEntry)> {
     let is_new = |found: &&EntryRef<'_>| !known.contains_key(found.header.key);
-    if !config.mail_attributes
-        || !config.netbios.is_empty()
+    if !config.netbios.is_empty()
         || config.selected.is_some()
         || !entries.iter().any(|entry| is_new(&entry))
     {
@@ -444,10 +439,7 @@ impl<'a> MemberResolver<'a> {
     ) -> Self {
         let mut members = Self { by_dn: HashMap::new(), by_login: HashMap::new() };
         let needed = |found: &EntryRef<'_>| {
-            let is_group = matches!(found.header.kind, EntryHeaderKind::Group(_));
-            let entry =
-                (is_group || config.mail_attributes).then(|| list.get(found.index)).flatten();
-            entry.is_some_and(|entry| match &entry.kind {
+            list.get(found.index).is_some_and(|entry| match &entry.kind {
                 MappedKind::Group { members, .. }
                     if members
                         .iter()
@@ -455,7 +447,7 @@ impl<'a> MemberResolver<'a> {
                 {
                     true
                 }
-                _ => config.mail_attributes && entry.mail.has_name_references(),
+                _ => entry.mail.has_name_references(),
             })
         };
         if !entries.iter().any(needed) {
@@ -604,7 +596,7 @@ impl AccountBuilder<'_> {
                 let user = self.build_user(user, &entry.key, before);
                 let quota_bytes = match before {
                     Some(_) => user.quota_bytes,
-                    None => entry.mail.quota.filter(|_| self.config.mail_attributes),
+                    None => entry.mail.quota,
                 };
                 AccountKind::User(User { quota_bytes, ..user })
             }

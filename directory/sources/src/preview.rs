@@ -331,7 +331,6 @@ pub(crate) fn plan_preview(
         confirmed_at: None,
         since_failover: None,
         unseen: None,
-        mail_attributes: true,
         stores_access: true,
         now: Timestamp(0),
     };

@@ -80,10 +80,8 @@ impl BackupService {
     ) -> Result<()> {
         let audit = Change::Audit(format!("started a download of restore point {}", point.id));
         self.parts.directory.change(actor, audit).await?;
-        let level = self.parts.directory.level();
         let lost =
-            backup::export_restore_point(&repository, point.id, passphrase, level, out.clone())
-                .await?;
+            backup::export_restore_point(&repository, point.id, passphrase, out.clone()).await?;
         // The download must fail, so that an incomplete file is not mistaken for a complete backup.
         if let Some(first) = lost.first() {
             let _ = repository.report_damage().await;

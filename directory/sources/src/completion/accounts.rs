@@ -6,7 +6,7 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Directory, Sid, SourceAttributes,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Directory, Feature, Sid,
     SourceId, SourceKind, SourceSpec,
 };
 
@@ -104,10 +104,7 @@ impl<'a> ClusterAccounts<'a> {
                 !account.addresses.is_empty()
                     || !directory.source_attributes(account.id).without_mailbox
             }
-            None => {
-                is_administrator
-                    && !directory.supports_level(SourceAttributes::WITHOUT_MAILBOX_LEVEL)
-            }
+            None => is_administrator && !directory.supports(Feature::UsersWithoutMailbox),
         }
     }
 

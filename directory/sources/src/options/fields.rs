@@ -1,6 +1,6 @@
 //! The tables of mapped fields and entry classes, with their defaults for each kind of directory.
 
-use posthouse_directory::{PersonDetails, SourceAttributes, SourceKind};
+use posthouse_directory::{Feature, SourceKind};
 
 /// A field that is mapped from directory attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,11 +67,9 @@ impl Field {
         !self.is_rule() && !matches!(self, Self::Principals | Self::Expires)
     }
 
-    /// Returns the cluster level from which the field can be stored.
-    pub const fn min_level(self) -> u32 {
+    /// Returns the feature that all nodes need before the field is mapped.
+    pub const fn feature(self) -> Option<Feature> {
         match self {
-            Self::Fax | Self::HomePhone | Self::Resource => 6,
-            Self::Hidden | Self::Shared | Self::Delegates => MIN_LEVEL_MAIL_ATTRIBUTES,
             Self::OtherPhones
             | Self::OtherMobiles
             | Self::OtherFaxes
@@ -80,15 +78,12 @@ impl Field {
             | Self::CountryCode
             | Self::Manager
             | Self::Certificates
-            | Self::ExtraAttributes => PersonDetails::LEVEL,
-            Self::NoMailbox => SourceAttributes::WITHOUT_MAILBOX_LEVEL,
-            _ => 1,
+            | Self::ExtraAttributes => Some(Feature::PersonDetails),
+            Self::NoMailbox => Some(Feature::UsersWithoutMailbox),
+            _ => None,
         }
     }
 }
-
-/// The cluster level from which mail attributes can be stored.
-pub(crate) const MIN_LEVEL_MAIL_ATTRIBUTES: u32 = 8;
 
 /// A class of entries that has its own search filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -83,16 +83,11 @@ fn overrides_replace_the_defaults() {
 }
 
 #[test]
-fn fields_above_the_cluster_level_are_not_mapped() {
-    let [now, before] = [8, 1].map(|level| EffectiveOptions {
-        kind: SourceKind::Ldap,
-        overrides: SourceOptions::default(),
-        level,
-    });
-    for (field, name) in [(Field::Fax, "facsimileTelephoneNumber"), (Field::HomePhone, "homePhone")]
-    {
-        assert_eq!((now.attributes(field), before.attributes(field)), (vec![name], vec![]));
-    }
+fn fields_that_a_node_lacks_are_not_mapped() {
+    let now = EffectiveOptions::new(SourceKind::ActiveDirectory, SourceOptions::default());
+    let before = EffectiveOptions { missing: vec![Feature::PersonDetails], ..now.clone() };
+    assert_eq!(now.attributes(Field::Manager), ["manager"]);
+    assert!(before.attributes(Field::Manager).is_empty());
     assert_eq!(before.attributes(Field::Mobile), ["mobile"]);
     assert_ne!(now.fingerprint(), before.fingerprint(), "everybody is read again");
 }

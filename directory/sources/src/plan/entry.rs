@@ -47,7 +47,7 @@ impl<'a> EntryPlanner<'a> {
         mut entry: MappedEntry,
         before: Option<&Account>,
     ) {
-        let (config, previous) = (self.builder.config, self.previous);
+        let previous = self.previous;
         if let (Some(user), MappedKind::Resource { disabled, .. }) =
             (before.filter(|before| before.user().is_some()), &entry.kind)
         {
@@ -83,9 +83,7 @@ impl<'a> EntryPlanner<'a> {
         }
         let keeps_state =
             before.is_some_and(|before| self.keep_state(&entry, before, &mut account));
-        if config.mail_attributes {
-            self.plan_mail_attributes(id, header.key, &entry, before, outranked);
-        }
+        self.plan_mail_attributes(id, header.key, &entry, before, outranked);
         self.plan.mapped.push(id);
         let extra_addresses =
             previous.extra_addresses.get(&id).map(Vec::as_slice).unwrap_or_default();

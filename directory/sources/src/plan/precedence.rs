@@ -38,9 +38,6 @@ impl<'a> AddressPrecedence<'a> {
         found: &[EntryRef<'_>],
     ) -> Self {
         let mut claims: HashMap<_, StrongestClaims> = HashMap::new();
-        // Precedence is not applied until the cluster level supports `SourceAttributes`, because an
-        // omitted address could not be recorded.
-        let found = if config.mail_attributes { found } else { &[] };
         for entry in found.iter().filter_map(|found| list.get(found.index)) {
             let in_use = source_state(&entry).is_in_use();
             for (address, kind) in config.proxy_claims(&entry) {

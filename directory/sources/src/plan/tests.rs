@@ -26,7 +26,6 @@ fn mapping() -> PlanConfig {
         confirmed_at: None,
         since_failover: None,
         unseen: None,
-        mail_attributes: true,
         stores_access: true,
         now: NOW,
     }
@@ -670,18 +669,13 @@ fn shared_and_linked_mailboxes_are_not_leavers() {
 
 #[test]
 fn hidden_flag_is_applied_only_when_it_changes() {
-    let entry = |hidden, mapping: &PlanConfig| {
+    let entry = |hidden| {
         let mut entry = user(1, "chief");
-        entry.mail = MailAttributes {
-            hidden: hidden && mapping.mail_attributes,
-            ..MailAttributes::default()
-        };
+        entry.mail = MailAttributes { hidden, ..MailAttributes::default() };
         full(vec![entry])
     };
     let plan_of = |previous: &KnownAccounts, hidden| {
-        plan_sync(&mapping(), previous, &entry(hidden, &mapping()), &mut || {
-            AccountId(Uuid::from_u128(9))
-        })
+        plan_sync(&mapping(), previous, &entry(hidden), &mut || AccountId(Uuid::from_u128(9)))
     };
     let new = plan_of(&KnownAccounts::default(), true);
     assert!(!new.changed.get(0).unwrap().published);

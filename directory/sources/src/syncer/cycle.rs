@@ -7,8 +7,8 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountStates,
-    SourceAccess, SourceSpec, SourceState, new_id,
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, Feature,
+    SourceSpec, SourceState, new_id,
 };
 use tokio::time::Instant;
 
@@ -73,7 +73,7 @@ impl SyncerInner {
         let caught_up =
             state.failover_at.is_some_and(|since| since.elapsed() >= MAX_REPLICATION_LAG);
         let selective = options.is_selective();
-        let has_states = self.directory.level() >= AccountStates::LEVEL;
+        let has_states = self.directory.supports(Feature::AccountStates);
         let lacks_states = has_states && !state.has_read_states && self.has_unknown_states(spec);
         let mode = match caught_up || lacks_states {
             true => SyncMode::Full,
@@ -287,8 +287,7 @@ impl SyncerInner {
                 .map(|since| since.elapsed())
                 .filter(|ago| *ago < MAX_REPLICATION_LAG),
             unseen: state.unseen.clone(),
-            mail_attributes: options.supports_mail_attributes(),
-            stores_access: self.directory.supports_level(SourceAccess::LEVEL),
+            stores_access: self.directory.supports(Feature::SourceAccess),
             now: self.directory.environment().clock.now(),
         }
     }
@@ -327,7 +326,7 @@ impl SyncerInner {
 
     fn known_accounts(&self, spec: &SourceSpec) -> KnownAccounts {
         let collisions = self.directory.collisions().into_iter();
-        let has_states = self.directory.level() >= AccountStates::LEVEL;
+        let has_states = self.directory.supports(Feature::AccountStates);
         KnownAccounts {
             states: has_states.then(|| self.directory.get_all().into_iter().collect()),
             accounts: self.directory.accounts_of(spec.id),

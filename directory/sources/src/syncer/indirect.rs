@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use posthouse_directory::{
     AccountId, AccountKindView, AccountOrigin, AccountOriginView, Change, Directory,
-    ExchangeDynamicGroup, SourceKind, SourceSpec, SyncOmissions,
+    ExchangeDynamicGroup, Feature, SourceKind, SourceSpec, SyncOmissions,
 };
 use tokio::time::Instant;
 
@@ -157,7 +157,7 @@ impl IndirectState {
     /// Stores the omissions if they have changed. The accounts have been written by then, so a
     /// failure does not fail the sync.
     pub(super) async fn publish(&self, directory: &Directory, spec: &SourceSpec) {
-        if !self.is_complete || !directory.supports_level(SyncOmissions::LEVEL) {
+        if !self.is_complete || !directory.supports(Feature::SyncOmissions) {
             return;
         }
         let omissions = self.omissions(directory, spec);

@@ -239,9 +239,6 @@ impl From<AccessError> for Problem {
             AccessError::Owner => "",
             AccessError::NotAnAccount => "Specify individual users or groups.",
             AccessError::TooManyShares => "Share it with a group instead of individual users.",
-            AccessError::NeedsUpdate | AccessError::MeetingDeliveryNeedsUpdate => {
-                "Update all nodes first."
-            }
             AccessError::WholeMailbox => {
                 "Grant at least that access to each folder, or reduce that share first."
             }

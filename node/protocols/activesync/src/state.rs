@@ -38,8 +38,7 @@ pub struct CollectionState {
     pub(crate) hidden: HiddenMessages,
 }
 
-/// The id of a draft after a command. A device that has lost the response still uses its client id,
-/// or below [`posthouse_store::EditedDraft::LEVEL`] the previous server id.
+/// The id of a draft after a command. A device that has lost the response still uses its client id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DraftVersion {
     /// A hash of the server id or the client id by which the device has named the draft.

@@ -40,7 +40,6 @@ use axum::{
 use posthouse_auth::Identity;
 use posthouse_calendar::{CalendarService, SchedulingAgent};
 use posthouse_mailbox::FolderCache;
-use posthouse_store::Request as StoreRequest;
 
 use crate::codec::{DavHeaders, DavPath, MAX_BODY_SIZE};
 use error::DavError;
@@ -187,10 +186,6 @@ impl DavContext {
             return self.get_published(&parts.method, rest, &parse_headers(&parts.headers)?).await;
         }
         let identity = parts.extensions.get::<Identity>().ok_or(DavError::Unauthenticated)?;
-        if self.stores.level() < StoreRequest::OBJECTS_LEVEL {
-            let text = "CalDAV and CardDAV are not available until all nodes are updated";
-            return Err(DavError::Transient(text.to_owned()));
-        }
         let headers = parse_headers(&parts.headers)?;
         let method = parts.method.as_str();
         let limit = match method {

@@ -28,7 +28,7 @@ pub(crate) fn check_access(folder: &Folder, needed: ShareAccess) -> Result<()> {
     is_allowed.then_some(()).ok_or(Error::DENIED)
 }
 
-/// The new id of a draft that was edited below [`posthouse_store::EditedDraft::LEVEL`].
+/// The new id that an earlier release gave a draft when it was edited.
 #[derive(Serialize, Deserialize)]
 pub struct Replacement {
     /// The time in milliseconds since the Unix epoch.
@@ -58,19 +58,4 @@ pub(crate) async fn current_uid(
         uid = next.uid;
     }
     Ok(uid)
-}
-
-/// Records that a draft has a new id.
-pub(crate) async fn record_replacement(
-    session: &Session,
-    folder: &MailFolder,
-    old: Uid,
-    new: Uid,
-) -> Result<()> {
-    if current_uid(session, folder, old).await? == new {
-        return Ok(());
-    }
-    let replacement = Replacement { written: session.service.env.clock.now().0, uid: new };
-    let key = replacement_key(folder, old);
-    write(session, key.owner, key.put(session, &replacement).await?).await
 }

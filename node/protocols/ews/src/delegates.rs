@@ -42,10 +42,6 @@ const WHOLE_MAILBOX: Error = Error::of(
     INVALID,
     "The delegate has more access through a share of all folders. Change that in the webmail.",
 );
-const DELIVERY: Error = Error::of(
-    "ErrorDelegateValidationFailed",
-    "Meeting requests go to both you and your delegates until all servers are updated.",
-);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
@@ -84,10 +80,6 @@ fn refused(error: AccessError) -> Error {
     match error {
         AccessError::Owner => SELF,
         AccessError::NotAnAccount => NO_USER,
-        AccessError::NeedsUpdate => {
-            Error::of(INVALID, "Private items cannot be shared until all servers are updated.")
-        }
-        AccessError::MeetingDeliveryNeedsUpdate => DELIVERY,
         AccessError::WholeMailbox => WHOLE_MAILBOX,
         AccessError::NotDelegate => NOT_DELEGATE,
         AccessError::TooManyShares | AccessError::TooManyDelegates => TOO_MANY,
@@ -123,11 +115,6 @@ async fn change_all(session: &Session, request: &Element, action: Action) -> Res
         "NoForward" => OwnerOnly,
         _ => Both,
     });
-    if delivery.is_some_and(|delivery| delivery != Both)
-        && !session.service.directory.supports_level(MeetingDelivery::LEVEL)
-    {
-        return Err(DELIVERY);
-    }
     let resolve = resolve_user(session, known);
     let list = if action == Action::Remove { "UserIds" } else { "DelegateUsers" };
     let (mut messages, mut is_stopped) = (Vec::new(), false);

@@ -71,13 +71,6 @@ pub const CAPABILITIES: &[CapabilitySpec] = &[
     row("RIGHTS=texk", Availability::AfterLogin, false, "RFC 4314"),
 ];
 
-/// Capabilities that are advertised only when all nodes support shared folders.
-const ACL_CAPABILITIES: [&str; 2] = ["ACL", "RIGHTS=texk"];
-
-/// Capabilities that are advertised only when all nodes support sorting.
-const SORT_CAPABILITIES: [&str; 5] =
-    ["SORT", "SORT=DISPLAY", "ESORT", "THREAD=ORDEREDSUBJECT", "THREAD=REFERENCES"];
-
 /// The connection state that determines which capabilities are advertised.
 #[derive(Clone, Debug, Default)]
 pub struct Capabilities {
@@ -88,10 +81,6 @@ pub struct Capabilities {
     pub mechanisms: Vec<&'static str>,
     /// The maximum message size in bytes.
     pub append_limit: u64,
-    /// Whether all nodes support sorting.
-    pub supports_sort: bool,
-    /// Whether all nodes support shared folders.
-    pub supports_acl: bool,
 }
 
 impl Capabilities {
@@ -103,10 +92,6 @@ impl Capabilities {
             Availability::BeforeLogin => !self.authenticated,
             Availability::AfterLogin => self.authenticated,
         });
-        let advertised =
-            advertised.filter(|spec| self.supports_sort || !SORT_CAPABILITIES.contains(&spec.name));
-        let advertised =
-            advertised.filter(|spec| self.supports_acl || !ACL_CAPABILITIES.contains(&spec.name));
         let mut names: Vec<String> = advertised.map(|spec| spec.name.to_owned()).collect();
         if self.authenticated {
             names.push(format!("APPENDLIMIT={}", self.append_limit));
@@ -132,24 +117,10 @@ mod tests {
                 vec!["IDLE", "SORT", "ACL", "APPENDLIMIT=9"],
                 vec!["AUTH=GSSAPI", "STARTTLS"],
             ),
-            (
-                false,
-                true,
-                vec!["IDLE"],
-                vec!["SORT", "ACL", "AUTH=GSSAPI", "STARTTLS", "LOGINDISABLED"],
-            ),
+            (false, true, vec!["IDLE"], vec!["AUTH=GSSAPI", "STARTTLS", "LOGINDISABLED"]),
         ] {
             let mechanisms = vec!["GSSAPI"];
-            let (supports_sort, supports_acl) = (tls, tls);
-            let text = Capabilities {
-                tls,
-                authenticated,
-                mechanisms,
-                append_limit: 9,
-                supports_sort,
-                supports_acl,
-            }
-            .text();
+            let text = Capabilities { tls, authenticated, mechanisms, append_limit: 9 }.text();
             let names: Vec<&str> = text.split(' ').collect();
             assert!(has.iter().all(|name| names.contains(name)), "{tls} {authenticated} {text}");
             assert!(

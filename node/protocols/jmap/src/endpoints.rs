@@ -13,25 +13,16 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    extract::Request,
-    http::StatusCode,
-    middleware::{Next, from_fn_with_state},
-    response::Response,
     routing::{get, post},
 };
-use posthouse_auth::Identity;
-use posthouse_store::Stores;
 
 pub use web_push::run_push;
 
 use crate::{
     groupware, mail, sending,
-    server::{JmapContext, MethodGroup, problem_response},
+    server::{JmapContext, MethodGroup},
     team,
 };
-
-/// The minimum cluster level at which JMAP is served.
-const MIN_LEVEL_JMAP: u32 = 11;
 
 const METHOD_GROUPS: [&MethodGroup; 4] =
     [&mail::METHOD_GROUP, &sending::METHOD_GROUP, &groupware::METHOD_GROUP, &team::METHOD_GROUP];
@@ -46,25 +37,11 @@ pub fn router(context: Arc<JmapContext>) -> Router {
     for group in METHOD_GROUPS {
         router = (group.routes)(router);
     }
-    router
-        .route_layer(from_fn_with_state(context.stores.clone(), require_cluster_level))
-        .with_state(context)
+    router.with_state(context)
 }
 
 /// Returns the names of all methods, for tests that must cover every method.
 #[doc(hidden)]
 pub fn method_names() -> Vec<&'static str> {
     METHOD_GROUPS.iter().flat_map(|group| group.methods).map(|method| method.name).collect()
-}
-
-async fn require_cluster_level(
-    stores: axum::extract::State<Stores>,
-    request: Request,
-    next: Next,
-) -> Response {
-    if stores.level() < MIN_LEVEL_JMAP && request.extensions().get::<Identity>().is_some() {
-        let detail = "JMAP is not available until all nodes are updated";
-        return problem_response(StatusCode::SERVICE_UNAVAILABLE, detail);
-    }
-    next.run(request).await
 }

@@ -117,9 +117,9 @@ fn account_capabilities(
             POSTHOUSE,
             json!({
                 "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer),
-                "isTeamInbox": TeamInbox::check(account, &context.stores).is_ok(),
+                "isTeamInbox": TeamInbox::check(account).is_ok(),
                 "mayManageScheduled": account.may_manage_scheduled(),
-                "mayPushNewEmail": context.push_service.can_announce(account),
+                "mayPushNewEmail": !account.is_own() && account.has_inbox(),
             }),
         ),
         (OWNER, json!({ "accountIdForPrincipal": own_id, "principalId": account.id() })),

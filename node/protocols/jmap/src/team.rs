@@ -55,7 +55,7 @@ impl From<TeamError> for SetError {
             TeamError::AssigneeChanged => Self::new("assigneeChanged", text),
             TeamError::NoteLength => Self::invalid_property("text", text),
             TeamError::TooManyNotes => Self::new("tooLarge", text),
-            TeamError::NotMember | TeamError::Level | TeamError::NotAuthor => Self::forbidden(text),
+            TeamError::NotMember | TeamError::NotAuthor => Self::forbidden(text),
         }
     }
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use posthouse_directory::AccountEntry;
 use posthouse_store::{
     CallError, FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
-    ObjectSelector, Refusal, Request, Stores,
+    ObjectSelector, Refusal, Stores,
 };
 use tokio::sync::Semaphore;
 
@@ -142,9 +142,6 @@ impl ContactCache {
     ) -> Option<Arc<PersonalContacts>> {
         let mailbox = MailboxId(source.owner.0);
         let is_shared = source.is_shared;
-        if self.stores.level() < Request::OBJECTS_LEVEL {
-            return Some(known);
-        }
         let folders = match self.stores.mailbox(mailbox).object_folders(None).await {
             Ok(folders) => folders,
             Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),

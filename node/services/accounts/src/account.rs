@@ -323,26 +323,7 @@ pub(crate) fn guarded_changes(
         account.state = replicated.state;
     }
     let same = Change::IfUnchanged { account: before.id, changed: before.changed };
-    // The precondition is omitted while the cluster has nodes whose older version does not support
-    // it.
-    let guard = context.directory.supports_level(same.level()).then_some(same);
-    guard.into_iter().chain([Change::PutAccount(Box::new(account))]).collect()
-}
-
-/// Returns the change that adds and removes group members.
-pub(crate) fn edit_members(
-    context: &AdminContext,
-    group: &Account,
-    add: &[AccountId],
-    remove: &[AccountId],
-) -> Change {
-    let change =
-        Change::EditMembers { group: group.id, add: add.to_vec(), remove: remove.to_vec() };
-    if context.directory.supports_level(change.level()) {
-        return change;
-    }
-    // Nodes that run an older version can only replace the whole group.
-    Change::PutAccount(Box::new(with_members(group, add, remove)))
+    vec![same, Change::PutAccount(Box::new(account))]
 }
 
 /// Returns a copy of the group with the membership changes applied.

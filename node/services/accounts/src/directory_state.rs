@@ -4,7 +4,7 @@ use posthouse_api_types::DirectoryState;
 use posthouse_auth::{Authenticator, Block, BlockKind};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountOrigin, AccountState, AccountStates, Directory, LocalState, SourceState,
+    Account, AccountOrigin, AccountState, Directory, Feature, LocalState, SourceState,
 };
 
 use crate::{AccountError, AdminContext, Conflict};
@@ -54,8 +54,8 @@ pub(crate) fn check_can_enable(context: &AdminContext, user: &Account) -> Result
     let states = UserStates::of(&context.directory, &context.auth, user, context.env.clock.now());
     let (message, remedy) = match states.directory {
         None | Some(DirectoryState::Enabled | DirectoryState::Disconnected) => return Ok(()),
-        // Below that level, the state of a locally disabled account is always unknown.
-        Some(DirectoryState::Unknown) if context.directory.level() < AccountStates::LEVEL => {
+        // Without stored states, that of a locally disabled account is always unknown.
+        Some(DirectoryState::Unknown) if !context.directory.supports(Feature::AccountStates) => {
             return Ok(());
         }
         // This puts the mailbox back in use. Nobody can sign in to it.

@@ -2,8 +2,7 @@
 
 use posthouse_api_types::{GroupInput, NamedSenders, Senders, validate};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, ChangeRefusedError, Directory, SenderRestrictions,
-    name,
+    Account, AccountId, AccountKind, Change, Directory, SenderRestrictions, name,
 };
 use uuid::Uuid;
 
@@ -122,10 +121,6 @@ fn validate_names(
     }
     external.sort_unstable();
     external.dedup();
-    let needed = SenderRestrictions::EXTERNAL_LEVEL;
-    if !external.is_empty() && !directory.supports_level(needed) {
-        return Err(ChangeRefusedError::LevelTooLow { needed, agreed: directory.level() }.into());
-    }
     Ok(SenderRestrictions { only: Some(only), external, ..SenderRestrictions::default() })
 }
 

@@ -180,5 +180,5 @@ pub fn member_change(
     let after = account::with_members(&group, add, remove);
     escalation::check_no_mail_interception(context, &after)?;
     escalation::check_no_cross_domain_grant(context, Some(&group), &after)?;
-    Ok(account::edit_members(context, &group, add, remove))
+    Ok(Change::EditMembers { group: group.id, add: add.to_vec(), remove: remove.to_vec() })
 }

@@ -102,5 +102,5 @@ fn rejoin(
         return Err(AccountError::forbidden("it confers administrative rights"));
     }
     account::check_can_add_member(context, group)?;
-    Ok(account::edit_members(context, group, &[user], &[]))
+    Ok(Change::EditMembers { group: group.id, add: vec![user], remove: Vec::new() })
 }

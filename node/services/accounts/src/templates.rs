@@ -1,7 +1,7 @@
 //! Templates for new users. Changing a template does not affect the users created from it.
 
 use posthouse_api_types::{Template, validate};
-use posthouse_directory::{Change, ChangeRefusedError, Rights, name, new_id};
+use posthouse_directory::{Change, name, new_id};
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, sites};
@@ -110,12 +110,6 @@ async fn put(
     id: Uuid,
     template: Option<&Template>,
 ) -> Result<(), AccountError> {
-    // The directory checks only the level of the space, which older nodes support.
-    let needed = template.map_or(Rights::None, |template| template.rights.into()).level();
-    if !context.directory.supports_level(needed) {
-        let agreed = context.directory.level();
-        return Err(ChangeRefusedError::LevelTooLow { needed, agreed }.into());
-    }
     context
         .directory
         .change(context.caller.actor.clone(), Change::put_or_remove(id, template))

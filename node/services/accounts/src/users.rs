@@ -44,14 +44,12 @@ pub fn group_named(directory: &Directory, domain: DomainId, name: &str) -> Optio
 }
 
 /// Returns the changes that add a new user to groups. They are stored together with the user.
-fn membership_changes(
-    context: &AdminContext,
-    groups: &[Arc<Account>],
-    member: AccountId,
-) -> Vec<Change> {
+fn membership_changes(groups: &[Arc<Account>], member: AccountId) -> Vec<Change> {
     let mut seen = HashSet::new();
     let groups = groups.iter().filter(|group| seen.insert(group.id));
-    groups.map(|group| account::edit_members(context, group, &[member], &[])).collect()
+    groups
+        .map(|group| Change::EditMembers { group: group.id, add: vec![member], remove: Vec::new() })
+        .collect()
 }
 
 /// Fills omitted values from the template and returns the template's groups.
@@ -242,7 +240,7 @@ async fn finalise(
         let password = context.auth.new_password(&password).await;
         changes = password.must_change(must_change_password).apply_to(&mut account);
     }
-    changes.extend(membership_changes(context, &join, account.id));
+    changes.extend(membership_changes(&join, account.id));
     changes.extend(account::mail_limit_changes(context, &account, limits));
     changes.extend(restrictions::protocol_changes(context, &account, &protocols)?);
     changes.extend(sites::changes(context, &account, site.as_deref())?);

@@ -8,9 +8,6 @@ use std::borrow::Cow;
 
 use crate::Result;
 
-/// The cluster level from which backups are compressed. Below it, a node may still be rolled back
-/// to a release that cannot read them (decision 16).
-pub(crate) const MIN_LEVEL_COMPRESSION: u32 = 29;
 /// The fastest zstd level that entropy-codes literals. Negative levels do not shrink base64.
 const ZSTD_LEVEL: i32 = 1;
 /// The values of the first byte of a block.
@@ -22,17 +19,12 @@ pub(crate) const MAX_BLOCK_OVERHEAD: usize = 1;
 /// The form in which a file holds its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compression {
-    /// The data is unchanged and has no encoding byte. All releases read this form.
+    /// The data is unchanged and has no encoding byte, as in manifests and old backups.
     None,
     Zstd,
 }
 
 impl Compression {
-    /// Returns the form that a cluster at this level writes.
-    pub(crate) fn for_level(level: u32) -> Self {
-        if level >= MIN_LEVEL_COMPRESSION { Self::Zstd } else { Self::None }
-    }
-
     /// Encodes a block. The content is stored uncompressed if it does not shrink, or if it exceeds
     /// the `limit` that the reader passes to [`Self::decode`].
     pub(crate) fn encode(self, content: &[u8], limit: usize) -> Result<Cow<'_, [u8]>> {

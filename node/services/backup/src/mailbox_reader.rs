@@ -12,10 +12,10 @@ use futures_util::{
 };
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_store::{
-    AuditLogRow, BodyHash, CallError, CallResult, DOCUMENTS_LEVEL, DocumentRow, Folder, FolderId,
-    FolderState, FolderUse, Item, MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep,
-    MovedEmail, MovedItem, ObjectRow, Property, Refusal, Request, Response, StoreClient,
-    StoreError, StoreTransport, Stores, SyncPosition, Uid, UidSet,
+    AuditLogRow, BodyHash, CallError, CallResult, DocumentRow, Folder, FolderId, FolderState,
+    FolderUse, Item, MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail,
+    MovedItem, ObjectRow, Property, Refusal, Request, Response, StoreClient, StoreError,
+    StoreTransport, Stores, SyncPosition, Uid, UidSet,
 };
 
 use crate::BackupError;
@@ -241,10 +241,7 @@ impl<'a> MailboxReader<'a> {
     async fn read_objects(&self, folder: &Folder, known: &mut FolderChanges) -> ReadResult<()> {
         let (mailbox, is_mail, folder) = (self.mailbox, folder.purpose.is_mail(), folder.id);
         // Mail folders have no object rows, but their properties record when items entered the
-        // folder. Those properties exist only at cluster levels that support recoverable items.
-        if is_mail && self.stores.level() < Request::RECOVERABLE_ITEMS_LEVEL {
-            return Ok(Ok(()));
-        }
+        // folder.
         let mut after = known.since.map_or((0, 0), |since| (since, u64::MAX));
         known.objects.rows.clear();
         let mut has_more = !is_mail;
@@ -269,7 +266,7 @@ impl<'a> MailboxReader<'a> {
         folder: &Folder,
         after: &mut SyncPosition,
     ) -> Result<Option<Vec<MovedEmail>>, BackupError> {
-        if folder.exists == 0 || self.stores.level() < Request::EMAILS_LEVEL {
+        if folder.exists == 0 {
             return Ok(None);
         }
         let (mailbox, upto) = (self.mailbox, folder.highest_modseq);
@@ -287,9 +284,7 @@ impl<'a> MailboxReader<'a> {
         after: &mut u64,
         until: &mut Option<u64>,
     ) -> Result<Option<Vec<AuditLogRow>>, BackupError> {
-        if self.stores.level() < Request::RECOVERABLE_ITEMS_LEVEL
-            || until.is_some_and(|until| *after >= until)
-        {
+        if until.is_some_and(|until| *after >= until) {
             return Ok(None);
         }
         match classify(self.client().export_audit_log(self.mailbox, *after).await)? {
@@ -308,9 +303,7 @@ impl<'a> MailboxReader<'a> {
         &self,
         after: &mut Option<ModSeq>,
     ) -> Result<Option<Vec<DocumentRow>>, BackupError> {
-        let Some(start) = after.filter(|_| self.stores.level() >= DOCUMENTS_LEVEL) else {
-            return Ok(None);
-        };
+        let Some(start) = *after else { return Ok(None) };
         let page = self.client().export_documents(self.mailbox, start).await;
         let Ok(page) = classify(page)? else { return Ok(None) };
         *after = page.rows.last().filter(|_| page.more).map(|row| row.version);

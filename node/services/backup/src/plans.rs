@@ -22,8 +22,6 @@ use crate::{
     file::passphrase_problem, repository::keys::WrappedKey,
 };
 
-/// The cluster level that backup plans require.
-const MIN_LEVEL_BACKUP_PLANS: u32 = 12;
 const MAX_PLANS: usize = 16;
 
 /// A backup plan as stored in the directory.
@@ -112,11 +110,6 @@ impl BackupPlans {
     }
 
     fn validate(&self, id: Uuid, input: &PlanInput) -> Result<()> {
-        if self.directory.level() < MIN_LEVEL_BACKUP_PLANS {
-            return Err(BackupError::unavailable(
-                "backup jobs require all nodes to run this release",
-            ));
-        }
         let (name, others) = (input.name.trim(), self.all());
         let others: Vec<_> = others.iter().filter(|plan| plan.id != id).collect();
         let is_valid_name =

@@ -56,6 +56,7 @@ pub(crate) struct RunOptions<'a> {
     pub(crate) may_compact: bool,
     /// See [`PACK_SIZE`].
     pub(crate) pack_size: usize,
+    pub(crate) compression: Compression,
     pub(crate) progress: &'a Mutex<BackupProgress>,
 }
 
@@ -98,7 +99,7 @@ pub(crate) async fn run(
             add_report_line(&mut report.damaged, &path);
         }
     }
-    let compression = Compression::for_level(options.parts.directory.level());
+    let compression = options.compression;
     if compression == Compression::Zstd {
         repository.ensure_compression_marker().await?;
     }

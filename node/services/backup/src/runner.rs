@@ -11,6 +11,7 @@ use posthouse_jobs::{Job, Leadership};
 use crate::{
     BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState, ReportSender,
     RestoreTestReport, Result, SuccessReport, blocking,
+    compression::Compression,
     file::BackupHeader,
     plans::{BackupPlan, PlanState},
     restore_test::{self, RestoreTest},
@@ -37,6 +38,8 @@ pub struct BackupRunner {
     /// The pack size and the restore test batch size; see [`run::PACK_SIZE`] and
     /// [`restore_test::BATCH_BYTES`].
     pub(crate) sizes: (usize, u64),
+    /// Tests change this to prepare a repository of an earlier release.
+    pub(crate) compression: Compression,
 }
 
 impl BackupRunner {
@@ -55,6 +58,7 @@ impl BackupRunner {
             make_header,
             report_sender: None,
             sizes: (run::PACK_SIZE, restore_test::BATCH_BYTES),
+            compression: Compression::Zstd,
         }
     }
 
@@ -221,6 +225,7 @@ impl BackupRunner {
             last_point: state.last_point_of(plan),
             may_compact: state.may_compact(began),
             pack_size: self.sizes.0,
+            compression: self.compression,
             progress,
         };
         let repository = self.plans.repository(plan.id)?;

@@ -35,9 +35,6 @@ async fn with_database<T: Send + 'static>(
 
 /// Adds the scheduled messages of one store to the copy of the directory database at `path`.
 pub(crate) async fn save(stores: &Stores, store: GroupId, path: &Path) -> Result<()> {
-    if stores.level() < Submission::BACKUP_LEVEL {
-        return Ok(());
-    }
     let client = stores.in_store(store);
     let mut after = 0;
     loop {

@@ -96,7 +96,7 @@ pub(crate) async fn create_domain(parts: &NodeState) {
         id: 1,
         host: "mail.example.test".into(),
         site: "main".into(),
-        level: 12,
+        level: posthouse_cluster::LEVEL,
         ..Default::default()
     };
     let store = posthouse_directory::StoreInfo {
@@ -106,7 +106,7 @@ pub(crate) async fn create_domain(parts: &NodeState) {
         ..Default::default()
     };
     for change in [
-        Change::SetLevel(12),
+        Change::SetLevel(posthouse_cluster::LEVEL),
         Change::PutDomain(domain),
         Change::PutNode(node),
         Change::PutStore(store),

@@ -13,15 +13,12 @@ use posthouse_store::{
 
 use crate::{CalendarError, CalendarService, CollectionView, FolderActor, ManagedKind, NewFolder};
 
-const BIRTHDAYS_LEVEL: u32 = 63;
 /// The fixed slug permits one birthday calendar in a mailbox. One that was transferred from a
 /// leaver has another slug and is not updated, because its shares are not the new owner's choice.
 const SLUG: &str = "contact-birthdays";
 
 #[derive(Debug, thiserror::Error)]
 pub enum BirthdayCalendarError {
-    #[error("The birthday calendar can be turned on only after all nodes have been updated.")]
-    LevelTooLow,
     #[error("The birthday calendar is already turned on.")]
     Exists,
     #[error(transparent)]
@@ -57,9 +54,6 @@ impl CalendarService {
         owner: AccountId,
         properties: Vec<Property>,
     ) -> Result<ObjectFolder, BirthdayCalendarError> {
-        if self.stores.level() < BIRTHDAYS_LEVEL {
-            return Err(BirthdayCalendarError::LevelTooLow);
-        }
         let managed = NewFolder::managed(ManagedKind::Birthdays, properties);
         match self.add_folder(actor, owner, NewFolder { slug: SLUG.to_owned(), ..managed }).await {
             Err(CalendarError::Refused(Refusal::FolderExists)) => {

@@ -8,7 +8,7 @@ use posthouse_groupware::{
     Calendar, sharing,
     three_way::{self, Merged, Versions},
 };
-use posthouse_store::{ModSeq, Object, ObjectSelector, Request};
+use posthouse_store::{ModSeq, Object, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, NewContent};
 
@@ -126,16 +126,12 @@ impl CalendarService {
         if overwrites { Box::pin(edit(current.clone())).await.map(Some) } else { Ok(None) }
     }
 
-    /// Returns the kept versions without their content, followed by `current`. The list is empty if
-    /// the cluster keeps no versions yet.
+    /// Returns the kept versions without their content, followed by `current`.
     async fn history(
         &self,
         view: &CollectionView,
         current: &Object,
     ) -> Result<Vec<Object>, CalendarError> {
-        if self.stores.level() < Request::VERSIONS_LEVEL {
-            return Ok(Vec::new());
-        }
         let selector = ObjectSelector::Versions { id: current.row.id, modseq: None };
         let (mut versions, _) = self.fetch_batch(view, (selector, false), String::new()).await?;
         versions.retain(|version| version.row.modseq < current.row.modseq);

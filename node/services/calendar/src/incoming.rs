@@ -24,7 +24,7 @@ use posthouse_groupware::{
 };
 use posthouse_store::{
     CallError, DeliveryId, MailboxId, Message, Object, ObjectFolder, ObjectMetadata, ObjectPut,
-    ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Stores,
+    ObjectSelector, OutgoingMessage, Precondition, Refusal, Stores,
 };
 
 use crate::{
@@ -244,7 +244,7 @@ impl ItipReceiver {
         mailbox: MailboxId,
         invitation: &Invitation,
     ) -> Result<bool, CalendarError> {
-        if invitation.is_private || self.stores.level() < Request::OBJECTS_LEVEL {
+        if invitation.is_private {
             return Ok(false);
         }
         let existing = self.find_event(mailbox, &invitation.uid).await?.and_then(|found| found.1);
@@ -286,9 +286,6 @@ impl ItipReceiver {
         invitation: &Arc<Invitation>,
         is_junk: bool,
     ) -> Result<Option<String>, CalendarError> {
-        if self.stores.level() < Request::OBJECTS_LEVEL {
-            return Ok(None);
-        }
         let skip = |reason: &str| Ok(Some(unchanged_note(reason)));
         if is_junk {
             return skip("The message is in the Junk folder.");

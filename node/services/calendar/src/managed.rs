@@ -45,7 +45,7 @@ impl ManagedKind {
 }
 
 impl NewFolder {
-    /// Describes a managed calendar. The caller checks the cluster level of `kind`.
+    /// Describes a managed calendar.
     pub fn managed(kind: ManagedKind, mut properties: Vec<Property>) -> Self {
         let value = Some(kind.as_str().to_owned());
         properties.push(Property { viewer: None, name: Property::MANAGED.to_owned(), value });

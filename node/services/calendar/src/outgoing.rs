@@ -15,9 +15,7 @@ use posthouse_groupware::{
 };
 use posthouse_store::{FolderUse, MailboxId, Object, RecoverableFilter, RecoverableItemsError};
 
-use crate::{
-    CalendarError, CalendarService, NewContent, Update, modified, write::FILE_PARTS_LEVEL,
-};
+use crate::{CalendarError, CalendarService, NewContent, Update, modified};
 
 /// The number of characters of a UID that are found in an object however its lines are folded.
 const SEARCHED_UID_CHARS: usize = 60;
@@ -82,7 +80,7 @@ impl CalendarService {
             let owner =
                 CalendarOwner { addresses, zones: &zones, now: service.now(), previous_stamp };
             let corrected = outgoing::correct(&message, copy, owner)?;
-            imip::replace_object(&email, &corrected, service.stores.level() >= FILE_PARTS_LEVEL)
+            imip::replace_object(&email, &corrected)
         };
         self.compute(false, move |service| Ok(correct(service))).await
     }

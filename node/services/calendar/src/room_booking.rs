@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use posthouse_directory::{AddressHistory, Directory};
+use posthouse_directory::Directory;
 use posthouse_groupware::{
     Calendar,
     booking::{self, BookingDecision, Room},
@@ -22,8 +22,7 @@ pub fn is_orphaned_booking(directory: &Directory, booked: &Calendar<'_>) -> bool
     let organizer = booked.items().find_map(|item| email_address(item.property("ORGANIZER")?));
     organizer.is_some_and(|organizer| {
         let host = organizer.rsplit_once('@').map_or("", |(_, host)| host);
-        let has_history = directory.supports_level(AddressHistory::LEVEL);
-        (!has_history || directory.names_removed_account(&organizer))
+        directory.names_removed_account(&organizer)
             && directory.domain_by_name(host).is_some()
             && directory.address_owner(&organizer).is_none()
             && directory.resolve(&organizer).targets.is_empty()

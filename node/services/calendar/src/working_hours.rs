@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CalendarError, CalendarService, CollectionView, granted_access};
 
-const WORKING_HOURS_LEVEL: u32 = 63;
-
 /// An account's last choice. It remains when the hours are removed, so that an older copy of them
 /// in a client's data cannot take effect again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -26,8 +24,6 @@ impl Document for WorkingHoursSetting {
 pub enum WorkingHoursError {
     #[error(transparent)]
     Invalid(#[from] InvalidHoursError),
-    #[error("Working hours can be set only after all nodes have been updated.")]
-    LevelTooLow,
     #[error(transparent)]
     Calendar(#[from] CalendarError),
 }
@@ -66,9 +62,6 @@ impl CalendarService {
             return Err(CalendarError::AccessDenied(ShareAccess::Write).into());
         }
         let hours = hours.map(|hours| hours.validated(&self.zones)).transpose()?;
-        if self.stores.level() < WORKING_HOURS_LEVEL {
-            return Err(WorkingHoursError::LevelTooLow);
-        }
         let change = Change::put(owner, &WorkingHoursSetting { hours });
         let written = self.documents(owner).change(Actor::Account(user), change).await;
         Ok(written.map_err(CalendarError::from)?)

@@ -20,9 +20,6 @@ use crate::{
     uid::check_same_uid,
 };
 
-/// The cluster level from which every node copies the MIME parts of an invitation to its event.
-pub(crate) const FILE_PARTS_LEVEL: u32 = 42;
-
 /// The recipients who are notified of a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotifyScope {
@@ -423,10 +420,7 @@ impl CalendarService {
             };
             let id = self.env.random.u128();
             let message_id = format!("<{id:032x}@{}>", self.host);
-            let email = match self.stores.level() >= FILE_PARTS_LEVEL {
-                true => imip::build_email_with_files(&one, zones, self.now(), &message_id),
-                false => imip::build_email(&one, zones, self.now(), &message_id),
-            };
+            let email = imip::build_email_with_files(&one, zones, self.now(), &message_id);
             OutgoingMessage::new(id, &one.from, &one.to, email)
         };
         messages.into_iter().map(build_email).collect()

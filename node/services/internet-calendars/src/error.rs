@@ -57,8 +57,6 @@ pub enum FeedError {
 pub enum SubscriptionError {
     #[error(transparent)]
     Feed(#[from] FeedError),
-    #[error("Internet calendars are available once all nodes have been updated.")]
-    ClusterLevel,
     #[error("The administrator has turned off subscriptions to Internet calendars.")]
     Disabled,
     #[error("The limit of {0} Internet calendars has been reached. Unsubscribe from one first.")]

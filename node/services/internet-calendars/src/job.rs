@@ -7,9 +7,7 @@ use posthouse_directory::{AccountId, Document};
 use posthouse_documents::DocumentSet;
 use posthouse_jobs::{Job, fail_run};
 
-use crate::{
-    InternetCalendars, LEVEL, Subscription, SubscriptionError, subscription::SubscriptionKey,
-};
+use crate::{InternetCalendars, Subscription, SubscriptionError, subscription::SubscriptionKey};
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 const CONCURRENT_REFRESHES: usize = 4;
@@ -27,9 +25,6 @@ impl InternetCalendars {
     pub async fn refresh_due(&self) {
         let directory = &self.calendar.directory;
         let stores = &self.calendar.stores;
-        if stores.level() < LEVEL {
-            return;
-        }
         let mut refreshes = Vec::new();
         for store in stores.led_stores() {
             match DocumentSet::of_store(directory, stores, store, Subscription::SPACE).await {

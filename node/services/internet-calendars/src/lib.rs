@@ -29,8 +29,6 @@ pub use subscribe::{InternetCalendar, NewSubscription};
 pub use subscription::Subscription;
 pub use transport::{FeedTransport, HttpTransport, NoTransport};
 
-/// The cluster level from which every node treats a subscribed calendar as read-only.
-const LEVEL: u32 = 62;
 /// The time for one download, including name resolution and all redirects.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 

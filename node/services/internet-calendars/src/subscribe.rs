@@ -10,7 +10,7 @@ use posthouse_directory::{Account, AccountId, Document, key};
 use posthouse_store::{FolderId, MailboxId, ObjectFolder, Property, Refusal};
 
 use crate::{
-    FeedError, InternetCalendars, LEVEL, Subscription, SubscriptionError, feed_url::FeedUrl,
+    FeedError, InternetCalendars, Subscription, SubscriptionError, feed_url::FeedUrl,
     refresh::run_to_completion, subscription::Validators,
 };
 
@@ -139,9 +139,6 @@ impl InternetCalendars {
     }
 
     async fn check_may_add(&self, owner: &Account, url: &FeedUrl) -> Result<(), SubscriptionError> {
-        if self.calendar.stores.level() < LEVEL {
-            return Err(SubscriptionError::ClusterLevel);
-        }
         let limit = self.limit(owner);
         let existing = self.with_subscriptions(owner.id).await?;
         if limit == 0 {

@@ -5,7 +5,6 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, Delegate, DelegateOptions, Directory, MeetingDelivery,
     Share, ShareAccess,
 };
-use posthouse_store::Request;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessError {
@@ -19,10 +18,6 @@ pub enum AccessError {
     TooManyShares,
     #[error("the limit of {} delegates or members is reached", Delegate::MAX)]
     TooManyDelegates,
-    #[error("some nodes run a release that does not support access to private items")]
-    NeedsUpdate,
-    #[error("some nodes run a release that always sends meeting messages to delegates and owners")]
-    MeetingDeliveryNeedsUpdate,
     #[error("the delegate has more access through a share of all folders")]
     WholeMailbox,
 }
@@ -73,17 +68,6 @@ impl<'a> AccessUpdate<'a> {
         let all = self.directory.delegates_of(self.owner);
         if all.len() >= Delegate::MAX && !all.contains(&self.grantee) {
             return Err(AccessError::TooManyDelegates);
-        }
-        // A node with an earlier release would drop the permission when it changes the delegate.
-        if sees_private == Some(true)
-            && !self.directory.supports_level(Request::WITHOUT_PRIVATE_LEVEL)
-        {
-            return Err(AccessError::NeedsUpdate);
-        }
-        if meeting_delivery.is_some_and(|delivery| delivery != MeetingDelivery::Both)
-            && !self.directory.supports_level(MeetingDelivery::LEVEL)
-        {
-            return Err(AccessError::MeetingDeliveryNeedsUpdate);
         }
         let current = self.directory.delegate_options(self.owner, self.grantee).unwrap_or_default();
         self.changes.push(self.delegate().grant_with(DelegateOptions {

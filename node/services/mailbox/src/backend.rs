@@ -15,11 +15,10 @@ pub enum MailboxBackend<'a> {
         directory: &'a Directory,
         stores: &'a Stores,
     },
-    /// A store at the given cluster level, for testing protocol sessions without I/O. It has no
-    /// shares, mail rules, activity log or email ids.
+    /// A store for testing protocol sessions without I/O. It has no shares, mail rules, activity
+    /// log or email ids.
     Simulated {
         store: &'a dyn StoreTransport,
-        level: u32,
     },
 }
 
@@ -28,13 +27,6 @@ impl<'a> MailboxBackend<'a> {
         match self {
             Self::Node { directory, .. } => Some(directory),
             Self::Simulated { .. } => None,
-        }
-    }
-
-    pub(crate) fn level(self) -> u32 {
-        match self {
-            Self::Node { stores, .. } => stores.level(),
-            Self::Simulated { level, .. } => level,
         }
     }
 

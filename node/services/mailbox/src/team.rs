@@ -28,9 +28,6 @@ pub use upkeep::Upkeep;
 
 use crate::{MailboxBackend, MailboxError, MailboxView, MailboxWriter, shared_store};
 
-/// The minimum cluster level for team inboxes.
-pub const TEAM_INBOX_LEVEL: u32 = 61;
-
 /// The number of documents that are read at once for one conversation.
 const CONCURRENT_READS: usize = 16;
 
@@ -40,8 +37,6 @@ type Result<T> = std::result::Result<T, TeamError>;
 pub enum TeamError {
     #[error("only the members of a shared mailbox can use its team inbox")]
     NotMember,
-    #[error("team inboxes are available when all nodes have been updated")]
-    Level,
     #[error("the conversation or note no longer exists")]
     NotFound,
     #[error("a conversation can only be assigned to a member of the mailbox")]
@@ -149,11 +144,11 @@ pub struct TeamInbox<'a> {
 
 impl<'a> TeamInbox<'a> {
     /// Checks that a view is of a team inbox, without a request to the store.
-    pub fn check(view: &MailboxView, stores: &Stores) -> Result<()> {
+    pub fn check(view: &MailboxView) -> Result<()> {
         if !view.owner.is_shared_mailbox() || !view.has_full_access() {
             return Err(TeamError::NotMember);
         }
-        if stores.level() < TEAM_INBOX_LEVEL { Err(TeamError::Level) } else { Ok(()) }
+        Ok(())
     }
 
     /// `member` differs from the viewer if a user has signed in to the shared mailbox.
@@ -163,7 +158,7 @@ impl<'a> TeamInbox<'a> {
         view: &'a MailboxView,
         member: &Account,
     ) -> Result<Self> {
-        Self::check(view, stores)?;
+        Self::check(view)?;
         let stores = shared_store(stores, view.mailbox());
         Ok(Self { directory, stores, view, member: Person::of(member) })
     }

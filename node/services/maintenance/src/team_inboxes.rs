@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use posthouse_jobs::{Job, NodeState, fail_run};
-use posthouse_mailbox::team::{TEAM_INBOX_LEVEL, Upkeep};
+use posthouse_mailbox::team::Upkeep;
 
 const ASSIGNMENT_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const NOTE_INTERVAL: Duration = Duration::from_hours(24);
@@ -35,12 +35,10 @@ pub(super) async fn erase_notes(parts: NodeState) {
 
 async fn team_inboxes(NodeState { directory, stores, .. }: &NodeState) -> Vec<Upkeep<'_>> {
     let mut all = Vec::new();
-    if stores.level() >= TEAM_INBOX_LEVEL {
-        for store in stores.led_stores() {
-            match Upkeep::all_in_store(directory, stores, store).await {
-                Ok(found) => all.extend(found),
-                Err(error) => fail_run(error),
-            }
+    for store in stores.led_stores() {
+        match Upkeep::all_in_store(directory, stores, store).await {
+            Ok(found) => all.extend(found),
+            Err(error) => fail_run(error),
         }
     }
     all

@@ -205,10 +205,6 @@ impl Migrations {
             ("excluded_folders", format!("at most {MAX_EXCLUSIONS} patterns can be excluded"))
         } else if let Some(reason) = settings.origins.iter().find_map(|it| it.validate().err()) {
             ("origins", reason)
-        } else if settings.origins.iter().any(MigrationSource::is_ews)
-            && !self.directory.supports_level(MigrationSource::EWS_LEVEL)
-        {
-            ("origins", "some nodes do not support EWS sources: update all nodes first".to_owned())
         } else if addresses.len() < settings.origins.len() {
             ("origins", "a source is listed twice".to_owned())
         } else if !(1..=32).contains(&settings.at_once) {

@@ -140,8 +140,7 @@ pub(crate) enum LedgerRecord {
     AppendIntent(Uuid, AppendIntent),
     /// The result of an append: the folder, and the UID of each message, or 0 if it was not stored.
     Outcome(Uuid, u64, Vec<Uid>),
-    /// The settings that have been applied from the source with this id. Releases below
-    /// [`crate::MigrationSource::EWS_LEVEL`] cannot read this record.
+    /// The settings that have been applied from the source with this id.
     Settings(ShortHash, AppliedSettings),
 }
 

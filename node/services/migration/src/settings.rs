@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    MigrationJob, MigrationSource,
+    MigrationJob,
     context::SourceRun,
     folder_names::{is_excluded, map_names},
     ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
@@ -49,10 +49,6 @@ pub(crate) async fn import(
     kerio::convert(&mut settings);
     run.tracker.report_problems("", &settings.problems);
     run.tracker.report_notes("", &settings.notes);
-    if !run.directory.supports_level(MigrationSource::EWS_LEVEL) {
-        script::report_unsupported(run, &settings);
-        return Ok(());
-    }
     let local_folders = run.target.mail_folders().await?;
     let by_use = local_folders.iter().rev().map(|folder| (folder.purpose, folder.name.clone()));
     let mapped =

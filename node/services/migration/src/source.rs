@@ -89,9 +89,6 @@ fn account_of<'a>(
 }
 
 impl MigrationSource {
-    /// The minimum cluster level for an EWS source.
-    pub const EWS_LEVEL: u32 = 60;
-
     /// Returns whether the source is an Exchange server, which also has rooms and public folders.
     pub fn is_ews(&self) -> bool {
         matches!(self, Self::Ews { .. })

@@ -57,14 +57,9 @@ struct TestNode {
 
 impl TestNode {
     async fn new() -> Self {
-        Self::at_level(posthouse_cluster::LEVEL).await
-    }
-
-    /// Starts a node that supports only this cluster level.
-    async fn at_level(level: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
-        let options = NodeOptions { level, ..NodeOptions::standalone(NodeId(1), path("log")) };
+        let options = NodeOptions::standalone(NodeId(1), path("log"));
         let node = Node::open(Environment::real(), options).await.unwrap();
         let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();

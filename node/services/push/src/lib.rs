@@ -42,8 +42,6 @@ pub const NEW_EMAIL: &str = "NewEmail";
 pub const CALENDAR_ALERT: &str = "CalendarAlert";
 pub const TASK_ALERT: &str = "TaskAlert";
 
-/// The minimum cluster level for [`SubscriptionOptions::mail_accounts`].
-const OTHER_MAILBOXES_LEVEL: u32 = 65;
 /// The maximum number of subscriptions that one node serves at the same time.
 const MAX_CONCURRENT: usize = 64;
 

@@ -14,7 +14,7 @@ use posthouse_store::{CallError, CallResult, Stores};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Endpoint, OTHER_MAILBOXES_LEVEL, PushService};
+use crate::{Endpoint, PushService};
 
 const MAX_PER_USER: usize = 16;
 const MAX_LIFETIME_SECONDS: u64 = 14 * 86_400;
@@ -228,13 +228,6 @@ impl PushService {
         Ok(valid.map(|((_, id), subscription)| (id, subscription)).collect())
     }
 
-    /// Returns whether a subscription can announce the new mail of another mailbox.
-    pub fn can_announce(&self, mailbox: &MailboxView) -> bool {
-        !mailbox.is_own()
-            && mailbox.has_inbox()
-            && self.directory.supports_level(OTHER_MAILBOXES_LEVEL)
-    }
-
     /// Checks only the added mailboxes, so that a withdrawn share does not prevent a renewal.
     fn check_mail_accounts(
         &self,
@@ -247,9 +240,6 @@ impl PushService {
             MailboxView::shared(&self.directory, user, *owner).is_some_and(|view| view.has_inbox())
         };
         let invalid = |reason| Err(PushError::Invalid("mailAccountIds", reason));
-        if !new.is_subset(old) && !self.directory.supports_level(OTHER_MAILBOXES_LEVEL) {
-            return invalid("some nodes cannot announce other mailboxes: update all nodes first");
-        }
         if !new.difference(old).all(is_available) {
             return invalid("each account must be a mailbox that is shared with you");
         }

@@ -18,13 +18,8 @@ pub use browse::{
     RetainedMessageSummary,
 };
 
-/// Returns the change that removes an account and retains its mailbox. If the cluster level does
-/// not support retained mailboxes yet, the change only removes the account, and [`find_orphans`]
-/// registers the mailbox later.
+/// Returns the change that removes an account and retains its mailbox.
 pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) -> Change {
-    if !directory.supports_level(RetainedMailbox::LEVEL) {
-        return Change::RemoveAccount(account.id);
-    }
     let mut addresses: Vec<String> = directory.address_of(account).into_iter().collect();
     for address in directory.addresses_of(account.id) {
         if !addresses.iter().any(|known| known.eq_ignore_ascii_case(&address)) {
@@ -140,9 +135,6 @@ pub fn reattach_changes(directory: &Directory, id: AccountId, name: &str) -> Vec
 /// left them, and returns their number. An unavailable store does not prevent the others from being
 /// scanned.
 pub async fn find_orphans(directory: &Directory, stores: &Stores) -> Result<usize, RetentionError> {
-    if stores.level() < RetainedMailbox::LEVEL {
-        return Ok(0);
-    }
     let (mut found, mut failure) = (0, None);
     for store in stores.all().into_iter().map(|store| StoreId(store.0)) {
         if directory.is_lost(store) {

@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, SourceEntryPreview,
 };
 use posthouse_directory::{
-    AccountEntry, AccountOriginView, AccountSite, AccountStateView, Change, ChangeError,
-    ChangeRefusedError, DocumentSpace, SourceKind, SourceSpec,
+    AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
+    SourceSpec,
 };
 use posthouse_sources::{
     SelectionMode, SourceOptions,
@@ -62,15 +62,13 @@ async fn store(
     spec: &SourceSpec,
     options: &SourceOptions,
 ) -> Result<(), Problem> {
-    // An older release would reject the whole mapping, and stop synchronising.
-    let mapped = FIELDS.iter().filter(|row| options.attributes.contains_key(row.name));
-    let levels = mapped.map(|row| match row.name {
-        "site_attribute" => AccountSite::LEVEL,
-        _ => row.field.min_level(),
-    });
-    if let Some(needed) = levels.max().filter(|level| !context.directory.supports_level(*level)) {
-        let refusal = ChangeRefusedError::LevelTooLow { needed, agreed: context.directory.level() };
-        return Err(ChangeError::from(refusal).into());
+    // The previous release would reject the whole mapping, and stop synchronising.
+    let mut mapped = FIELDS.iter().filter(|row| options.attributes.contains_key(row.name));
+    let is_missing = |feature| !context.directory.supports(feature);
+    if let Some(row) = mapped.find(|row| row.field.feature().is_some_and(is_missing)) {
+        let text = format!("some nodes run a release that does not support the field {}", row.name);
+        return Err(Problem::new(StatusCode::CONFLICT, "level_too_low", text)
+            .remedy("Update all nodes first."));
     }
     let value = (*options != SourceOptions::default()).then(|| options.to_document());
     let text = format!("changed the attribute mapping of the directory connection {}", spec.name);

@@ -7,10 +7,9 @@ use posthouse_mime::{
 
 use crate::{attachment::split_into_parts, calendar::Calendar};
 
-/// Returns the email with `object` in its calendar parts. Its files become MIME
-/// parts if `splits_files` is set. Returns `None` if that would invalidate a signature, or if the
-/// email carries several different objects.
-pub fn replace_object(email: &[u8], object: &[u8], splits_files: bool) -> Option<Vec<u8>> {
+/// Returns the email with `object` in its calendar parts. Its files become MIME parts. Returns
+/// `None` if that would invalidate a signature, or if the email carries several different objects.
+pub fn replace_object(email: &[u8], object: &[u8]) -> Option<Vec<u8>> {
     let calendar = Calendar::parse(object).ok()?;
     let methods = ["REQUEST", "CANCEL", "REPLY", "COUNTER", "DECLINECOUNTER"];
     let method = methods.into_iter().find(|name| calendar.root().has_value("METHOD", name))?;
@@ -22,7 +21,7 @@ pub fn replace_object(email: &[u8], object: &[u8], splits_files: bool) -> Option
     if !is_single || Header::parse(email).all("DKIM-Signature").next().is_some() {
         return None;
     }
-    let (split, files) = splits_files.then(|| split_into_parts(&calendar)).flatten().unzip();
+    let (split, files) = split_into_parts(&calendar).unzip();
     let object = split.as_deref().unwrap_or(object);
     let mut changed = email.to_vec();
     for part in parts.into_iter().rev() {

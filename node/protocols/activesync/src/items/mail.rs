@@ -13,8 +13,8 @@ use posthouse_groupware::calendar_text;
 use posthouse_items::{
     ItemError,
     mail::{
-        announce_change, change_state, compute, draft::keeps_ids, follow_up as details, invitation,
-        is_draft, read, state_of,
+        announce_change, change_state, compute, follow_up as details, invitation, is_draft, read,
+        state_of,
     },
 };
 use posthouse_mime::may_have_calendar;
@@ -80,7 +80,7 @@ pub(crate) async fn render(
         version: session.version(),
         options: options.clone(),
         server_id: folder.server_id(id),
-        uses_keys: (is_draft(folder, item) && keeps_ids(session)) || id != item.uid,
+        uses_keys: is_draft(folder, item) || id != item.uid,
         item: item.clone(),
         follow_up: details::read(session, folder, item).await?,
         is_draft: is_draft(folder, item),

@@ -66,7 +66,7 @@ impl DavContext {
         let user = viewer.account.id;
         self.set_working_hours(user, user, hours).await.map_err(|error| match error {
             WorkingHoursError::Calendar(error) => error.into(),
-            WorkingHoursError::Invalid(_) | WorkingHoursError::LevelTooLow => {
+            WorkingHoursError::Invalid(_) => {
                 DavError::RejectedWithReason(cal::VALID_CALENDAR_DATA.into(), error.to_string())
             }
         })

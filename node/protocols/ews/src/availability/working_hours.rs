@@ -112,8 +112,7 @@ impl<'a> WorkHoursObject<'a> {
             .set_working_hours(user, self.calendar.owner, hours)
             .await
         {
-            // Below the level, the object alone holds the hours.
-            Ok(()) | Err(WorkingHoursError::LevelTooLow) => Ok(()),
+            Ok(()) => Ok(()),
             Err(WorkingHoursError::Invalid(reason)) => {
                 Err(Error::new("ErrorInvalidRequest", reason.to_string()))
             }

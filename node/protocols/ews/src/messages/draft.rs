@@ -16,7 +16,6 @@ use posthouse_store::{BodyHash, Flags, SubmissionError};
 
 use super::compose::{ContentEdit, DEFERRED_DELIVERY, RETURN_RECEIPT_TO, header_field};
 use crate::{
-    client_data,
     error::{Error, Result},
     ids::{ItemRef, Opaque},
     lookup::MessageItem,
@@ -49,21 +48,12 @@ pub(crate) async fn replace(
     check_size(session, &content)?;
     let MessageItem { folder, item, .. } = old;
     let operation = session.new_operation();
-    let new_id =
-        match draft::replace(session, folder, item.uid, content, item.flags.clone(), operation)
-            .await
-        {
-            // Another request has just changed the draft. The client repeats its edit on that version.
-            Err(ItemError::Conflict) => return Err(Error::BUSY),
-            other => other?,
-        };
-    // The old version is gone, so the client must learn a new id even if the old one stops working.
-    if let Some(id) = new_id
-        && client_data::record_replacement(session, folder, old.id, id).await.is_err()
-    {
-        tracing::warn!("the earlier id of an EWS draft could not be recorded");
+    match draft::replace(session, folder, item.uid, content, item.flags.clone(), operation).await {
+        // Another request has just changed the draft. The client repeats its edit on that version.
+        Err(ItemError::Conflict) => return Err(Error::BUSY),
+        other => other?,
     }
-    let id = new_id.unwrap_or(old.id);
+    let id = old.id;
     Ok(MessageItem { folder: folder.clone(), id, item: folder.item_by_id(session, id).await? })
 }
 

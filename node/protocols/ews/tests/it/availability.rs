@@ -425,23 +425,3 @@ async fn working_hours_are_shared_with_the_other_protocols() {
     anna.ok(&format!("<DeleteUserConfiguration>{WORK_HOURS}</DeleteUserConfiguration>")).await;
     assert_eq!(shared().await, None);
 }
-
-#[tokio::test]
-async fn working_hours_stay_in_the_configuration_object_until_all_nodes_are_updated() {
-    let TestServer { anna, ben, .. } = &TestServer::at_level(62).await;
-    let half = "<ChangeDate><Time>00:00:00</Time><Date>00/00/00</Date><DayOfWeek>0</DayOfWeek>\
-        </ChangeDate>";
-    let document = format!(
-        "<Root><WorkHoursVersion1><TimeZone><Bias>-540</Bias><Standard>{half}</Standard>\
-         <DaylightSavings>{half}</DaylightSavings></TimeZone><TimeSlot><Start>09:00:00</Start>\
-         <End>17:00:00</End></TimeSlot><WorkDays>WeekendDays</WorkDays></WorkHoursVersion1></Root>"
-    );
-    write_work_hours(anna, "Create", &document).await;
-    assert_eq!(read_work_hours(anna).await, document);
-    let response = ben.ok(&availability("", &["anna"], MORNING, "FreeBusy")).await;
-    assert_eq!(response.find("WorkingPeriod").texts("DayOfWeek"), ["Saturday Sunday"]);
-    let service = &anna.session.service.calendar;
-    assert!(service.working_hours_setting(anna.id).await.unwrap().is_none());
-    let refused = service.set_working_hours(anna.id, anna.id, None).await;
-    assert!(matches!(refused, Err(posthouse_calendar::WorkingHoursError::LevelTooLow)));
-}

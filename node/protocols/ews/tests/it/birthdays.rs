@@ -46,9 +46,3 @@ async fn birthdays_on_29_february_are_a_yearly_series() {
     let parts = ["DayOfWeekIndex", "DaysOfWeek", "Month"].map(|name| rule.texts(name).concat());
     assert_eq!(parts, ["Last", "Day", "February"]);
 }
-
-#[tokio::test]
-async fn birthdays_need_all_nodes_to_be_updated() {
-    let server = TestServer::at_level(62).await;
-    assert!(matches!(turn_on(&server.anna).await, Err(BirthdayCalendarError::LevelTooLow)));
-}

@@ -10,7 +10,7 @@ use axum::{
 };
 use posthouse_auth::Service;
 use posthouse_calendar::PutRequest;
-use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp, network::NoNetwork};
+use posthouse_cluster::{Environment, Timestamp};
 use posthouse_devices::DeviceService;
 use posthouse_directory::AccountId;
 use posthouse_ews::Ews;
@@ -18,11 +18,11 @@ use posthouse_items::{Class, ItemService, ItemSession, ObjectFolder};
 use posthouse_net::xml::Element;
 use posthouse_store::{
     DeliveryId, Flags, MailboxId, Message, NewItem, ObjectSelector, OutgoingMessage, Request,
-    Response, StoreLocator, Stores, Submission, SubmissionChange, SubmissionError,
-    SubmissionRequest, SubmissionService, Uid,
+    Response, Stores, Submission, SubmissionChange, SubmissionError, SubmissionRequest,
+    SubmissionService, Uid,
 };
 pub use posthouse_testkit::account;
-use posthouse_testkit::{NodeBuilder, STORE, TestNode, allow_all_recipients};
+use posthouse_testkit::{STORE, TestNode, allow_all_recipients};
 use tower::ServiceExt;
 
 const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
@@ -81,27 +81,6 @@ impl SubmissionService for Spooler {
     }
 }
 
-/// Places every mailbox in the node's store, and reports this cluster level.
-struct FixedLevel(u32);
-
-impl StoreLocator for FixedLevel {
-    fn store_of(&self, _: MailboxId) -> GroupId {
-        STORE
-    }
-
-    fn replicas(&self, _: GroupId) -> Vec<NodeId> {
-        Vec::new()
-    }
-
-    fn stores(&self) -> Vec<GroupId> {
-        vec![STORE]
-    }
-
-    fn level(&self) -> u32 {
-        self.0
-    }
-}
-
 fn item_service(node: &TestNode) -> Arc<ItemService> {
     let calendar = node.calendar_service(allow_all_recipients());
     node.item_service(calendar, Arc::new(Spooler(node.stores.clone())))
@@ -118,17 +97,7 @@ impl Deref for TestServer {
 impl TestServer {
     /// Starts a server with the users Anna and Ben in the domain `example.test`.
     pub async fn new() -> Self {
-        Self::start(TestNode::builder()).await
-    }
-
-    /// Like [`Self::new`], with stores that behave as in a cluster of this level.
-    pub async fn at_level(level: u32) -> Self {
-        let locator = Arc::new(FixedLevel(level));
-        Self::start(TestNode::builder().remote_stores(Arc::new(NoNetwork), locator)).await
-    }
-
-    async fn start(builder: NodeBuilder) -> Self {
-        let node = builder.users(&["anna", "ben"]).start().await;
+        let node = TestNode::builder().users(&["anna", "ben"]).start().await;
         let service = item_service(&node);
         let devices = DeviceService::start(
             node.raft(),

@@ -1,6 +1,6 @@
 //! Connects a session to the store and the directory.
 
-use std::{future::ready, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -42,13 +42,6 @@ impl StoreBackend {
 impl StoreTransport for StoreBackend {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
         let stores = &self.0.services.stores;
-        if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
-            return Box::pin(ready(Ok(Response::Keywords(Vec::new()))));
-        }
-        if matches!(request, Request::Bodies { .. }) && stores.level() < Request::COMPRESSION_LEVEL
-        {
-            return Box::pin(ready(Ok(Response::Bodies(Vec::new()))));
-        }
         stores.call(stores.new_call(request))
     }
 }

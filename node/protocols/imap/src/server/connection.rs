@@ -6,7 +6,7 @@ use posthouse_auth::{
     SessionEndReason,
     client::{Client, ClientStream},
 };
-use posthouse_directory::{Share, key};
+use posthouse_directory::key;
 use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, timeout},
@@ -65,13 +65,9 @@ impl ImapConnection {
         let limit = services.directory.integer(key::MESSAGE_SIZE_LIMIT);
         let mechanisms = services.auth.offered_mechanisms(self.client.origin());
         let tls = self.client.origin().tls;
-        let supports_sort = services.stores.level() >= posthouse_store::Request::SORT_LEVEL;
-        let supports_acl = services.directory.supports_level(Share::LEVEL);
         let capabilities = self.session.capabilities();
-        capabilities.supports_acl = supports_acl;
         capabilities.append_limit = limit.min(posthouse_store::Store::MAX_MESSAGE as u64);
         capabilities.tls = tls;
-        capabilities.supports_sort = supports_sort;
         capabilities.mechanisms = mechanisms;
     }
 

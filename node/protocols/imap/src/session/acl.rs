@@ -1,6 +1,6 @@
 //! GETACL, SETACL, DELETEACL, LISTRIGHTS and MYRIGHTS (RFC 4314).
 
-use posthouse_directory::{AccountId, Directory, Share, ShareAccess};
+use posthouse_directory::{AccountId, Directory, ShareAccess};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
@@ -13,11 +13,8 @@ use crate::codec::{
 
 impl<P: SessionBackend> ImapSession<P> {
     pub(super) fn directory(&self) -> Result<&Directory, CommandError> {
-        let directory = self.backend.directory().filter(|all| all.supports_level(Share::LEVEL));
-        directory.ok_or(CommandError::no(
-            ResponseCode::Cannot,
-            "folder sharing is not available until all nodes are updated",
-        ))
+        let missing = CommandError::no(ResponseCode::Cannot, "folder sharing is not available");
+        self.backend.directory().ok_or(missing)
     }
 
     pub(super) async fn acl<W: ResponseStream>(

@@ -139,11 +139,9 @@ impl<P: SessionBackend> ImapSession<P> {
     /// Sends the NAMESPACE response (RFC 2342 §5).
     pub(super) fn write_namespaces<W: ResponseStream>(&self, out: &mut ResponseOutput<W>) {
         let (shared, public) = (SHARED_NAMESPACE, PUBLIC_FOLDERS);
-        let others = match self.server_info.capabilities.supports_acl {
-            true => format!(r#"(("{shared}/" "/")) (("{public}/" "/"))"#),
-            false => "NIL NIL".to_owned(),
-        };
-        out.writer.untagged(format_args!(r#"NAMESPACE (("" "/")) {others}"#));
+        out.writer.untagged(format_args!(
+            r#"NAMESPACE (("" "/")) (("{shared}/" "/")) (("{public}/" "/"))"#
+        ));
     }
 
     fn mounts(&self) -> Vec<SharedMount> {

@@ -9,7 +9,7 @@ use super::{
     call_until_complete,
     search::{EsearchResponse, SearchMatches, saved_result, write_numbers},
 };
-use crate::codec::{ResponseCode, SearchArgs};
+use crate::codec::SearchArgs;
 
 impl<P: SessionBackend> ImapSession<P> {
     pub(super) async fn sort<W: ResponseStream>(
@@ -20,7 +20,6 @@ impl<P: SessionBackend> ImapSession<P> {
         search: SearchArgs,
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
-        self.require_sort_support()?;
         let SearchMatches { uids, modseq } = self.find(uid, &search, out).await?;
         let (mailbox, folder) = self.require_selected()?;
         let client = self.client(mailbox);
@@ -49,16 +48,6 @@ impl<P: SessionBackend> ImapSession<P> {
             result.write(OrderedSequenceSet(&result_numbers), options, out);
         }
         Ok(OkResponse::ok())
-    }
-
-    pub(super) fn require_sort_support(&self) -> Result<(), CommandError> {
-        match self.server_info.capabilities.supports_sort {
-            true => Ok(()),
-            false => Err(CommandError::no(
-                ResponseCode::Unavailable,
-                "not available until all nodes are updated",
-            )),
-        }
     }
 }
 

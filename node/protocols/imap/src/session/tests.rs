@@ -167,7 +167,7 @@ impl StoreTransport for &FakeStore {
 
 impl SessionBackend for &FakeStore {
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
-        let backend = MailboxBackend::Simulated { store: self, level: u32::MAX };
+        let backend = MailboxBackend::Simulated { store: self };
         MailboxWriter::new(backend, view, Actor::Account(view.owner.id))
     }
 

@@ -16,7 +16,6 @@ impl<P: SessionBackend> ImapSession<P> {
         search: &SearchArgs,
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
-        self.require_sort_support()?;
         let uids = self.find(uid, search, out).await?.uids;
         let (mailbox, folder) = self.require_selected()?;
         let client = self.client(mailbox);

@@ -51,7 +51,6 @@ async fn update(call: &MethodCall, before: &Value, changes: &Object) -> Result<(
     let stored = service.set_working_hours(call.viewer.id(), call.account.owner.id, hours).await;
     stored.map_err(|error| match error {
         WorkingHoursError::Invalid(reason) => SetError::invalid_property(HOURS, reason.to_string()),
-        WorkingHoursError::LevelTooLow => SetError::forbidden(error.to_string()),
         WorkingHoursError::Calendar(error) => error.into(),
     })
 }

@@ -12,7 +12,6 @@ use posthouse_directory::{
 use posthouse_mailbox::MailboxBackend;
 use posthouse_store::{
     BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusal, Request, Response, StoreError,
-    UidSet,
 };
 
 use super::*;
@@ -21,7 +20,6 @@ use crate::codec::parse;
 /// A store with an INBOX, which the tests modify as another client would.
 struct FakeStore {
     state: Mutex<FakeInbox>,
-    supports_remove: bool,
 }
 
 struct FakeInbox {
@@ -47,7 +45,7 @@ impl FakeStore {
             changes: vec![],
             free_memory: 1_000_000,
         };
-        Self { state: Mutex::new(state), supports_remove: true }
+        Self { state: Mutex::new(state) }
     }
 
     fn uids(&self) -> Vec<u32> {
@@ -88,10 +86,7 @@ impl FakeInbox {
 
     fn handle(&mut self, request: Request) -> Response {
         let at = match &request {
-            Request::Items { folder, .. }
-            | Request::Remove { folder, .. }
-            | Request::SetFlags { folder, .. }
-            | Request::Expunge { folder, .. } => Some(*folder),
+            Request::Items { folder, .. } | Request::Remove { folder, .. } => Some(*folder),
             _ => None,
         };
         if at.is_some_and(|folder| folder.0 != self.folder) {
@@ -120,17 +115,8 @@ impl FakeInbox {
                     None => Response::Refused(Refusal::NotFound),
                 }
             }
-            Request::SetFlags { uids, flags, .. } => {
-                let chosen = self.items.iter_mut().filter(|(uid, _)| uids.contains(**uid));
-                chosen.for_each(|(_, item)| item.1 |= flags.system);
-                Response::Flagged { changed: vec![], conflicting: UidSet::default() }
-            }
             Request::Remove { uids, .. } => {
                 self.items.retain(|uid, _| !uids.contains(*uid));
-                Response::Expunged { uids, modseq: 2 }
-            }
-            Request::Expunge { uids: Some(uids), .. } => {
-                self.items.retain(|uid, item| !uids.contains(*uid) || item.1 & Flags::DELETED == 0);
                 Response::Expunged { uids, modseq: 2 }
             }
             _ => Response::Done,
@@ -152,8 +138,7 @@ impl SessionBackend for &FakeStore {
     type MemoryPermit = ();
 
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
-        let level = if self.supports_remove { Request::REMOVE_LEVEL } else { 1 };
-        let backend = MailboxBackend::Simulated { store: self, level };
+        let backend = MailboxBackend::Simulated { store: self };
         MailboxWriter::new(backend, view, Actor::Account(view.owner.id))
     }
 
@@ -381,17 +366,6 @@ fn messages_flagged_deleted_by_other_clients_are_hidden() {
     test.command("DELE 1");
     test.command("QUIT");
     assert_eq!(store.uids(), [4, 6], "and are not deleted by POP3 either");
-}
-
-#[test]
-fn deletion_falls_back_to_flag_and_expunge_with_older_nodes() {
-    let mut store = FakeStore::with_messages(&["one", "two"]);
-    store.supports_remove = false;
-    let mut test = TestSession::open(&store);
-    test.command("DELE 1");
-    test.command("QUIT");
-    assert_eq!(store.uids(), [4]);
-    assert_eq!(store.state.lock().changes, ["SetFlags", "Expunge"]);
 }
 
 #[test]

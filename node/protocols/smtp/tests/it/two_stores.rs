@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, network::Service};
 use posthouse_smtp::Timeouts;
 use posthouse_store::{
-    ARCHIVE_LEVEL, ArchiveEnvelope, ArchiveParty, IncomingMessage, MailboxId, MoveId, MoveStep,
-    Request, Response, Store, StoreLocator, StoreOptions, Stores,
+    ArchiveEnvelope, ArchiveParty, IncomingMessage, MailboxId, MoveId, MoveStep, Request, Response,
+    Store, StoreLocator, StoreOptions, Stores,
 };
 use posthouse_testkit::{TestNode, eventually_within};
 
@@ -41,7 +41,7 @@ impl StoreLocator for MailboxLocations {
     }
 
     fn level(&self) -> u32 {
-        if self.is_archiving { ARCHIVE_LEVEL } else { 2 }
+        posthouse_cluster::LEVEL
     }
 
     fn is_archiving_enabled(&self) -> bool {

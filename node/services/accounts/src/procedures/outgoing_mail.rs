@@ -9,8 +9,8 @@ use posthouse_mta::{
     tracking::{DiscardReason, TrackingEvent},
 };
 use posthouse_store::{
-    CallError, CallResult, HeldMessage, HeldSubmission, HoldReason, HoldTarget, QUARANTINE_LEVEL,
-    Refusal, SpoolEntry, SpoolId,
+    CallError, CallResult, HeldMessage, HeldSubmission, HoldReason, HoldTarget, Refusal,
+    SpoolEntry, SpoolId,
 };
 use serde_json::Value;
 
@@ -70,9 +70,6 @@ impl Case<'_> {
     /// the postmaster and of moderators.
     async fn held_in(&self, store: GroupId) -> CallResult<Vec<Found>> {
         let mut found = Vec::new();
-        if self.stores.level() < QUARANTINE_LEVEL {
-            return Ok(found);
-        }
         let own = self.sender_addresses();
         for mailbox in self.stores.in_store(store).quarantine_mailboxes().await? {
             let all = self.stores.mailbox(mailbox).held_messages(None).await?.into_iter();

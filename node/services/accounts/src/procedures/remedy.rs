@@ -172,7 +172,8 @@ impl Case<'_> {
             Remedy::AdministrativeRights => self.remove_rights().await?,
             Remedy::Group(id) => {
                 let group = account::find_modifiable(self.admin, "group", id.0)?;
-                let change = account::edit_members(self.admin, &group, &[], &[user]);
+                let change =
+                    Change::EditMembers { group: group.id, add: Vec::new(), remove: vec![user] };
                 self.change_directory([vec![change], audit].concat()).await?;
             }
             Remedy::CancelMeetings => {

@@ -77,22 +77,18 @@ fn nonce(number: u64, last: bool) -> Nonce {
 
 pub(super) struct Encryptor {
     key: LessSafeKey,
-    compression: Compression,
     number: u64,
     buffer: BytesMut,
 }
 
 impl Encryptor {
     /// Returns the encryptor and the file header. This function blocks.
-    pub(super) fn new(
-        passphrase: &str,
-        compression: Compression,
-    ) -> Result<(Self, Bytes), BackupError> {
-        let mut header = magic(compression).to_vec();
+    pub(super) fn new(passphrase: &str) -> Result<(Self, Bytes), BackupError> {
+        let mut header = magic(Compression::Zstd).to_vec();
         header.resize(HEADER_LEN, 0);
         rand::rng().fill_bytes(&mut header[MAGIC_LEN..]);
         let key = derive_key(passphrase, &header[MAGIC_LEN..])?;
-        Ok((Self { key, compression, number: 0, buffer: BytesMut::new() }, header.into()))
+        Ok((Self { key, number: 0, buffer: BytesMut::new() }, header.into()))
     }
 
     /// Buffers plaintext, which [`Self::next`] returns as encrypted chunks.
@@ -117,7 +113,7 @@ impl Encryptor {
 
     async fn encrypt(&mut self, content: BytesMut, last: bool) -> Result<Bytes, BackupError> {
         let (key, compression, nonce) =
-            (self.key.clone(), self.compression, nonce(self.number, last));
+            (self.key.clone(), Compression::Zstd, nonce(self.number, last));
         self.number += 1;
         blocking(move || {
             let mut chunk = compression.encode(&content, CHUNK_SIZE)?.into_owned();

@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     BackupError, NodeState, Repository,
-    compression::Compression,
     mailbox_reader::{FolderObjects, MailboxReader, MailboxSnapshot},
     mailboxes,
 };
@@ -46,7 +45,7 @@ pub async fn write_backup(
     if let Some(error) = list_error {
         return Err(error);
     }
-    let mut writer = BackupWriter::new(passphrase, parts.directory.level(), out).await?;
+    let mut writer = BackupWriter::new(passphrase, out).await?;
     writer.write_record(&BackupRecord::Header(start)).await?;
     writer.write_directory(parts, folder).await?;
     for one in all {
@@ -61,16 +60,15 @@ pub async fn write_backup(
 
 /// Exports a restore point as a single-file backup and returns descriptions of missing or damaged
 /// data. If there are any, the final chunk is omitted so that the file cannot be mistaken for a
-/// complete backup. The cluster `level` determines the format.
+/// complete backup.
 pub async fn export_restore_point(
     repository: &Repository,
     point: u64,
     passphrase: &str,
-    level: u32,
     out: ChunkSender,
 ) -> Result<Vec<String>, BackupError> {
     let mut records = PointReader::all(repository.clone(), repository.point(point).await?);
-    let mut writer = BackupWriter::new(passphrase, level, out).await?;
+    let mut writer = BackupWriter::new(passphrase, out).await?;
     while let Some(record) = records.next().await? {
         let lost = records.lost();
         if !lost.is_empty() {
@@ -117,11 +115,9 @@ impl Drop for TempFile {
 }
 
 impl BackupWriter {
-    async fn new(passphrase: &str, level: u32, out: ChunkSender) -> Result<Self, BackupError> {
+    async fn new(passphrase: &str, out: ChunkSender) -> Result<Self, BackupError> {
         let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
-        let compression = Compression::for_level(level);
-        let (encryptor, header) =
-            crate::blocking(move || Encryptor::new(&passphrase, compression)).await?;
+        let (encryptor, header) = crate::blocking(move || Encryptor::new(&passphrase)).await?;
         let writer =
             Self { encryptor, out, written: HashSet::new(), contents: BackupTotals::default() };
         writer.send(header).await?;

@@ -2,21 +2,16 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::Change;
 use posthouse_store::{Message, NewItem};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{faults::keep_days, *};
 use crate::{
     BackupError,
-    compression::MIN_LEVEL_COMPRESSION,
+    compression::Compression,
     file::{self, FullRestore},
     repository::keys::WrappedKey,
 };
-
-async fn set_level(parts: &NodeState, level: u32) {
-    parts.directory.change(actor(), Change::SetLevel(level)).await.unwrap();
-}
 
 /// Appends messages of random base64, which only entropy coding shrinks. Returns their total size.
 async fn append_base64(parts: &NodeState, mailbox: MailboxId, count: u64, lines: usize) -> usize {
@@ -48,16 +43,17 @@ fn body_bytes(fixture: &BackupFixture) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn uncompressed_repository_is_continued_compacted_and_pruned() {
-    let fixture = BackupFixture::new().await;
-    let (parts, anna) = (&fixture.parts, fixture.user("anna").await);
+    let mut fixture = BackupFixture::new().await;
+    fixture.runner.compression = Compression::None;
+    let anna = fixture.user("anna").await;
     keep_days(&fixture, 0).await;
-    set_level(parts, MIN_LEVEL_COMPRESSION - 1).await;
-    fill(parts, anna, "old", 6, 10_000).await;
+    fill(&fixture.parts, anna, "old", 6, 10_000).await;
     fixture.back_up().await;
     assert!(take_bytes_written(&fixture, "bodies") > 60_000);
     assert!(!is_refused_by_older_releases(&fixture.target.0.lock().files));
 
-    set_level(parts, MIN_LEVEL_COMPRESSION).await;
+    fixture.runner.compression = Compression::Zstd;
+    let parts = &fixture.parts;
     fixture.target.0.lock().hook = Some(Box::new(|path, files| {
         assert!(!path.starts_with("bodies/") || is_refused_by_older_releases(files));
         None
@@ -104,20 +100,15 @@ async fn uncompressed_repository_is_continued_compacted_and_pruned() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn single_file_backup_is_compressed_from_its_level() {
+async fn single_file_backup_is_compressed() {
     let fixture = BackupFixture::new().await;
     let (parts, anna) = (&fixture.parts, fixture.user("anna").await);
     let size = append_base64(parts, anna, 3, 10_000).await;
-    let back_up = async |level| {
-        set_level(parts, level).await;
-        let (out, mut chunks) = tokio::sync::mpsc::channel::<Result<Bytes, String>>(64);
-        let header = test_header(parts, Timestamp(1));
-        file::write_backup(parts, header, PASSPHRASE, fixture.folder.path(), out).await.unwrap();
-        std::iter::from_fn(|| chunks.try_recv().ok()).flat_map(Result::unwrap).collect::<Vec<u8>>()
-    };
-    let old = back_up(MIN_LEVEL_COMPRESSION - 1).await;
-    assert!(old.starts_with(b"posthouse backup 1\r\n") && old.len() > size);
-    let mut new = back_up(MIN_LEVEL_COMPRESSION).await;
+    let (out, mut chunks) = tokio::sync::mpsc::channel::<Result<Bytes, String>>(64);
+    let header = test_header(parts, Timestamp(1));
+    file::write_backup(parts, header, PASSPHRASE, fixture.folder.path(), out).await.unwrap();
+    let mut new: Vec<u8> =
+        std::iter::from_fn(|| chunks.try_recv().ok()).flat_map(Result::unwrap).collect();
     assert!(new.starts_with(b"posthouse backup 2\r\n"));
     assert!(new.len() * 10 < size * 8, "{} of {size}", new.len());
 

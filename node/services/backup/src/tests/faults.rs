@@ -193,7 +193,6 @@ async fn restore_test_detects_bit_flip_and_next_run_repairs_it() {
                 &fixture.repository().with_empty_cache(),
                 first,
                 PASSPHRASE,
-                fixture.parts.directory.level(),
                 out,
             )
             .await;

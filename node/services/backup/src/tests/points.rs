@@ -10,7 +10,6 @@ use posthouse_store::{
 use super::*;
 use crate::{
     BackupError, OwnerKind, PlanInput,
-    compression::MIN_LEVEL_COMPRESSION,
     file::{self, FullRestore},
 };
 
@@ -182,8 +181,7 @@ async fn full_restore_includes_recoverable_items_audit_log_and_retained_mailboxe
 
     let (out, chunks) = tokio::sync::mpsc::channel(64);
     assert_eq!(
-        file::export_restore_point(&repository, second, PASSPHRASE, MIN_LEVEL_COMPRESSION, out)
-            .await,
+        file::export_restore_point(&repository, second, PASSPHRASE, out).await,
         Ok(Vec::new())
     );
     files.push(chunks);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget};
 use posthouse_groupware::{Calendar, itip};
-use posthouse_store::{MailboxId, Precondition, Request};
+use posthouse_store::{MailboxId, Precondition};
 
 use super::{
     CalendarUpdate, Invitation, ItipProcessor, ItipReceiver, MAX_CONFLICT_RETRIES, UpdateResult,
@@ -77,7 +77,7 @@ impl ItipReceiver {
         let is_trusted =
             invitation.is_internal || (invitation.is_authenticated && invitation.is_reply);
         let is_needed = invitation.is_scheduling && !invitation.invites_one;
-        if !is_trusted || !is_needed || self.stores.level() < Request::OBJECTS_LEVEL {
+        if !is_trusted || !is_needed {
             return;
         }
         // Exchange omits ORGANIZER from replies.

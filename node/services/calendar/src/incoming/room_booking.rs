@@ -11,7 +11,7 @@ use posthouse_groupware::{
     itip::{self, IgnoreReason, ParticipationStatus},
 };
 use posthouse_store::{
-    DeliveryId, MailboxId, Object, ObjectSelector, OutgoingMessage, Precondition, Request,
+    DeliveryId, MailboxId, Object, ObjectSelector, OutgoingMessage, Precondition,
 };
 
 use super::{
@@ -318,7 +318,7 @@ impl ItipReceiver {
         invitation: &Arc<Invitation>,
         id: DeliveryId,
     ) -> Result<BookingResult, CalendarError> {
-        if self.stores.level() < Request::OBJECTS_LEVEL || !invitation.is_internal {
+        if !invitation.is_internal {
             return Ok(BookingResult::for_managers(
                 "The room does not respond to this message automatically.",
             ));

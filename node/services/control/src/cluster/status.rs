@@ -10,7 +10,6 @@ use futures_util::future::join_all;
 use posthouse_cluster::{
     Group, GroupId, GroupStatus, LEADER_CHANGE_TIMEOUT, Timestamp,
     network::{Network, PeerState},
-    placement::PlacementRules,
 };
 use posthouse_jobs::Job;
 use posthouse_store::Store;
@@ -63,8 +62,8 @@ pub(super) struct NodeStatus {
     pub(super) peers: Vec<PeerState>,
     /// The mailbox moves that the node drives.
     pub(super) moves: Vec<MoveProgress>,
-    /// Descriptions of the node's database problems. Earlier releases omit this field.
-    #[serde(default, rename = "damages")]
+    /// Descriptions of the node's database problems.
+    #[serde(rename = "damages")]
     pub(super) database_problems: Vec<String>,
     /// How the node's replicas keep up with their groups. The receiver of the status adds this.
     #[serde(skip)]
@@ -78,10 +77,9 @@ impl NodeStatus {
         self.groups.iter().find(|group| group.id == id)
     }
 
-    /// Whether a full disk prevents the node from accepting writes. Earlier releases report only their free space.
+    /// Whether a full disk prevents the node from accepting writes.
     pub(super) fn is_disk_full(&self) -> bool {
         self.groups.iter().any(GroupStatus::is_disk_full)
-            || (self.disk_total > 0 && self.disk_free < PlacementRules::default().low_disk)
     }
 }
 
@@ -319,10 +317,9 @@ mod tests {
     }
 
     #[test]
-    fn full_disk_is_recognised_in_status_of_any_release() {
+    fn full_disk_is_recognised_in_the_status_of_a_group() {
         for (json, full) in [
             (r#"{"disk_free":9000000000,"disk_total":9000000000,"groups":[{}]}"#, false),
-            (r#"{"disk_free":1000,"disk_total":9000000000,"groups":[{}]}"#, true),
             (r#"{"groups":[{"log_full":true}]}"#, true),
             (r#"{"groups":[{"stopped_by_full_disk":true}]}"#, true),
             ("{}", false),

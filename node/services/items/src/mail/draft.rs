@@ -5,15 +5,10 @@
 
 use bytes::Bytes;
 use posthouse_exchange::message::{DraftPatch, Message, complete_header};
-use posthouse_store::{EditedDraft, Flags, NewItem, RequestId, Uid};
+use posthouse_store::{Flags, NewItem, RequestId, Uid};
 
 use super::append;
 use crate::{ItemError, ItemSession, MailFolder, Result, send::origin};
-
-/// Returns whether all nodes support drafts that keep their ids.
-pub fn keeps_ids(session: &ItemSession) -> bool {
-    session.service.stores.level() >= EditedDraft::LEVEL
-}
 
 /// Applies a patch to a draft, which is empty if it is new, and adds the header fields that it lacks.
 pub async fn compose(
@@ -52,7 +47,6 @@ fn new_version(session: &ItemSession, draft: Bytes, mut flags: Flags) -> NewItem
 }
 
 /// Replaces the version with the UID `old`, or fails with [`ItemError::Conflict`] if it is gone.
-/// Below [`EditedDraft::LEVEL`], the draft gets a new id, which is returned.
 pub async fn replace(
     session: &ItemSession,
     folder: &MailFolder,
@@ -60,19 +54,13 @@ pub async fn replace(
     draft: Bytes,
     flags: Flags,
     operation: u128,
-) -> Result<Option<Uid>> {
-    if keeps_ids(session) {
-        let id = RequestId(session.step_id(operation, "replace"));
-        let new = new_version(session, draft, flags);
-        session.mail_writer(&folder.view).replace_draft(&folder.folder, old, new, id).await?;
-        return Ok(None);
-    }
-    // The new version is stored first, so that a failure never loses the draft.
-    let new = store(session, folder, draft, flags, operation).await?;
-    remove(session, folder, old, operation).await.map(|()| Some(new))
+) -> Result<()> {
+    let id = RequestId(session.step_id(operation, "replace"));
+    let new = new_version(session, draft, flags);
+    Ok(session.mail_writer(&folder.view).replace_draft(&folder.folder, old, new, id).await?)
 }
 
-/// Removes a draft that has been sent or replaced. It fails if something other than this operation
+/// Removes a draft that has been sent. It fails if something other than this operation
 /// has removed the draft.
 pub async fn remove(
     session: &ItemSession,

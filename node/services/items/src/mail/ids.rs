@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{EditedDraft, Item, ItemChanges, ItemParts, ModSeq, Uid, UidSet};
 
-use super::draft::keeps_ids;
 use crate::{ItemError, ItemSession, MailFolder, Result};
 
 /// Edited drafts, each with its latest version unless it has left the folder.
@@ -57,7 +56,7 @@ pub struct MessageChanges {
 impl MailFolder {
     /// Looks up the edited drafts that have or had a version among `uids`.
     pub async fn edited_drafts(&self, session: &ItemSession, uids: UidSet) -> Result<EditedDrafts> {
-        if uids.is_empty() || !keeps_ids(session) {
+        if uids.is_empty() {
             return Ok(EditedDrafts(Vec::new()));
         }
         let client = session.store_client(self.mailbox());

@@ -9,8 +9,7 @@ use posthouse_store::{CallResult, DocumentKeys, Email, EmailId, MessageStructure
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Conversation, Person, Result, Revision, TEAM_INBOX_LEVEL, TeamInbox, first_message_id, hash,
-    key, read_all,
+    Conversation, Person, Result, Revision, TeamInbox, first_message_id, hash, key, read_all,
 };
 
 /// How long an author is remembered. The activity log is the lasting record.
@@ -49,9 +48,6 @@ impl SentMessage {
 
     /// Stores the author. It replaces that of an earlier, cancelled submission of the same draft.
     pub async fn record(self, directory: &Directory, stores: &Stores) -> CallResult<()> {
-        if stores.level() < TEAM_INBOX_LEVEL {
-            return Ok(());
-        }
         let documents = MailboxDocuments::new(directory, stores, self.owner);
         let space = MessageAuthor::SPACE;
         let earlier = documents.select(space, DocumentKeys::Exact(self.key.clone())).await?;

@@ -92,8 +92,7 @@ impl MailboxWriter<'_> {
         })
     }
 
-    /// Replaces the version `uid` of a draft atomically. It requires
-    /// [`posthouse_store::EditedDraft::LEVEL`].
+    /// Replaces the version `uid` of a draft atomically.
     pub fn replace_draft<'a>(
         &'a self,
         folder: &'a Folder,
@@ -161,12 +160,6 @@ impl MailboxWriter<'_> {
         id: Option<RequestId>,
     ) -> Result<UidSet> {
         let write = self.single_write(id);
-        if self.backend.level() >= Request::REMOVE_LEVEL {
-            return Ok(write.client().remove_items(folder, uids).await?.uids);
-        }
-        // Older nodes need two requests. A crash between them leaves the messages flagged.
-        let deleted = Flags { system: Flags::DELETED, keywords: Vec::new() };
-        self.client().set_flags(folder, uids.clone(), FlagChange::Add, deleted, None).await?;
-        Ok(write.client().expunge(folder, Some(uids)).await?.uids)
+        Ok(write.client().remove_items(folder, uids).await?.uids)
     }
 }

@@ -71,18 +71,6 @@ fn follow_rules(
     follows
 }
 
-/// Reports the settings that wait until the ledger can record them.
-pub(super) fn report_unsupported(run: &MigrationRun, settings: &MailboxSettings) {
-    let has_rules = settings.rules.as_ref().is_some_and(|rules| !rules.is_empty());
-    let has_reply = settings.out_of_office.as_ref().is_some_and(|reply| reply.is_enabled);
-    for (what, exists) in [(RULES, has_rules), (REPLY, has_reply)] {
-        if exists {
-            let reason = "some nodes do not support the migration of settings: update all nodes";
-            run.tracker.report_missing("", what, reason);
-        }
-    }
-}
-
 pub(super) async fn sync(
     run: &MigrationRun,
     owner: &Account,

@@ -10,10 +10,8 @@ use posthouse_testkit::actor;
 
 use super::{
     company::{Company, remarks},
-    file_sources::import_files,
     imap_sources::listen,
     objects::event,
-    scheduler::create_anna,
     *,
 };
 use crate::{
@@ -260,19 +258,5 @@ async fn a_migration_that_has_read_mail_from_both_sources_loses_and_duplicates_n
     let after = route.contents(anna).await;
     for line in ["INBOX 2 chen@ Read", "Later 3", "Trash/Offers 1"] {
         assert!(after.iter().any(|it| it == line), "{after:?}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn filters_wait_until_all_nodes_can_read_their_ledger_record() {
-    for (level, waits) in
-        [(MigrationSource::EWS_LEVEL - 1, true), (MigrationSource::EWS_LEVEL, false)]
-    {
-        let site = TestNode::at_level(level).await;
-        create_anna(&site).await;
-        let files = [("INBOX/#msgs/none", ""), ("filter.siv", FILTERS)];
-        let remarks = import_files(&site, &files).await;
-        assert_eq!(remarks.contains("reply: some nodes do not support"), waits, "{remarks}");
-        assert_eq!(site.ledger_store().open().await.unwrap().settings.is_empty(), waits);
     }
 }

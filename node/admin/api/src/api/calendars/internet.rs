@@ -23,9 +23,6 @@ impl From<SubscriptionError> for Problem {
         match error {
             SubscriptionError::Calendar(error) => error.into(),
             SubscriptionError::Feed(_) | SubscriptionError::Duplicate => Self::invalid("url", text),
-            SubscriptionError::ClusterLevel => {
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-            }
             SubscriptionError::Disabled
             | SubscriptionError::LimitReached(_)
             | SubscriptionError::InProgress => Self::new(StatusCode::CONFLICT, "refused", text),

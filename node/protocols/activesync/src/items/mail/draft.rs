@@ -9,7 +9,7 @@ use posthouse_items::{
     ItemError,
     mail::{
         announce_change, compute,
-        draft::{compose, keeps_ids, remove, replace, store},
+        draft::{compose, remove, replace, store},
         follow_up::{self, FollowUp},
         is_draft, read,
     },
@@ -126,10 +126,9 @@ pub(crate) async fn add(
         store_follow_up(session, folder, uid, FollowUp::default(), command).await?;
     }
     let (server_id, now) = (folder.server_id(uid), session.server.env.clock.now().seconds());
-    let uses_keys = keeps_ids(session);
     let data = compute(session, &draft, move |draft| {
         let draft = Message::parse(draft);
-        let attachments = attachment_references(&draft, &[], uses_keys, &server_id, added);
+        let attachments = attachment_references(&draft, &[], &server_id, added);
         attachments.into_iter().chain(conversation(&draft, now)).collect()
     });
     Ok(SavedDraft { id: uid, data: data.await? })
@@ -203,17 +202,15 @@ async fn change_version(
     }
     let details = follow_up::read(session, folder, &item).await?;
     let flags = flags::apply(command, item.flags);
-    let id =
-        replace(session, folder, item.uid, draft.clone(), flags, operation).await?.unwrap_or(id);
+    replace(session, folder, item.uid, draft.clone(), flags, operation).await?;
     copy.written = Some(content_hash(session, &draft).await?);
     store_follow_up(session, folder, id, details, command).await?;
     if let Some(error) = refusal {
         return Err(error);
     }
     let server_id = folder.server_id(id);
-    let uses_keys = keeps_ids(session);
     let describe = move |draft: &[u8]| {
-        attachment_references(&Message::parse(draft), &stored, uses_keys, &server_id, added)
+        attachment_references(&Message::parse(draft), &stored, &server_id, added)
     };
     let data = compute(session, &draft, describe).await?.into_iter().collect();
     Ok(Some(SavedDraft { id, data }))
@@ -252,11 +249,10 @@ async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
 
 /// Tells the client the `FileReference` of each attachment that it has added. Inline parts precede
 /// the others in the message, so the attachments are matched by the hash of their content.
-/// `previous` is the version before the edit. Older nodes do not understand references with keys.
+/// `previous` is the version before the edit.
 fn attachment_references(
     draft: &Message<'_>,
     previous: &[u8],
-    uses_keys: bool,
     server_id: &str,
     mut added: Vec<(String, blake3::Hash)>,
 ) -> Option<Element> {
@@ -267,12 +263,11 @@ fn attachment_references(
     let mut references = Vec::new();
     let all = draft.attachments().into_iter().zip(draft.attachment_keys());
     for (attachment, key) in all.filter(|(_, key)| !known.contains(key)) {
-        let part = if uses_keys { PartRef::Key(key) } else { PartRef::Number(attachment.number) };
         let hash = blake3::hash(&draft.content_of(&attachment));
         if let Some(index) = added.iter().position(|(_, content)| *content == hash) {
             references.push(base::Attachment.of([
                 base::ClientId.text(added.remove(index).0),
-                base::FileReference.text(part.file_reference(server_id)),
+                base::FileReference.text(PartRef::Key(key).file_reference(server_id)),
             ]));
         }
     }

@@ -124,24 +124,22 @@ async fn attachment_beyond_the_quota_or_the_size_limit_is_refused() {
 
 #[tokio::test]
 async fn outdated_update_keeps_and_sends_the_current_attachments() {
-    for level in [41, 42, 43] {
-        let server = TestServer::at_level(level).await;
-        let anna = &server.anna;
-        let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:rita@example.org\n";
-        let id = put(anna, &format!("{SERIES}{AGENDA}{people}")).await;
-        let item = anna.get_item(&id, "").await;
-        anna.ok(&attach(&item, &file("b.txt", "budget"))).await;
-        anna.ok(&request("DeleteAttachment", &item)).await;
-        let mode = "ConflictResolution='AutoResolve' \
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:rita@example.org\n";
+    let id = put(anna, &format!("{SERIES}{AGENDA}{people}")).await;
+    let item = anna.get_item(&id, "").await;
+    anna.ok(&attach(&item, &file("b.txt", "budget"))).await;
+    anna.ok(&request("DeleteAttachment", &item)).await;
+    let mode = "ConflictResolution='AutoResolve' \
             SendMeetingInvitationsOrCancellations='SendToAllAndSaveCopy'";
-        let fields = ["<t:Subject>Team</t:Subject>", "<t:Location>Hall</t:Location>"];
-        anna.ok(&update(mode, &item.find("ItemId").to_xml(), &fields)).await;
-        assert_eq!(names(anna, &id).await, "b.txt");
-        let (_, mail) = server.spool().await.pop().unwrap();
-        assert_eq!(mail.contains("Content-ID:"), level >= 42);
-        let invitation = calendar_with_files(mail.as_bytes()).unwrap().replace("\r\n ", "");
-        assert_contains(&invitation, &["LOCATION:Hall", ":YnVkZ2V0"]);
-    }
+    let fields = ["<t:Subject>Team</t:Subject>", "<t:Location>Hall</t:Location>"];
+    anna.ok(&update(mode, &item.find("ItemId").to_xml(), &fields)).await;
+    assert_eq!(names(anna, &id).await, "b.txt");
+    let (_, mail) = server.spool().await.pop().unwrap();
+    assert!(mail.contains("Content-ID:"));
+    let invitation = calendar_with_files(mail.as_bytes()).unwrap().replace("\r\n ", "");
+    assert_contains(&invitation, &["LOCATION:Hall", ":YnVkZ2V0"]);
 }
 
 #[tokio::test]

@@ -48,13 +48,11 @@ async fn reply_is_no_conflict_for_never_overwrite() {
 }
 
 #[tokio::test]
-async fn outdated_update_is_merged_from_level_43() {
-    for (level, subject) in [(42, "SUMMARY:Team"), (43, "SUMMARY:Other")] {
-        let TestServer { anna, .. } = &TestServer::at_level(level).await;
-        let id = put_with_key(anna, SERIES).await;
-        put(anna, &SERIES.replace("Team", "Other")).await;
-        let fields = ["<t:Subject>Team</t:Subject>", "<t:Location>Hall</t:Location>"];
-        anna.ok(&update("ConflictResolution='AutoResolve'", &id, &fields)).await;
-        assert_contains(&stored(anna).await, &[subject, "LOCATION:Hall"]);
-    }
+async fn outdated_update_is_merged() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let id = put_with_key(anna, SERIES).await;
+    put(anna, &SERIES.replace("Team", "Other")).await;
+    let fields = ["<t:Subject>Team</t:Subject>", "<t:Location>Hall</t:Location>"];
+    anna.ok(&update("ConflictResolution='AutoResolve'", &id, &fields)).await;
+    assert_contains(&stored(anna).await, &["SUMMARY:Other", "LOCATION:Hall"]);
 }

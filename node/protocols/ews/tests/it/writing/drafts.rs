@@ -70,17 +70,15 @@ async fn identical_attachments_are_deleted_in_any_order_and_only_once() {
 }
 
 #[tokio::test]
-async fn draft_keeps_its_id_from_level_41() {
-    for level in [40, 41] {
-        let TestServer { anna, .. } = &TestServer::at_level(level).await;
-        let id = new_draft(anna).await;
-        let first = id_of(&anna.get_item(&id, "").await, "ItemId");
-        let second = edit(anna, &id, "Second").await;
-        assert_eq!(second == first, level == 41);
-        let item = anna.get_item(&format!("<t:ItemId Id='{second}'/>"), "").await;
-        assert_eq!(item.get("Subject"), "Second");
-        assert_eq!(stored(anna, "Drafts").await.len(), 1);
-    }
+async fn draft_keeps_its_id() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let id = new_draft(anna).await;
+    let first = id_of(&anna.get_item(&id, "").await, "ItemId");
+    let second = edit(anna, &id, "Second").await;
+    assert_eq!(second, first);
+    let item = anna.get_item(&format!("<t:ItemId Id='{second}'/>"), "").await;
+    assert_eq!(item.get("Subject"), "Second");
+    assert_eq!(stored(anna, "Drafts").await.len(), 1);
 }
 
 #[tokio::test]

@@ -132,7 +132,6 @@ async fn run(
     polls_left: u32,
 ) -> (Result<(), ClosedError>, String, SlowStore) {
     let mut session = ImapSession::new(store, ServerInfo::default());
-    session.capabilities().supports_sort = true;
     session.set_authenticated(MailboxId(uuid::Uuid::from_u128(1)));
     let mut out = ResponseOutput::new(TestClient { received: Vec::new(), polls_left });
     let select = SelectArgs { mailbox: "INBOX".into(), ..SelectArgs::default() };
