@@ -76,7 +76,6 @@ pub(super) async fn run(
     ensure_any_bound(&bound, &node.open.unbound)?;
     bound.push((Port::Nodes, node.open.links.local_addr()));
     components.bound.set(&bound);
-    components.cluster.services.get_or_init(|| api.services.clone());
     // The addresses are published only now, because a CLI that finds them also needs the local
     // token.
     publish(node.layout, &bound)?;
@@ -153,7 +152,7 @@ fn start_jobs(
     api: &Arc<posthouse_api::HttpContext>,
     tasks: &mut ServiceTasks,
 ) {
-    let ServiceComponents { cluster, updates, mta, queue, mail, .. } = components;
+    let ServiceComponents { cluster, updates, mta, queue, collector, dns, nodes, .. } = components;
     let parts = &node.open.parts;
     let context = JobContext {
         parts: parts.clone(),
@@ -182,17 +181,17 @@ fn start_jobs(
         let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);
         tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
     }
-    tasks.spawn_graceful_job("dns-check", mail, |mail, stop| mail.check_dns_daily(stop));
+    tasks.spawn_graceful_job("dns-check", dns, |dns, stop| dns.run_daily(stop));
     tasks.spawn_job("quarantine", &context, |it| {
         quarantine::run(it.parts, it.cluster, it.api, posthouse_mta::Quarantine::new(it.mta))
     });
     let id = parts.node;
-    tasks.spawn_job("collection", &mail.collector, move |collector| collector.run_schedules(id));
+    tasks.spawn_job("collection", collector, move |collector| collector.run_schedules(id));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     backups.start(api.alerts.clone(), tasks);
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
-    cluster.start(tasks);
+    cluster.start(nodes, tasks);
     updates.start(tasks);
-    components.antivirus.start(tasks);
+    nodes.antivirus.start(tasks);
     tasks.spawn_graceful_job("queue", queue, posthouse_mta::run_queue);
 }

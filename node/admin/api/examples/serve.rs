@@ -40,7 +40,7 @@ async fn main() {
     let port = std::env::args().nth(1).and_then(|text| text.parse().ok()).unwrap_or(4040);
     let node = support::TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    *node.cluster.responses.lock().unwrap() = support::three_nodes::responses();
+    *node.cluster.responses.lock() = support::three_nodes::responses();
     let key = rcgen::KeyPair::generate().unwrap();
     let certificate = rcgen::CertificateParams::new(vec!["localhost".to_owned()])
         .and_then(|params| params.self_signed(&key))

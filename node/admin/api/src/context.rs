@@ -13,16 +13,18 @@ use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_calendar::CalendarService;
 use posthouse_certificates::admin::CertificateContext;
 use posthouse_cluster::{Environment, GroupStatus, Timestamp};
+use posthouse_collection::Collector;
+use posthouse_control::{dns_check::DnsCheck, nodes::Nodes};
 use posthouse_devices::DeviceService;
 use posthouse_directory::Directory;
 use posthouse_documents::MailboxDocuments;
+use posthouse_mta::{MailingLists, Mta};
 use posthouse_store::Stores;
 
-pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups, NoBackups};
+pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups};
 pub use posthouse_control::{
     interface::{
-        ClusterControl, ClusterError, ClusterResult, MailControl, NoCluster, NoMail, NoUpdates,
-        PeerHealth, SourceControl, UpdateControl,
+        ClusterControl, ClusterError, ClusterResult, PeerHealth, SourceControl, UpdateControl,
     },
     listen::UnboundPort,
 };
@@ -63,8 +65,12 @@ pub struct HttpContext {
     /// Appliance updates.
     pub updates: Arc<dyn UpdateControl>,
     pub backups: Backups,
-    /// The mail service.
-    pub mail: Arc<dyn MailControl>,
+    /// Queries all nodes.
+    pub nodes: Arc<Nodes>,
+    pub mta: Arc<Mta>,
+    pub lists: MailingLists,
+    pub collector: Arc<Collector>,
+    pub dns: DnsCheck,
     /// The alert channels.
     pub alerts: Alerts,
     /// The ActiveSync devices.
@@ -77,8 +83,6 @@ pub struct HttpContext {
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// Returns whether the node can serve requests, or the reason why it cannot.
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
-    /// Returns the services of the node with their listening addresses.
-    pub services: Arc<dyn Fn() -> Vec<posthouse_api_types::ServiceStatus> + Send + Sync>,
     /// Returns the ports that the node has failed to bind.
     pub unbound_ports: Arc<dyn Fn() -> Vec<UnboundPort> + Send + Sync>,
 }

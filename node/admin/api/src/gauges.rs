@@ -103,7 +103,7 @@ fn antivirus(context: &HttpContext) -> String {
     let mut info = gauge("posthouse_antivirus_info", "The versions of ClamAV and its signatures.");
     let mut age =
         gauge("posthouse_antivirus_signature_age_seconds", "The age of the virus signatures.");
-    let node = context.mail.local_antivirus().unwrap_or_default();
+    let node = context.nodes.antivirus.status(false);
     if node.builtin != BuiltinScannerState::Off {
         up.sample(&[], u8::from(node.builtin == BuiltinScannerState::Running));
     }

@@ -30,8 +30,7 @@ pub use api::{QueueBacklog, findings, refresh_queue_backlog};
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
-    ClusterResult, HttpContext, MailControl, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
-    SourceControl, UnboundPort, UpdateControl, UsageCache,
+    ClusterResult, HttpContext, PeerHealth, SourceControl, UnboundPort, UpdateControl, UsageCache,
 };
 pub use jmap::with_jmap;
 pub use openapi::openapi;
@@ -50,6 +49,7 @@ use std::sync::Arc;
 use axum::Router;
 use posthouse_api_types::validate;
 use posthouse_auth::Service;
+use posthouse_cluster::env::BoxFuture;
 use posthouse_http::{
     WebUi, autodiscover_router, kdc_proxy_router, mta_sts_router, negotiate::with_negotiate,
 };
@@ -57,8 +57,11 @@ use posthouse_http::{
 /// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
 /// `/readyz`.
 pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
-    let mail = context.mail.clone();
-    let lookup_mx = move |domain| mail.mx_hosts(domain);
+    let mta = context.mta.clone();
+    let lookup_mx = move |domain: String| -> BoxFuture<Option<Vec<String>>> {
+        let mta = mta.clone();
+        Box::pin(async move { mta.mx_hosts(&domain).await })
+    };
     let node = context.clone();
     // Autodiscover needs no login, but it completes the exchange of a client that sends a token.
     let autodiscover = autodiscover_router(move || node.client_settings());

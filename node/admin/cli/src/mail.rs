@@ -386,7 +386,7 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         say!("{host} did not respond; its events are not listed.");
     }
     for host in &found.partial {
-        say!("{host} answered only in part. Older versions match only whole addresses and ids.");
+        say!("{host} answered only in part; some of its events may be missing.");
     }
     Ok(())
 }

@@ -33,7 +33,6 @@ pub struct FailureView {
 pub struct FailureList {
     /// The failures, newest first.
     pub items: Vec<FailureView>,
-    /// The host names of nodes that did not report their failures, because they are unreachable or
-    /// run an older version.
+    /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
 }

@@ -115,8 +115,8 @@ pub struct MessageList {
     pub items: Vec<MessageEvent>,
     /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
-    /// The host names of nodes that answered only in part. A node with an older version matches
-    /// only whole addresses, domains and IDs.
+    /// The host names of nodes that returned their matches, but not their other events of the
+    /// listed messages.
     #[serde(default)]
     pub partial: Vec<String>,
 }

@@ -23,7 +23,7 @@ use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Actor, Change, Delegate, ShareeScope,
 };
 use posthouse_documents::MailboxDocuments;
-use posthouse_mta::{Quarantine, ScheduledMail, tracking::MessageTracker};
+use posthouse_mta::Mta;
 use posthouse_store::Stores;
 use uuid::Uuid;
 
@@ -38,10 +38,7 @@ pub struct ProcedureContext<'a> {
     pub admin: AdminContext,
     pub calendar: &'a Arc<CalendarService>,
     pub devices: &'a DeviceService,
-    /// This, `quarantine` and `tracker` are `None` on a node without a mail service.
-    pub scheduled: Option<ScheduledMail>,
-    pub quarantine: Option<Quarantine>,
-    pub tracker: Option<&'a MessageTracker>,
+    pub mta: &'a Arc<Mta>,
 }
 
 /// One procedure for one user.

@@ -2,13 +2,11 @@
 //! leader of the domain group decides the desired state, and administrators monitor and control the
 //! cluster through the API.
 
-mod antivirus;
 mod api;
 mod archive;
 mod blocks;
 mod branches;
 mod ca;
-mod connections;
 mod controller;
 mod deferred_audit;
 mod diverged;
@@ -16,19 +14,14 @@ mod expiry;
 mod failed_entries;
 mod floating_address;
 mod group_state;
-mod group_use;
 mod handover;
 mod join_approval;
 mod join_handler;
 mod leave;
 mod local_state;
-mod login_failures;
-mod logs;
 mod mailbox_moves;
 mod mailbox_transfer;
-pub mod message_tracking;
 mod operations;
-mod performance;
 mod recovery;
 mod registration;
 mod replica_health;
@@ -36,7 +29,6 @@ mod request_handler;
 mod requests;
 mod reseed;
 mod retention;
-mod search_index;
 mod secure_channel;
 mod snapshot_health;
 mod snapshot_jobs;
@@ -44,20 +36,17 @@ mod source_blocks;
 mod sources;
 mod status;
 mod store_membership;
-mod top_addresses;
 mod unreachable_sites;
 mod updates;
 mod view;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, OnceLock, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
 use parking_lot::Mutex;
-use posthouse_antivirus::Antivirus;
-use posthouse_api_types::ServiceStatus;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
     link::{Links, Peer},
@@ -67,7 +56,6 @@ use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
 use posthouse_jobs::{Leadership, NodeState, ServiceTasks};
 use posthouse_migration::{MigrationScheduler, Migrations};
-use posthouse_mta::tracking::MessageTracker;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
@@ -75,6 +63,7 @@ use crate::{
     identity::{NodeIdentity, TrustStore},
     interface::SourceControl,
     mailbox_provisioner,
+    nodes::{Nodes, performance},
     start::OpenNode,
 };
 use status::NodeStatus;
@@ -89,7 +78,7 @@ pub use sources::ClusterSources;
 pub use updates::UpdateManager;
 
 /// Runs blocking disk I/O outside the async worker threads.
-async fn run_blocking<T: Send + 'static>(
+pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work).await?
@@ -134,12 +123,6 @@ pub struct Cluster {
     floating: floating_address::FloatingState,
     /// This node's synchronisers for external directories.
     sources: Arc<dyn SourceControl>,
-    /// This node's message tracking log.
-    tracking: Option<MessageTracker>,
-    /// This node's virus scanners. They are set after the MTA has been built.
-    pub antivirus: OnceLock<Arc<Antivirus>>,
-    /// Returns the status of this node's services. It is set once they are listening.
-    pub services: OnceLock<Arc<dyn Fn() -> Vec<ServiceStatus> + Send + Sync>>,
 }
 
 impl Cluster {
@@ -148,7 +131,6 @@ impl Cluster {
         layout: &DataDirectory,
         config: &NodeConfig,
         sources: Arc<dyn SourceControl>,
-        tracking: Option<MessageTracker>,
         stop: CancellationToken,
     ) -> Arc<Self> {
         let this = Self {
@@ -172,23 +154,19 @@ impl Cluster {
             reseeding: reseed::ReseedingStores::default(),
             floating: floating_address::FloatingState::new(config, open.unbound.clone()),
             sources,
-            tracking,
-            antivirus: OnceLock::new(),
-            services: OnceLock::new(),
         };
         this.load_recovery();
         Arc::new(this)
     }
 
     /// Starts the cluster's request handlers and background tasks.
-    pub fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
+    pub fn start(self: &Arc<Self>, nodes: &Arc<Nodes>, tasks: &mut ServiceTasks) {
         let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
         self.parts.auth.set_netlogon_forwarder(holder);
         self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
-        self.links.serve(
-            Service::NODE,
-            Arc::new(request_handler::NodeRequestHandler(Arc::downgrade(self))),
-        );
+        let (cluster, queries) = (Arc::downgrade(self), Arc::downgrade(nodes));
+        let handler = request_handler::NodeRequestHandler { cluster, nodes: queries };
+        self.links.serve(Service::NODE, Arc::new(handler));
         tasks.spawn_graceful_job("mailbox-provisioning", &self.parts, mailbox_provisioner::run);
         tasks.spawn_job("local-replicas", self, local_state::run);
         tasks.spawn_job("node-registration", self, registration::run);
@@ -196,7 +174,7 @@ impl Cluster {
         tasks.spawn_job("pending-blocks", self, blocks::run);
         tasks.spawn_job("disabled-users", self, source_blocks::run);
         tasks.spawn_job("node-status", self, status::run);
-        tasks.spawn_job("performance-history", self, performance::run);
+        tasks.spawn_job("performance-history", nodes, performance::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
         tasks.spawn_job("guarded-time", self, expiry::guard_time);
         tasks.spawn_job("session-expiry", self, expiry::run);

@@ -2,20 +2,20 @@
 //!
 //! [`start`] opens the node's replicas and repairs those that are lost or damaged. [`cluster`] then
 //! keeps them in the state that the directory describes, and carries out joins, moves, recovery and
-//! rolling updates. The admin API uses this crate through the traits in [`interface`].
+//! rolling updates. The admin API uses this crate through the traits in [`interface`], and queries
+//! all nodes through [`nodes`].
 #![forbid(unsafe_code)]
 
 pub mod cluster;
-pub mod connections;
 mod corruption;
-pub mod diagnostics;
 mod diverged_replica;
+pub mod dns_check;
 pub mod identity;
 pub mod interface;
 mod keepalive;
 pub mod listen;
-pub mod mail;
 mod mailbox_provisioner;
+pub mod nodes;
 mod orphaned_store;
 pub mod replica_removal;
 pub mod sources;

@@ -27,7 +27,7 @@ use posthouse_documents::MailboxDocuments;
 pub use error::{FeedError, SubscriptionError};
 pub use subscribe::{InternetCalendar, NewSubscription};
 pub use subscription::Subscription;
-pub use transport::{FeedTransport, HttpTransport, NoTransport};
+pub use transport::{FeedTransport, HttpTransport};
 
 /// The time for one download, including name resolution and all redirects.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,7 +1,6 @@
 //! Name resolution and single HTTP requests.
 
 use std::{
-    future::ready,
     net::{IpAddr, SocketAddr},
     sync::{Arc, OnceLock},
     time::Duration,
@@ -93,22 +92,5 @@ impl FeedTransport for HttpTransport {
         request: Request<String>,
     ) -> BoxFuture<'_, Result<Response<Bytes>, FeedError>> {
         Box::pin(self.exchange(addresses, request))
-    }
-}
-
-/// A transport that reaches no host.
-pub struct NoTransport;
-
-impl FeedTransport for NoTransport {
-    fn resolve(&self, _: String) -> BoxFuture<'_, Vec<IpAddr>> {
-        Box::pin(ready(Vec::new()))
-    }
-
-    fn send(
-        &self,
-        _: Vec<SocketAddr>,
-        _: Request<String>,
-    ) -> BoxFuture<'_, Result<Response<Bytes>, FeedError>> {
-        Box::pin(ready(Err(FeedError::Unreachable)))
     }
 }

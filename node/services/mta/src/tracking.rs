@@ -401,8 +401,8 @@ impl MessageTracker {
 
     /// Returns the name of each mail rule that has matched on this node, with the time of its last
     /// match in milliseconds since the Unix epoch. This call blocks.
-    pub fn rule_use(&self) -> Vec<(String, u64)> {
-        self.reader.lock().rule_use().unwrap_or_default()
+    pub fn rule_use(&self) -> rusqlite::Result<Vec<(String, u64)>> {
+        self.reader.lock().rule_use()
     }
 
     /// Records a DMARC or TLS report from another server.
@@ -418,30 +418,24 @@ impl MessageTracker {
 
     /// Returns the events of the newest matching messages, grouped by message, newest message
     /// first. This call blocks.
-    pub fn find(&self, search: &TrackingQuery) -> Vec<TrackingEvent> {
-        self.reader.lock().find(search).unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
-            Vec::new()
-        })
+    pub fn find(&self, search: &TrackingQuery) -> rusqlite::Result<Vec<TrackingEvent>> {
+        self.reader.lock().find(search)
     }
 
     /// Returns all events of the messages with these log ids. This call blocks.
-    pub fn events_of(&self, ids: &[String]) -> Vec<TrackingEvent> {
-        self.reader.lock().events_of_all(ids).unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
-            Vec::new()
-        })
+    pub fn events_of(&self, ids: &[String]) -> rusqlite::Result<Vec<TrackingEvent>> {
+        self.reader.lock().events_of_all(ids)
     }
 
     /// Returns the aggregated rows of the DMARC and TLS reports since `since`, in seconds since the
     /// Unix epoch. This call blocks.
-    pub fn reports(&self, since: u64) -> Vec<ReportRow> {
-        self.reader.lock().reports(since).unwrap_or_default()
+    pub fn reports(&self, since: u64) -> rusqlite::Result<Vec<ReportRow>> {
+        self.reader.lock().reports(since)
     }
 
     /// Returns the daily totals from day `since` onwards. This call blocks.
-    pub fn counts(&self, since: u64) -> Vec<DailyCount> {
-        self.reader.lock().counts(since).unwrap_or_default()
+    pub fn counts(&self, since: u64) -> rusqlite::Result<Vec<DailyCount>> {
+        self.reader.lock().counts(since)
     }
 }
 

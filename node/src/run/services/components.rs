@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use posthouse_antivirus::Antivirus;
+use posthouse_collection::Collector;
 use posthouse_control::{
-    cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
-    mail::MailService,
+    cluster::{Cluster, ClusterSources, UpdateManager},
+    dns_check::DnsCheck,
+    nodes::{Nodes, message_tracking},
     sources::LocalSources,
 };
 use posthouse_datadir::NodeConfig;
@@ -28,8 +30,10 @@ pub(super) struct ServiceComponents {
     pub(super) resolver: Resolver,
     pub(super) mta: Arc<Mta>,
     pub(super) queue: Arc<QueueContext>,
-    pub(super) mail: MailService,
-    pub(super) antivirus: Arc<Antivirus>,
+    pub(super) lists: MailingLists,
+    pub(super) collector: Arc<Collector>,
+    pub(super) dns: DnsCheck,
+    pub(super) nodes: Arc<Nodes>,
     pub(super) devices: Arc<DeviceService>,
     pub(super) folder_cache: FolderCache,
     pub(super) bound: BoundPorts,
@@ -46,14 +50,7 @@ impl ServiceComponents {
             &node.layout.data,
             node.open.parts.directory.clone(),
         );
-        let cluster = Cluster::new(
-            node.open,
-            node.layout,
-            node.config,
-            local.clone(),
-            tracking.clone(),
-            stop,
-        );
+        let cluster = Cluster::new(node.open, node.layout, node.config, local.clone(), stop);
         let sources = Arc::new(ClusterSources { local, cluster: cluster.clone() });
         let updates = UpdateManager::new(cluster.clone());
         let NodeState { directory, auth, stores, env, .. } = &node.open.parts;
@@ -90,18 +87,28 @@ impl ServiceComponents {
             move || directory.public_url(&host, bound.https_port())
         });
         let queue = queue.with_mailing_lists(lists.clone());
-        let antivirus = Antivirus::new(node.open.parts.clone(), host.clone(), mta.clone());
-        cluster.antivirus.get_or_init(|| antivirus.clone());
-        let mail = MailService::new(mta.clone(), lists, cluster.clone());
+        let (listening, config) = (bound.clone(), node.config.clone());
+        let unbound = node.open.unbound.clone();
+        let nodes = Arc::new(Nodes {
+            state: node.open.parts.clone(),
+            host: host.clone(),
+            layout: node.layout.clone(),
+            network: Arc::new(node.open.links.clone()),
+            tracker: mta.tracker().cloned(),
+            antivirus: Antivirus::new(node.open.parts.clone(), host.clone(), mta.clone()),
+            services: Arc::new(move || listening.services(&config, &unbound)),
+        });
         Ok(Self {
             cluster,
             sources,
             updates,
             resolver,
+            collector: Collector::new(mta.clone()),
+            dns: DnsCheck::new(mta.clone()),
             mta,
             queue: Arc::new(queue),
-            mail,
-            antivirus,
+            lists,
+            nodes,
             devices: DeviceService::start(
                 &node.open.node,
                 directory.clone(),

@@ -149,8 +149,6 @@ pub(super) fn api_context(
         LocalToken::create(&node.layout.data).context("the data directory is not writable")?;
     let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
     let unbound = node.open.unbound.clone();
-    let (bound, retrying) = (components.bound.clone(), unbound.clone());
-    let config = node.config.clone();
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     let calendar = calendar_service(node, &components.mta);
     let transport = Arc::new(HttpTransport::new(components.resolver.clone()));
@@ -172,7 +170,11 @@ pub(super) fn api_context(
         cluster: components.cluster.control(),
         updates: components.updates.control(),
         backups: Backups::new(Arc::new(backups)),
-        mail: Arc::new(components.mail.clone()),
+        mta: components.mta.clone(),
+        lists: components.lists.clone(),
+        collector: components.collector.clone(),
+        dns: components.dns.clone(),
+        nodes: components.nodes.clone(),
         alerts: alerts::service(
             parts,
             &node.config.host,
@@ -188,7 +190,6 @@ pub(super) fn api_context(
             record_certificate_expiry(&tls);
             metrics.render()
         }),
-        services: Arc::new(move || bound.services(&config, &retrying)),
         unbound_ports: Arc::new(move || unbound.problems()),
     })
 }

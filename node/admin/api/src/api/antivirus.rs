@@ -10,6 +10,7 @@ use axum::{
 use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AntivirusStatus, BuiltinScannerState, NodeAntivirus};
+use posthouse_control::nodes::{Answers, diagnostics::VirusScanners};
 use posthouse_directory::key;
 
 use super::cluster::audit;
@@ -22,10 +23,16 @@ const UPDATE_REMEDY: &str = "Check that the node can reach database.clamav.net o
 const FAILURE_REMEDY: &str = "The node restarts the scanner automatically. If it keeps failing, \
     give the machine more memory, or turn the scanner off under Mail flow › Virus scanner.";
 
+/// With `update`, each node first starts a signature update.
+pub(super) async fn status(context: &HttpContext, update: bool) -> AntivirusStatus {
+    let Answers { items: nodes, silent } = context.nodes.ask_all(VirusScanners { update }).await;
+    AntivirusStatus { nodes, silent }
+}
+
 /// Returns the status of the virus scanners on all nodes.
 #[operation(GET "/antivirus", Read, tag = "mail")]
 async fn antivirus_status(State(context): State<Arc<HttpContext>>) -> Json<AntivirusStatus> {
-    Json(context.mail.antivirus(false).await)
+    Json(status(&context, false).await)
 }
 
 /// Starts a signature update of the built-in scanner on all nodes, and does not wait for it.
@@ -40,7 +47,7 @@ async fn update_virus_signatures(
             .remedy("Turn it on first. It then downloads the signatures."));
     }
     audit(&context, &caller, "started an update of the virus signatures".to_owned()).await;
-    Ok(Json(context.mail.antivirus(true).await))
+    Ok(Json(status(&context, true).await))
 }
 
 /// Refuses to turn the built-in scanner on unless every node can run it.
@@ -77,7 +84,7 @@ pub(super) fn check_mirror(text: &str) -> Result<(), String> {
 }
 
 pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let node = context.mail.local_antivirus().unwrap_or_default();
+    let node = context.nodes.antivirus.status(false);
     let findings = node_findings(&node, context.env.clock.now().0).into_iter();
     findings.map(|finding| finding.on_node(context.alerts.node())).collect()
 }

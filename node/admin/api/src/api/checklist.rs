@@ -57,9 +57,9 @@ fn has_users(context: &HttpContext) -> bool {
 
 fn dns_state(context: &HttpContext) -> ChecklistState {
     let domains = context.directory.domains();
-    if domains.iter().all(|domain| context.mail.has_verified_records(domain.id)) {
+    if domains.iter().all(|domain| context.dns.has_verified_records(domain.id)) {
         ChecklistState::Done
-    } else if context.mail.missing_records().is_empty() {
+    } else if context.dns.missing_records().is_empty() {
         ChecklistState::Unchecked
     } else {
         ChecklistState::Open

@@ -31,10 +31,6 @@ fn not_found() -> Problem {
     Problem::not_found("collection account")
 }
 
-fn collector(context: &HttpContext) -> Result<Arc<Collector>, Problem> {
-    context.mail.collector().ok_or_else(|| Problem::not_found("mail service"))
-}
-
 fn validate(
     context: &HttpContext,
     id: Option<Uuid>,
@@ -126,7 +122,7 @@ async fn run_collection(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<CollectionRun>, Problem> {
     let account = context.directory.get(id)?.ok_or_else(not_found)?;
-    Ok(Json(CollectionRun { result: collector(&context)?.collect_now(id, account).await }))
+    Ok(Json(CollectionRun { result: context.collector.collect_now(id, account).await }))
 }
 
 /// Logs in to a provider mailbox and examines it. Nothing is saved, delivered or deleted.
@@ -136,7 +132,7 @@ async fn test_collection_account(
     Input(input): Input<CollectionTestInput>,
 ) -> Result<Json<CollectionTest>, Problem> {
     let account = validate(&context, input.id, input.account)?;
-    Ok(Json(collector(&context)?.test(&account).await))
+    Ok(Json(context.collector.test(&account).await))
 }
 
 /// Reports the enabled accounts whose last run failed or skipped messages.

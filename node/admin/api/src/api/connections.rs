@@ -1,5 +1,4 @@
-//! Lists and ends client connections and web sessions. Each node knows only its own connections,
-//! and this module merges them.
+//! Lists and ends client connections and web sessions.
 
 use std::sync::Arc;
 
@@ -14,7 +13,10 @@ use posthouse_api_types::{
     ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,
 };
 use posthouse_auth::WebSessionId;
-use posthouse_control::connections::{NodeConnections, keep_newest, session_id};
+use posthouse_control::nodes::{
+    Answers,
+    connections::{Disconnect, session_id},
+};
 use posthouse_directory::{AccountId, Change};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -29,28 +31,14 @@ use crate::{
 
 const DEFAULT_LIMIT: usize = 200;
 
-fn this_node(context: &HttpContext) -> NodeConnections<'_> {
-    NodeConnections {
-        auth: &context.auth,
-        directory: &context.directory,
-        stores: &context.stores,
-        host: &context.host,
-    }
-}
-
-/// Returns the matches that the caller may see. Replicated web sessions come from this node.
+/// Returns the matches that the caller may see.
 async fn from_all_nodes(
     context: &HttpContext,
     caller: &Caller,
     mut search: ConnectionSearch,
 ) -> ConnectionList {
     search.domain = caller.domain_scope().map(|domain| domain.0);
-    let mut all = context.cluster.connections(search.clone()).await;
-    let own = this_node(context).list_with_replicated(&search);
-    all.total += own.total;
-    all.items.extend(own.items);
-    keep_newest(&mut all.items, search.limit);
-    all
+    context.nodes.connections(search).await
 }
 
 /// The connections to list.
@@ -104,11 +92,12 @@ async fn disconnect_client(
 ) -> Result<Json<DisconnectOutcome>, Problem> {
     let view = find_modifiable(&context, &caller, id).await?;
     context.directory.change(caller.actor, Change::Audit(audit_text(&view))).await?;
-    let closed = this_node(&context).disconnect(&view.id).await?;
+    let closed = context.nodes.disconnect_here(&view.id).await?;
     if view.kind == ConnectionKind::Connection && view.node.as_ref() == Some(&context.host) {
         return Ok(Json(DisconnectOutcome { closed, silent: Vec::new() }));
     }
-    let mut outcome = context.cluster.disconnect(view.id).await;
+    let Answers { items: closed, silent } = context.nodes.ask_others(Disconnect(view.id)).await;
+    let mut outcome = DisconnectOutcome { closed: !closed.contains(&false), silent };
     if let Some(node) = view.node {
         if outcome.silent.contains(&node) {
             return Err(no_response(&node));

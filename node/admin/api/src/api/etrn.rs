@@ -144,5 +144,6 @@ async fn poll_etrn_server(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayTest>, Problem> {
-    Ok(Json(context.mail.poll_etrn(find(&context, id)?).await))
+    let poll = context.mta.poll_etrn(find(&context, id)?).await;
+    Ok(Json(RelayTest { talk: poll.transcript, problem: poll.problem }))
 }

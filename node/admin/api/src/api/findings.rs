@@ -202,12 +202,12 @@ pub(super) async fn free_space(context: &HttpContext) -> Option<u64> {
 
 fn mail_flow(context: &HttpContext) -> Vec<Finding> {
     let mut all = Vec::new();
-    for (component, message) in context.mail.problems() {
+    for (component, message) in context.mta.filter_problems() {
         let remedy = "Check the settings under Mail flow › Spam and antivirus, and the server that \
             the message names.";
         all.push(Finding::new(kind::FILTER_FAILED, &component, message, remedy));
     }
-    for (domain, message) in context.mail.missing_records() {
+    for (domain, message) in context.dns.missing_records() {
         let remedy = "Open Mail flow › DNS records, and add the records at your DNS provider. \
             Change the MX record last, when all users and aliases exist.";
         all.push(Finding::new(kind::DNS_RECORDS, &domain, message, remedy));

@@ -51,7 +51,7 @@ async fn get_group_activity(
     if idle_days.is_some_and(|days| !(1..=RECORDED_DAYS).contains(&days)) {
         return Err(Problem::invalid("idle_days", format!("enter 1 to {RECORDED_DAYS} days")));
     }
-    let usage = context.mail.group_use().await;
+    let usage = context.nodes.group_use().await;
     let directory = &context.directory;
     let accounts = ["group", "alias"].into_iter().flat_map(|kind| {
         let domain = caller.domain_scope();

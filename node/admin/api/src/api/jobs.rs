@@ -10,7 +10,7 @@ use posthouse_alerts::{Finding, PANICS, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{BackgroundJobList, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB};
 use posthouse_cluster::env::JobStatus;
-use posthouse_control::diagnostics::local_jobs;
+use posthouse_control::nodes::{Answers, diagnostics::Jobs};
 
 use super::findings::own;
 use crate::HttpContext;
@@ -27,10 +27,9 @@ const PANIC_REMEDY: &str = "This is a fault in Posthouse. Create a support bundl
 /// Lists the background jobs of all nodes with their last results.
 #[operation(GET "/jobs", Read, tag = "status")]
 async fn list_background_jobs(State(context): State<Arc<HttpContext>>) -> Json<BackgroundJobList> {
-    let mut list = context.cluster.jobs().await;
-    list.items.extend(local_jobs(&context.env.jobs, &context.host));
-    list.items.sort_by_cached_key(|job| (job.error.is_none(), job.name.clone(), job.node.clone()));
-    Json(list)
+    let Answers { mut items, silent } = context.nodes.ask_all(Jobs).await;
+    items.sort_by_cached_key(|job| (job.error.is_none(), job.name.clone(), job.node.clone()));
+    Json(BackgroundJobList { items, silent })
 }
 
 /// The findings omit the error of a job, which may name a user, because alerts leave the server.

@@ -10,6 +10,7 @@ use axum::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DebugLogging, DebugLoggingInput, LogLine, LogSearch};
+use posthouse_control::nodes::{Answers, logs::DebugTopics};
 
 use super::cluster::audit;
 use crate::{Caller, HttpContext, Input, Problem, problem::Params};
@@ -36,7 +37,7 @@ impl LogExcerpt {
         let wanted = search.limit.min(MAX_FILE_LINES);
         let mut next = LogSearch { limit: PAGE_LINES, ..search };
         while excerpt.lines.len() <= wanted {
-            let mut page = context.mail.log(next.clone()).await;
+            let mut page = context.nodes.search_logs(next.clone()).await;
             next.until = end_page(&mut page.items);
             excerpt.silent.extend(page.silent);
             excerpt.lines.extend(page.items);
@@ -105,10 +106,15 @@ async fn download_log(
     attachment(&context, ("log", "txt"), "text/plain; charset=utf-8", text.into_bytes())
 }
 
+async fn debug_topics(context: &HttpContext, change: Option<DebugLoggingInput>) -> DebugLogging {
+    let Answers { items: nodes, silent } = context.nodes.ask_all(DebugTopics(change)).await;
+    DebugLogging { nodes, silent }
+}
+
 /// Returns the debug topics that are enabled on each node.
 #[operation(GET "/logs/debug", Read, tag = "status")]
 async fn debug_logging(State(context): State<Arc<HttpContext>>) -> Json<DebugLogging> {
-    Json(context.mail.debug_logging(None).await)
+    Json(debug_topics(&context, None).await)
 }
 
 /// Enables debug topics on all nodes for a limited time, and disables all other topics.
@@ -131,7 +137,7 @@ async fn set_debug_logging(
         false => format!("enabled debug logging for {minutes} minutes: {}", names.join(", ")),
     };
     audit(&context, &caller, text).await;
-    Ok(Json(context.mail.debug_logging(Some(DebugLoggingInput { topics, minutes })).await))
+    Ok(Json(debug_topics(&context, Some(DebugLoggingInput { topics, minutes })).await))
 }
 
 #[cfg(test)]

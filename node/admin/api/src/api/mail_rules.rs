@@ -156,7 +156,7 @@ async fn get_mail_rules(
 /// Returns when each of the administrator's rules last matched a message on any node.
 #[operation(GET "/mail-rules/last-use", Read, tag = "mail")]
 async fn get_mail_rule_use(State(context): State<Arc<HttpContext>>) -> Json<MailRuleUse> {
-    Json(context.mail.rule_use().await)
+    Json(context.nodes.rule_use().await)
 }
 
 /// Replaces the administrator's mail flow rules.

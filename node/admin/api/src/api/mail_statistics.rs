@@ -39,7 +39,7 @@ async fn statistics(
     let interval = params.by.unwrap_or_default();
     let today = context.env.clock.now().seconds() / SECONDS_PER_DAY;
     let first = interval.start((today + 1).saturating_sub(days));
-    let counts = context.mail.counts(first).await;
+    let counts = context.nodes.mail_counts(first).await;
     let items = MailTotals::from_counts(&counts.items, interval, (first, today));
     Ok(MailStatistics { items, silent: counts.silent })
 }

@@ -46,12 +46,6 @@ impl From<ListError> for Problem {
     }
 }
 
-fn service(context: &HttpContext) -> Result<MailingLists, Problem> {
-    let text = "the mail service is not running";
-    let missing = || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text);
-    context.mail.mailing_lists().ok_or_else(missing)
-}
-
 fn find(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<List, Problem> {
     Ok(List::load(&context.directory, accounts::find(context, caller, "group", id)?.id)?)
 }
@@ -231,7 +225,7 @@ async fn list_held_posts(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<HeldMessageList>, Problem> {
-    let (list, lists) = (find_modifiable(&context, &caller, id)?, service(&context)?);
+    let (list, lists) = (find_modifiable(&context, &caller, id)?, &context.lists);
     let (posts, quarantine) = (lists.held_posts(&list).await?, lists.quarantine());
     let items: Vec<_> = posts.iter().map(|held| views::view(&quarantine, held)).collect();
     Ok(Json(HeldMessageList { total: items.len(), items, incomplete: false }))
@@ -244,7 +238,7 @@ async fn find_post(
     (id, post): (Uuid, String),
     action: &str,
 ) -> Result<(MailingLists, List, HeldMessage), Problem> {
-    let (list, lists) = (find_modifiable(context, caller, id)?, service(context)?);
+    let (list, lists) = (find_modifiable(context, caller, id)?, context.lists.clone());
     let (mailbox, uid) = views::parse_id(&post)?;
     let held = Some(lists.quarantine().get(mailbox, uid).await?).filter(|held| list.holds(held));
     let held = held.ok_or(ListError::NoRequest)?;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     Correction, DnsRecords, LogLines, LogSearch, MailCount, MailReport, MessageList, MessageSearch,
     SpamTrainingInput, TopAddresses,
 };
+use posthouse_control::nodes::{Answers, message_tracking::Reclassify};
 use posthouse_directory::Change;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -73,6 +74,8 @@ impl Days {
 pub(crate) struct MailCounts {
     /// The counts per day and event, from all nodes that responded.
     items: Vec<MailCount>,
+    /// The host names of nodes that failed or did not respond.
+    silent: Vec<String>,
 }
 
 /// Reports received from other servers.
@@ -80,6 +83,8 @@ pub(crate) struct MailCounts {
 pub(crate) struct MailReports {
     /// The totals per domain and source.
     items: Vec<MailReport>,
+    /// The host names of nodes that failed or did not respond.
+    silent: Vec<String>,
 }
 
 /// Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
@@ -113,7 +118,7 @@ async fn list_messages(
         return Err(Problem::invalid("before", "the end of the period must be after its start"));
     }
     let search = MessageSearch { text, what, junk, since, before, limit };
-    Ok(Json(context.mail.messages(search).await))
+    Ok(Json(context.nodes.search_messages(search).await))
 }
 
 /// Returns the daily numbers of received, sent, rejected and spam messages.
@@ -124,7 +129,8 @@ async fn mail_counts(
 ) -> Json<MailCounts> {
     let today = context.env.clock.now().0 / MILLIS_PER_DAY;
     let since = (today + 1).saturating_sub(days.clamp(1, 400));
-    Json(MailCounts { items: context.mail.counts(since).await.items })
+    let Answers { items, silent } = context.nodes.mail_counts(since).await;
+    Json(MailCounts { items, silent })
 }
 
 /// Returns the 20 senders and the 20 recipients with the most accepted messages.
@@ -139,7 +145,7 @@ async fn top_addresses(
         return Err(Problem::invalid("days", format!("enter 1 to {TRACKED_DAYS} days")));
     }
     let today = context.env.clock.now().0 / MILLIS_PER_DAY;
-    Ok(Json(context.mail.top_addresses((today + 1).saturating_sub(days) * MILLIS_PER_DAY).await))
+    Ok(Json(context.nodes.top_addresses((today + 1).saturating_sub(days) * MILLIS_PER_DAY).await))
 }
 
 /// Returns the reports that other servers have sent about the local domains.
@@ -153,7 +159,8 @@ async fn mail_reports(
 ) -> Json<MailReports> {
     let now = context.env.clock.now().seconds();
     let since = now.saturating_sub(days.clamp(1, 400) * 24 * 3600);
-    Json(MailReports { items: context.mail.reports(since).await })
+    let Answers { items, silent } = context.nodes.mail_reports(since).await;
+    Json(MailReports { items, silent })
 }
 
 /// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
@@ -167,8 +174,11 @@ async fn correct_message(
     Input(SpamTrainingInput { spam }): Input<SpamTrainingInput>,
 ) -> Result<Json<Correction>, Problem> {
     let id = validate::line("id", &id)?.to_lowercase();
-    let correction = context.mail.correct(id.clone(), spam).await;
-    let correction = correction.ok_or_else(|| Problem::not_found("message"))?;
+    let Answers { items, silent } =
+        context.nodes.ask_all(Reclassify { id: id.clone(), is_spam: spam }).await;
+    // If the sender connected to several nodes, a successful result takes precedence.
+    let correction = items.into_iter().min_by_key(|one| !one.problem.is_empty());
+    let correction = correction.ok_or_else(|| unknown_message(&silent))?;
     if correction.problem.is_empty() {
         let text = format!(
             "trained the spam filter on message {id} as {}",
@@ -179,13 +189,22 @@ async fn correct_message(
     Ok(Json(correction))
 }
 
+fn unknown_message(silent: &[String]) -> Problem {
+    if silent.is_empty() {
+        return Problem::not_found("message");
+    }
+    let text = format!("the message was not found, but {} did not answer", silent.join(", "));
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
+        .remedy("Check that these nodes are running, see their logs, and try again.")
+}
+
 /// Returns the newest log lines of all nodes.
 #[operation(GET "/logs", Read, tag = "status")]
 async fn list_log(
     State(context): State<Arc<HttpContext>>,
     Params(search): Params<LogSearch>,
 ) -> Json<LogLines> {
-    Json(context.mail.log(LogSearch { limit: search.limit.min(2_000), ..search }).await)
+    Json(context.nodes.search_logs(LogSearch { limit: search.limit.min(2_000), ..search }).await)
 }
 
 /// Returns the DNS records that a domain needs, compared with their current values.
@@ -196,5 +215,5 @@ async fn domain_records(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<DnsRecords>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(Json(DnsRecords { items: context.mail.records(domain.id).await }))
+    Ok(Json(DnsRecords { items: context.dns.records(&domain).await }))
 }

@@ -26,7 +26,7 @@ async fn get_performance(
     State(context): State<Arc<HttpContext>>,
     Params(params): Params<PerformanceParams>,
 ) -> Json<PerformanceHistory> {
-    Json(context.cluster.performance(params.period.unwrap_or_default()).await)
+    Json(context.nodes.performance(params.period.unwrap_or_default()).await)
 }
 
 /// Returns the performance history of the nodes that respond as a CSV file.
@@ -36,6 +36,6 @@ async fn export_performance(
     State(context): State<Arc<HttpContext>>,
     Params(params): Params<PerformanceParams>,
 ) -> Response {
-    let csv = context.cluster.performance(params.period.unwrap_or_default()).await.to_csv();
+    let csv = context.nodes.performance(params.period.unwrap_or_default()).await.to_csv();
     attachment(&context, ("performance", "csv"), "text/csv; charset=utf-8", csv.into_bytes())
 }

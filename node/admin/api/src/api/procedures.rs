@@ -33,9 +33,7 @@ fn services<'a>(context: &'a HttpContext, caller: &Caller) -> ProcedureContext<'
         admin: context.admin(caller),
         calendar: &context.calendar,
         devices: &context.devices,
-        scheduled: context.mail.scheduled(),
-        tracker: context.mail.tracker(),
-        quarantine: context.mail.quarantine(),
+        mta: &context.mta,
     }
 }
 
@@ -50,7 +48,7 @@ async fn review_user_access(
     let procedure = params.procedure.unwrap_or_default();
     let (entries, unchecked) =
         procedures::review(&services(&context, &caller), id, procedure).await?;
-    let log = context.mail.log(sign_ins::log_search(AccountId(id))).await;
+    let log = context.nodes.search_logs(sign_ins::log_search(AccountId(id))).await;
     let sign_ins = sign_ins::summarise(AccountId(id), &log.items);
     Ok(Json(AccessReview { entries, unchecked, sign_ins, silent: log.silent }))
 }

@@ -14,7 +14,7 @@ use posthouse_directory::{AccountId, Change, Rights};
 use posthouse_mta::{Quarantine, Requester, message::log_id};
 use posthouse_store::{HeldMessage, MailboxId};
 
-use self::views::{QuarantineFilter, list, parse_id, preview, service};
+use self::views::{QuarantineFilter, list, parse_id, preview};
 use super::accounts;
 use crate::{
     Caller, HttpContext, Input, Permission, Problem,
@@ -46,7 +46,7 @@ async fn find_audited(
     if !may_manage(context, caller, mailbox) {
         return Err(views::not_found());
     }
-    let quarantine = service(context)?;
+    let quarantine = Quarantine::new(context.mta.clone());
     let held = Some(quarantine.get(mailbox, uid).await?).filter(|held| may_see(caller, held));
     let held = held.ok_or_else(views::not_found)?;
     let (message, to) = (log_id(held.record.release), quarantine.recipient(&held));
@@ -74,7 +74,7 @@ async fn list_quarantine(
     caller: Caller,
     Params(filter): Params<QuarantineFilter>,
 ) -> Result<Json<HeldMessageList>, Problem> {
-    let quarantine = service(&context)?;
+    let quarantine = Quarantine::new(context.mta.clone());
     let (mut mailboxes, is_complete) = quarantine.mailboxes().await;
     mailboxes.retain(|mailbox| may_manage(&context, &caller, *mailbox));
     let mut found = list(&quarantine, mailboxes, &filter, |held| may_see(&caller, held)).await?;
@@ -132,7 +132,7 @@ async fn send_quarantine_digests(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<DigestResult>, Problem> {
-    let quarantine = service(&context)?;
+    let quarantine = Quarantine::new(context.mta.clone());
     let (mailboxes, is_complete) = quarantine.mailboxes().await;
     let (now, url) = (context.env.clock.now(), context.public_url());
     let (sent, failed) = quarantine.send_digests(&mailboxes, now, &url).await;

@@ -83,7 +83,7 @@ async fn find_entry(context: &HttpContext, id: SpoolId) -> Result<SpoolEntry, Pr
 /// Deletes an entry and records that in message tracking.
 async fn discard(context: &HttpContext, entry: &SpoolEntry) -> Result<(), Problem> {
     queue_stores(context).in_store(entry.id.store()).cancel_spooled(entry).await?;
-    if let Some(tracker) = context.mail.tracker() {
+    if let Some(tracker) = context.mta.tracker() {
         let now = context.directory.environment().clock.now();
         tracker.record(TrackingEvent::for_entry(entry, now).discarded(DiscardReason::QueueDeleted));
     }

@@ -191,7 +191,8 @@ async fn test_relay(
     let name =
         domain.map_or_else(|| context.directory.cluster_name(), |domain| domain.name.clone());
     let sender = format!("postmaster@{name}");
-    Ok(Json(context.mail.test_relay(relay, sender, recipient).await))
+    let test = context.mta.test_relay(relay, &sender, &recipient).await;
+    Ok(Json(RelayTest { talk: test.transcript, problem: test.problem }))
 }
 
 /// Returns whether a connection test or an alert can be sent to `text`. Neither uses SMTPUTF8.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::SearchIndexRebuild;
+use posthouse_control::nodes::stores::RebuildSearchIndex;
 use posthouse_directory::Change;
 use posthouse_store::MailboxId;
 use uuid::Uuid;
@@ -26,5 +27,6 @@ async fn rebuild_search_index(
         accounts::qualified_name(&context, &user)
     );
     context.directory.change(caller.actor, Change::Audit(text)).await?;
-    Ok(Json(context.mail.rebuild_search_index(MailboxId(user.id.0)).await))
+    let answers = context.nodes.ask_all(RebuildSearchIndex(MailboxId(user.id.0))).await;
+    Ok(Json(SearchIndexRebuild { nodes: answers.items, failed: answers.silent }))
 }

@@ -9,7 +9,10 @@ use std::{
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ServiceList, ServiceSetting, ServiceStatus};
-use posthouse_control::listen::switchable_services;
+use posthouse_control::{
+    listen::switchable_services,
+    nodes::{Answers, diagnostics::Services},
+};
 use posthouse_directory::{Change, ServiceOverride};
 
 use super::relay::apply_audited;
@@ -21,14 +24,14 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 async fn current(context: &HttpContext) -> ServiceList {
-    let (others, silent) = context.cluster.services().await;
+    let Answers { items: others, silent } = context.nodes.ask_others(Services).await;
     let setting = |name: &str| {
         (name.to_owned(), ServiceSetting::from(&context.directory.service_override(name)))
     };
     let settings = switchable_services().map(setting).collect();
     ServiceList {
         host: context.host.clone(),
-        items: (context.services)(),
+        items: (context.nodes.services)(),
         settings,
         others,
         silent,

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{login_failures, second_step, two_factor_policy};
+use super::{second_step, two_factor_policy};
 use crate::{Caller, HttpContext, Input, Problem, caller::session_token, cookie::Cookie};
 
 /// A sign-in request.
@@ -369,7 +369,7 @@ async fn own_failures(
     // Search by a name that no other account shares, so that other users' failures are not
     // disclosed. The search also finds attempts made under the account's other names.
     let Some(name) = unique_name(&context, account) else { return Json(Vec::new()) };
-    Json(login_failures::from_all_nodes(&context, Some(&name), MAX_LISTED).await.items)
+    Json(context.nodes.login_failures(Some(&name), MAX_LISTED).await.items)
 }
 
 fn unique_name(context: &HttpContext, account: &Account) -> Option<String> {

@@ -115,7 +115,7 @@ async fn set_setting(
         )?;
     }
     if spec.name == key::ANTIVIRUS_ENABLED && input.value == true {
-        super::antivirus::check_requirements(context.mail.antivirus(false).await)?;
+        super::antivirus::check_requirements(super::antivirus::status(&context, false).await)?;
     }
     super::trusted_proxies::check_setting(&context, &caller, spec.name, input.value.as_str())?;
     let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });

@@ -63,7 +63,7 @@ async fn reports(context: &Arc<HttpContext>) -> Vec<(&'static str, Value)> {
         ("status.json", json!(node)),
         ("cluster.json", cluster),
         ("updates.json", updates),
-        ("services.json", json!((context.services)())),
+        ("services.json", json!((context.nodes.services)())),
         ("settings.json", settings(context)),
     ]
 }

@@ -43,7 +43,7 @@ fn check_networks(context: &HttpContext, list: &str) -> Result<(), Problem> {
 }
 
 fn check_services(context: &HttpContext, list: &str) -> Result<(), Problem> {
-    let services = (context.services)().into_iter().map(|service| service.name);
+    let services = (context.nodes.services)().into_iter().map(|service| service.name);
     // The port for other nodes does not serve clients.
     let known: Vec<String> = services.filter(|name| name != "nodes").collect();
     match proxy_services(list).find(|name| known.iter().all(|known| known != name)) {
@@ -89,5 +89,5 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
         );
         Finding::new(kind::HIDDEN_PROXY, &address.to_string(), message, remedy)
     };
-    context.mail.hidden_proxies().into_iter().map(finding).collect()
+    context.mta.hidden_proxies().into_iter().map(finding).collect()
 }

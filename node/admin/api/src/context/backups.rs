@@ -83,21 +83,3 @@ impl Backups {
         (ticket.expires > Instant::now()).then_some(ticket.request)
     }
 }
-
-/// A [`BackupControl`] that creates no backups, for tests.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoBackups;
-
-impl BackupControl for NoBackups {
-    fn start(&self, _: Actor, _: BackupRequest) -> Result<BackupBytes, String> {
-        Err("backups are not available on this node".to_owned())
-    }
-
-    fn passphrase_problem(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn last(&self) -> Option<LastBackup> {
-        None
-    }
-}

@@ -24,7 +24,7 @@ impl HttpContext {
 
     /// Returns the port of the HTTPS listener, or 443 if the node has none.
     pub(crate) fn https_port(&self) -> u16 {
-        let https = (self.services)().into_iter().find(|service| service.name == "https");
+        let https = (self.nodes.services)().into_iter().find(|service| service.name == "https");
         let address = https.and_then(|https| https.addresses.first()?.parse::<SocketAddr>().ok());
         address.map_or(443, |address| address.port())
     }

@@ -43,7 +43,7 @@ async fn confirmation_is_refused_unless_most_reachable_nodes_agree_with_the_cloc
         [(member(true, DAY_MS), 409), (member(false, 0), 409), (member(true, 0), 200)]
     {
         let nodes = vec![member(true, 0), member(true, DAY_MS), third];
-        node.cluster.responses.lock().unwrap().status.nodes = nodes;
+        node.cluster.responses.lock().status.nodes = nodes;
         let body = Some(json!({"now": node.context.env.clock.now().0}));
         let response = admin.send("POST", "/api/v1/clock/confirm", body).await;
         assert_eq!(response.status.as_u16(), status, "{}", response.text());

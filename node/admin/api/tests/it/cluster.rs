@@ -37,12 +37,12 @@ async fn a_dry_run_shows_the_plan_and_changes_nothing() {
     let shown = expect(order(&mut admin, remove.clone(), true).await, 200);
     assert_eq!(shown["steps"][1], "Node 3 is removed permanently.");
     assert_eq!(shown["done"], false);
-    assert!(node.cluster.orders.lock().unwrap().is_empty());
+    assert!(node.cluster.orders.lock().is_empty());
     assert!(!audit(&mut admin).await.contains("remove node 3"));
 
     let done = expect(order(&mut admin, remove, false).await, 200);
     assert_eq!(done["done"], true);
-    let received = node.cluster.orders.lock().unwrap().clone();
+    let received = node.cluster.orders.lock().clone();
     assert_eq!(received, [ClusterOrder::Remove { node: 3, force: false }]);
     assert!(audit(&mut admin).await.contains("requested to remove node 3"));
 }
@@ -76,7 +76,7 @@ async fn commands_with_invalid_or_missing_fields_are_rejected() {
         let response = order(&mut admin, body.clone(), false).await;
         assert_eq!(response.status.as_u16(), status, "{body}: {}", response.text());
     }
-    assert!(node.cluster.orders.lock().unwrap().is_empty());
+    assert!(node.cluster.orders.lock().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -24,6 +24,7 @@ mod mail_flow;
 mod mail_settings;
 mod managed_mailboxes;
 mod mobile_devices;
+mod node_queries;
 mod outlook;
 mod persistent_sessions;
 mod procedures;

@@ -41,7 +41,7 @@ async fn idle_node_reports_no_queued_message_and_no_backup() {
 async fn cluster_warning_is_a_finding_that_links_to_the_cluster_page() {
     let node = TestNode::start().await;
     let warning = "store 1 has only one complete replica";
-    node.cluster.responses.lock().unwrap().status.warnings = vec![warning.to_owned()];
+    node.cluster.responses.lock().status.warnings = vec![warning.to_owned()];
     let found = status(&node).await;
     let problems = found["problems"].as_array().unwrap();
     let problem = problems.iter().find(|problem| problem["message"] == warning).unwrap();

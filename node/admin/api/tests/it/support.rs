@@ -2,7 +2,6 @@
 //! it.
 #![allow(dead_code, unreachable_pub, missing_docs, clippy::unwrap_used)] // This module is only for tests.
 
-pub mod cluster;
 pub mod three_nodes;
 pub mod web_ui;
 
@@ -19,17 +18,20 @@ use axum::{
 };
 use http_body_util::BodyExt;
 use posthouse_api::{HttpContext, SourceControl};
+use posthouse_api_kit::{ApiParts, FakeCluster};
 use posthouse_api_types::{LocalToken, SourcePreview, SourcePreviewEntry, SourceReport};
 use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsSessionInfo};
 use posthouse_calendar::CalendarService;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
+use posthouse_control::nodes::message_tracking::open_tracking_log;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
     DirectoryOptions, Domain, DomainId, NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo,
     User, new_id,
 };
 use posthouse_http::Peer;
-use posthouse_internet_calendars::{InternetCalendars, NoTransport};
+use posthouse_jobs::NodeState;
+use posthouse_mta::Mta;
 use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
 use tower::ServiceExt;
@@ -103,7 +105,7 @@ pub struct TestNode {
     pub node: Node,
     pub context: Arc<HttpContext>,
     pub sources: Arc<FakeSources>,
-    pub cluster: Arc<cluster::FakeCluster>,
+    pub cluster: Arc<FakeCluster>,
     pub domain: DomainId,
     pub token: String,
     pub router: Router,
@@ -142,22 +144,12 @@ impl TestNode {
         .await
         .unwrap();
         let sources = Arc::new(FakeSources::default());
-        let cluster = Arc::new(cluster::FakeCluster::default());
-        let token = LocalToken::create(folder).unwrap();
-        let groups = directory.clone();
+        let cluster = Arc::new(FakeCluster::default());
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate =
             rcgen::CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
         let certificate = certificate.self_signed(&key).unwrap().pem();
         let tls = ServerTls::new(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
-        let alerts = posthouse_alerts::Alerts::new(posthouse_alerts::AlertsContext {
-            directory: directory.clone(),
-            auth: auth.clone(),
-            node: 1,
-            host: "mail.example.test".to_owned(),
-            data_dir: folder.to_owned(),
-            mailer: Arc::new(|_| Box::pin(async { Err("this node has no mail service".into()) })),
-        });
         let stores = Stores::single(store);
         let calendar = Arc::new(CalendarService {
             directory: directory.clone(),
@@ -168,42 +160,22 @@ impl TestNode {
             send_policy: Box::new(|_, _| Box::pin(async { Ok(()) })),
             state: Default::default(),
         });
-        let context = Arc::new(HttpContext {
-            alerts,
-            devices: posthouse_devices::DeviceService::start(
-                &node,
-                directory.clone(),
-                stores.clone(),
-                auth.clone(),
-            ),
-            queue_backlog: Default::default(),
-            tls,
-            usage_cache: Default::default(),
-            directory,
-            auth,
-            stores,
-            internet_calendars: Arc::new(InternetCalendars::new(
-                calendar.clone(),
-                Arc::new(NoTransport),
-            )),
+        let host = "mail.example.test".to_owned();
+        let mut mta =
+            Mta::new(stores.clone(), directory.clone(), auth.clone(), tls, host, env.clone());
+        if let Some(tracker) = open_tracking_log(folder, directory.clone()) {
+            mta = mta.with_tracker(tracker);
+        }
+        let parts = ApiParts {
+            raft: &node,
+            state: NodeState { directory, auth, stores, env, node: 1 },
+            data_dir: folder,
+            mta: Arc::new(mta),
             calendar,
-            started: env.clock.now(),
-            env,
-            host: "mail.example.test".to_owned(),
-            version: "0.0.0-test".to_owned(),
-            data_dir: folder.to_owned(),
-            token,
             sources: sources.clone(),
             cluster: cluster.clone(),
-            updates: Arc::new(posthouse_api::NoUpdates),
-            mail: Arc::new(posthouse_api::NoMail),
-            backups: posthouse_api::Backups::new(Arc::new(posthouse_api::NoBackups)),
-            groups: Arc::new(move || vec![groups.status()]),
-            metrics: Arc::new(|| "# TYPE test counter\ntest 1\n".to_owned()),
-            ready: Arc::new(|| Ok(())),
-            services: Arc::new(Vec::new),
-            unbound_ports: Arc::new(Vec::new),
-        });
+        };
+        let context = Arc::new(parts.into_context());
         let token = LocalToken::read(folder).unwrap();
         let router = posthouse_api::router(context.clone(), &web_ui::WEB_UI);
         Self { node, context, sources, cluster, domain, token, router, _folder: None }

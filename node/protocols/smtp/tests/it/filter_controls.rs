@@ -278,7 +278,8 @@ async fn last_use_is_recorded_only_for_the_rules_that_matched() {
     receive(&server, "a@good.test", &files).await;
     let own = message(ANNA[0], &files);
     server.authenticated("anna").await.mail(ANNA[0], &["ben@example.test"], &own).await;
-    let names = || Vec::from_iter(server.tracker.rule_use().into_iter().map(|(name, _)| name));
+    let names =
+        || Vec::from_iter(server.tracker.rule_use().unwrap().into_iter().map(|(name, _)| name));
     eventually("the last rule", async || names(), |all| all.contains(&"a.*".to_owned())).await;
     assert_eq!(names(), ["*.txt", "a.*", "fil", "files"]);
 }

@@ -217,7 +217,7 @@ async fn virus_is_rejected_and_scanner_outage_defers_mail() {
     let events = site.wait_for_event("a@good.test", |one| one.subject == "later").await;
     assert_eq!((events[0].what, events[0].cause.as_str()), (EventKind::Postponed, "unchecked"));
     let counted: Vec<_> =
-        site.tracker.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
+        site.tracker.counts(0).unwrap().into_iter().map(|one| (one.what, one.messages)).collect();
     let want =
         ["accepted", "postponed", "postponed:unchecked", "received", "refused", "refused:virus"];
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
@@ -339,7 +339,7 @@ async fn tracking_records_acceptance_rejection_and_filing() {
     assert!(rcpt_reply(&site, "nobody@example.test").await.starts_with("550"));
     let search =
         TrackingQuery { text: "anna@example.test".into(), limit: 10, ..TrackingQuery::default() };
-    let events = async || site.tracker.find(&search);
+    let events = async || site.tracker.find(&search).unwrap();
     let found = eventually("two events", events, |found| found.len() >= 2).await;
     let [refused, accepted] = found.as_slice() else { panic!("{found:?}") };
     assert_eq!((accepted.what, accepted.subject.as_str()), (EventKind::Accepted, "Grüße"));

@@ -82,7 +82,8 @@ async fn stored_event(site: &TestServer, owner: AccountId, uid: &str) -> String 
 /// Waits until the delivery events in message tracking contain all of `texts`.
 async fn wait_for_notes(site: &TestServer, texts: &[&str]) {
     let notes = async || {
-        let events = site.tracker.find(&TrackingQuery { limit: 100, ..TrackingQuery::default() });
+        let events =
+            site.tracker.find(&TrackingQuery { limit: 100, ..TrackingQuery::default() }).unwrap();
         let events = events.into_iter().filter(|event| event.what == EventKind::Delivered);
         events.map(|event| event.text).collect::<Vec<_>>().join("\n")
     };

@@ -184,7 +184,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let correct = async |subject: &str, is_spam| {
         let id =
             site.wait_for_event("a@good.test", |one| one.subject == subject).await.remove(0).id;
-        site.tracker.reclassify(&site.training(), &id, is_spam).await.unwrap()
+        site.tracker.reclassify(&site.training(), &id, is_spam).await.unwrap().unwrap()
     };
     assert_eq!(send("1").await, (250, (1, 0)));
     let mailbox = site.mailbox("anna");
@@ -234,7 +234,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     site.transfer().await.mail("a@good.test", TO, &mail("a@good.test", program)).await;
     let done = correct("program", false).await;
     assert!(done.problem.contains("attachment") && done.author.is_empty(), "{done:?}");
-    assert_eq!(site.tracker.reclassify(&site.training(), "a@good.test", true).await, None);
+    assert_eq!(site.tracker.reclassify(&site.training(), "a@good.test", true).await.unwrap(), None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -284,7 +284,7 @@ async fn srs_bounce_reaches_sender_and_dmarc_and_tls_reports_are_recorded() {
         assert!(reply.starts_with(code), "{name}: {reply}");
     }
     site.wait_for_event("mail-reports@example.test", |one| one.what == EventKind::Refused).await;
-    let reports = async || site.tracker.reports(now - 60);
+    let reports = async || site.tracker.reports(now - 60).unwrap();
     let rows = eventually("four report rows", reports, |rows| rows.len() >= 4).await;
     assert!(
         rows.iter().any(|row| (row.source.as_str(), row.failed) == ("198.51.100.9", 3)),

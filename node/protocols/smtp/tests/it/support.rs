@@ -165,7 +165,7 @@ impl TestServer {
         wanted: impl Fn(&TrackingEvent) -> bool,
     ) -> Vec<TrackingEvent> {
         let search = TrackingQuery { text: text.into(), limit: 100, ..TrackingQuery::default() };
-        let events = async || self.tracker.find(&search);
+        let events = async || self.tracker.find(&search).unwrap();
         let mut found = eventually(text, events, |found| found.iter().any(&wanted)).await;
         let id = found.iter().find(|event| wanted(event)).unwrap().id.clone();
         found.retain(|event| event.id == id);

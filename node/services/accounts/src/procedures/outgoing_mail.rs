@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use posthouse_api_types::{AccessKind, Procedure, UncheckedPart};
 use posthouse_cluster::GroupId;
 use posthouse_mta::{
-    Requester,
+    Quarantine, Requester, ScheduledMail,
     tracking::{DiscardReason, TrackingEvent},
 };
 use posthouse_store::{
@@ -21,13 +21,11 @@ const PAGE_SIZE: u32 = 1_000;
 
 impl Case<'_> {
     pub(super) async fn review_outgoing_mail(&self, review: &mut Review) {
-        if let Some(service) = &self.context.scheduled {
-            let listing = service.list().await;
-            review.unchecked.extend((!listing.is_complete).then_some(UncheckedPart::Queue));
-            let all = listing.messages.into_iter();
-            let own = all.filter(|(_, held)| held.submission.owner.0 == self.user.id.0);
-            review.found.extend(own.map(|(store, held)| self.scheduled_message(store, held)));
-        }
+        let listing = ScheduledMail::new(self.context.mta.clone()).list().await;
+        review.unchecked.extend((!listing.is_complete).then_some(UncheckedPart::Queue));
+        let all = listing.messages.into_iter();
+        let own = all.filter(|(_, held)| held.submission.owner.0 == self.user.id.0);
+        review.found.extend(own.map(|(store, held)| self.scheduled_message(store, held)));
         // What a leaver has sent is still to be delivered.
         if self.procedure == Procedure::Offboard {
             return;
@@ -99,7 +97,7 @@ impl Case<'_> {
     }
 
     pub(super) async fn delete_held(&self, held: &HeldMessage) -> Result<(), RemedyError> {
-        let quarantine = self.context.quarantine.as_ref().ok_or(RemedyError::NoMailService)?;
+        let quarantine = Quarantine::new(self.context.mta.clone());
         let by = Requester::Administrator(format!("an administrator who secured {}", self.name()));
         Ok(quarantine.delete(held, &by).await?)
     }
@@ -123,7 +121,7 @@ impl Case<'_> {
                 Err(CallError::Refused(Refusal::NotFound)) => continue,
                 result => result?,
             }
-            if let Some(tracker) = self.context.tracker {
+            if let Some(tracker) = self.context.mta.tracker() {
                 let event = TrackingEvent::for_entry(&entry, self.admin.env.clock.now());
                 tracker.record(event.discarded(DiscardReason::QueueDeleted));
             }

@@ -7,7 +7,7 @@ use posthouse_cluster::GroupId;
 use posthouse_devices::{AccessState, DeviceError, DeviceKey, Requester, WipeKind};
 use posthouse_directory::{AccountId, AccountKind, Change, ChangeError, Rights};
 use posthouse_filter::rules::{UserRule, UserRules};
-use posthouse_mta::QuarantineError;
+use posthouse_mta::{QuarantineError, ScheduledMail};
 use posthouse_store::{CallError, HeldMessage, SpoolEntry, Submission};
 
 use super::Case;
@@ -43,8 +43,6 @@ pub(super) enum RemedyError {
     Changed,
     #[error("the message has already been sent")]
     AlreadySent,
-    #[error("this node has no mail service: repeat the procedure on another node")]
-    NoMailService,
     #[error("the rules cannot be stored: {0}")]
     InvalidRules(String),
     #[error(transparent)]
@@ -193,7 +191,7 @@ impl Case<'_> {
     }
 
     async fn cancel_scheduled(&self, store: GroupId, held: &Submission) -> Result<(), RemedyError> {
-        let service = self.context.scheduled.as_ref().ok_or(RemedyError::Changed)?;
+        let service = ScheduledMail::new(self.context.mta.clone());
         service.cancel(store, held).await?.then_some(()).ok_or(RemedyError::AlreadySent)
     }
 

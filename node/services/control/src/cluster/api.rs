@@ -4,16 +4,14 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_alerts::Finding;
 use posthouse_api_types::{
-    BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList,
-    ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteState, InviteView, MoveView, NewInvite, NodeServices, PerformanceHistory,
-    PerformancePeriod,
+    ClusterOrder, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView, InviteState,
+    InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
 use uuid::Uuid;
 
-use super::{Cluster, branches, requests::NodeRequest};
+use super::{Cluster, branches};
 use crate::interface::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 
 /// The number of nodes whose addresses are included in an invite code, so that at least one is
@@ -187,39 +185,6 @@ impl ClusterControl for ClusterApi {
                 disk_full: cluster.peer_status(node.id).map(|status| status.is_disk_full()),
             })
             .collect()
-    }
-
-    fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
-        let cluster = self.0.clone();
-        Box::pin(async move { cluster.peer_connections(search).await })
-    }
-
-    fn jobs(&self) -> BoxFuture<BackgroundJobList> {
-        let cluster = self.0.clone();
-        Box::pin(async move {
-            let (items, silent) = cluster.query_peers(&NodeRequest::Jobs).await;
-            BackgroundJobList { items, silent }
-        })
-    }
-
-    fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
-        let cluster = self.0.clone();
-        Box::pin(async move { cluster.query_peers(&NodeRequest::Services).await })
-    }
-
-    fn performance(&self, period: PerformancePeriod) -> BoxFuture<PerformanceHistory> {
-        let cluster = self.0.clone();
-        Box::pin(async move { cluster.performance(period).await })
-    }
-
-    fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {
-        let cluster = self.0.clone();
-        Box::pin(async move { cluster.disconnect_on_peers(id).await })
-    }
-
-    fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {
-        let cluster = self.0.clone();
-        Box::pin(async move { cluster.peer_login_failures(name, limit).await })
     }
 
     fn floating_addresses(&self) -> BoxFuture<Vec<FloatingAddressView>> {

@@ -21,8 +21,7 @@ use posthouse_jobs::{Job, NodeState, fail_run};
 
 use super::{
     Cluster,
-    message_tracking::encode_response,
-    requests::{NodeRequest, REQUEST_TIMEOUT},
+    requests::{NodeRequest, REQUEST_TIMEOUT, encode_response},
     source_blocks::is_admitted,
 };
 

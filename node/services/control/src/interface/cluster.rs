@@ -5,12 +5,11 @@ use std::{net::IpAddr, time::Duration};
 
 use posthouse_alerts::Finding;
 use posthouse_api_types::{
-    BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList,
-    ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteView, MoveView, NewInvite, NodeServices, PerformanceHistory, PerformancePeriod,
+    ClusterOrder, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView, InviteView,
+    MoveView, NewInvite,
 };
-use posthouse_cluster::{Timestamp, env::BoxFuture};
-use posthouse_directory::{Actor, new_id};
+use posthouse_cluster::env::BoxFuture;
+use posthouse_directory::Actor;
 use uuid::Uuid;
 
 /// The reason why a cluster operation failed.
@@ -58,74 +57,24 @@ pub trait ClusterControl: Send + Sync {
     fn status(&self) -> ClusterResult<ClusterStatus>;
 
     /// Returns the warnings of [`Self::status`] as findings. The call uses cached reports.
-    fn findings(&self) -> BoxFuture<Vec<Finding>> {
-        Box::pin(std::future::ready(Vec::new()))
-    }
+    fn findings(&self) -> BoxFuture<Vec<Finding>>;
 
     /// Passes this node's pending blocks to the other nodes, and returns the host names of those
     /// that have not stored them.
-    fn share_blocks(&self) -> BoxFuture<Vec<String>> {
-        Box::pin(std::future::ready(Vec::new()))
-    }
+    fn share_blocks(&self) -> BoxFuture<Vec<String>>;
 
     /// The health of all other members. The call uses cached reports and never blocks.
-    fn peers(&self) -> Vec<PeerHealth> {
-        Vec::new()
-    }
-
-    /// Returns the matching connections of the other nodes, and the nodes that did not respond.
-    fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
-        let _ = search;
-        Box::pin(std::future::ready(ConnectionList::default()))
-    }
-
-    /// Returns the background jobs of the other nodes, and the nodes that did not respond.
-    fn jobs(&self) -> BoxFuture<BackgroundJobList> {
-        Box::pin(std::future::ready(BackgroundJobList::default()))
-    }
-
-    /// Returns the services of the other nodes, and the nodes that did not respond.
-    fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
-        Box::pin(std::future::ready(Default::default()))
-    }
-
-    /// Returns the performance history of all nodes, including this one.
-    fn performance(&self, period: PerformancePeriod) -> BoxFuture<PerformanceHistory> {
-        let _ = period;
-        Box::pin(std::future::ready(PerformanceHistory::default()))
-    }
-
-    /// Ends a connection or web session on all other nodes that know it.
-    fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {
-        let _ = id;
-        Box::pin(std::future::ready(DisconnectOutcome { closed: true, silent: Vec::new() }))
-    }
-
-    /// Returns the newest failed logins recorded by the other nodes, at most `limit` per node and
-    /// optionally only those of `name`. The result also lists the nodes that did not respond within
-    /// a second.
-    fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {
-        let _ = (name, limit);
-        Box::pin(std::future::ready(FailureList::default()))
-    }
+    fn peers(&self) -> Vec<PeerHealth>;
 
     /// Returns the sites that have floating addresses. It waits at most a second for their nodes.
-    fn floating_addresses(&self) -> BoxFuture<Vec<FloatingAddressView>> {
-        Box::pin(std::future::ready(Vec::new()))
-    }
+    fn floating_addresses(&self) -> BoxFuture<Vec<FloatingAddressView>>;
 
     /// Checks that the nodes of `site` can assign `addresses`, and that no other host uses them. A
     /// conflict is reported as [`ClusterError::Refused`].
-    fn probe_floating_addresses(&self, site: String, addresses: Vec<IpAddr>) -> ClusterResult<()> {
-        let _ = (site, addresses);
-        ready(Err(ClusterError::Unavailable("there is no address service".to_owned())))
-    }
+    fn probe_floating_addresses(&self, site: String, addresses: Vec<IpAddr>) -> ClusterResult<()>;
 
     /// Makes the node `holder` hand its floating addresses over, and returns the running test.
-    fn start_failover_test(&self, holder: u64) -> ClusterResult<FailoverTest> {
-        let _ = holder;
-        ready(Err(ClusterError::NotFound("floating address".to_owned())))
-    }
+    fn start_failover_test(&self, holder: u64) -> ClusterResult<FailoverTest>;
 
     /// Creates an invite for one node. If `host` is given, only a node with that name may use it.
     /// `lifetime` is limited to [`NewInvite::MAX_LIFETIME`]. If `independent` is given, the node's
@@ -153,7 +102,7 @@ pub trait ClusterControl: Send + Sync {
     fn moves(&self) -> ClusterResult<Vec<MoveView>>;
 
     /// Runs a command or, with `dry_run`, only plans it. If the plan lists reasons in
-    /// [`ClusterPlan::refuses`], the command is not run and the plan is returned in `Ok`.
+    /// `refuses`, the command is not run and the plan is returned in `Ok`.
     /// Long-running work, such as mailbox moves and reseeding of replicas, has started but may not
     /// have finished when this returns.
     fn order(
@@ -162,70 +111,4 @@ pub trait ClusterControl: Send + Sync {
         order: ClusterOrder,
         dry_run: bool,
     ) -> ClusterResult<ClusterOutcome>;
-}
-
-/// A [`ClusterControl`] for a single node without a cluster, for tests.
-#[derive(Clone, Debug, Default)]
-pub struct NoCluster {
-    /// The result of [`ClusterControl::status`].
-    pub status: ClusterStatus,
-    /// The reason why settings are read-only, or `None` if they are writable.
-    pub read_only: Option<String>,
-    /// The plan that [`ClusterControl::order`] returns, whether or not it is carried out.
-    pub plan: ClusterPlan,
-}
-
-fn ready<T: Send + 'static>(value: Result<T, ClusterError>) -> ClusterResult<T> {
-    Box::pin(std::future::ready(value))
-}
-
-impl ClusterControl for NoCluster {
-    fn writable(&self) -> Result<(), String> {
-        self.read_only.clone().map_or(Ok(()), Err)
-    }
-
-    fn status(&self) -> ClusterResult<ClusterStatus> {
-        let writable = self.writable();
-        ready(Ok(ClusterStatus {
-            settings_writable: writable.is_ok(),
-            read_only_reason: writable.err().unwrap_or_default(),
-            ..self.status.clone()
-        }))
-    }
-
-    fn invite(
-        &self,
-        _: Actor,
-        _: Option<String>,
-        lifetime: Duration,
-        _: Option<bool>,
-    ) -> ClusterResult<NewInvite> {
-        ready(Ok(NewInvite {
-            id: new_id(),
-            code: "TEST".to_owned(),
-            expires: Timestamp(0).after(lifetime).0,
-            addresses: vec!["127.0.0.1:4041".to_owned()],
-        }))
-    }
-
-    fn invites(&self) -> ClusterResult<Vec<InviteView>> {
-        ready(Ok(Vec::new()))
-    }
-
-    fn revoke_invite(&self, _: Actor, _: Uuid) -> ClusterResult<()> {
-        ready(Err(ClusterError::NotFound("invite".to_owned())))
-    }
-
-    fn admit(&self, _: Actor, _: Uuid, _: String) -> ClusterResult<()> {
-        ready(Err(ClusterError::NotFound("invite".to_owned())))
-    }
-
-    fn moves(&self) -> ClusterResult<Vec<MoveView>> {
-        ready(Ok(Vec::new()))
-    }
-
-    fn order(&self, _: Actor, _: ClusterOrder, dry_run: bool) -> ClusterResult<ClusterOutcome> {
-        let done = !dry_run && self.plan.refuses.is_empty();
-        ready(Ok(ClusterOutcome { plan: self.plan.clone(), done, invite: None }))
-    }
 }

@@ -2,12 +2,10 @@
 //! web UI and the command line use it.
 
 use bytes::Bytes;
-use posthouse_api_types::{
-    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus,
-};
+use posthouse_api_types::{NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus};
 use posthouse_directory::Actor;
 
-use super::{ClusterError, ClusterResult};
+use super::ClusterResult;
 
 /// Inspects and controls the updates and disks of appliances.
 pub trait UpdateControl: Send + Sync {
@@ -46,58 +44,4 @@ pub trait UpdateControl: Send + Sync {
 
     /// Starts to move the data of `node` to its blank disk `disk`.
     fn move_data(&self, node: u64, disk: String) -> ClusterResult<()>;
-}
-
-/// An [`UpdateControl`] for a single node that is not an appliance, for tests.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoUpdates;
-
-fn refused<T: Send + 'static>() -> ClusterResult<T> {
-    Box::pin(std::future::ready(Err(ClusterError::Refused(MANUAL_UPDATE_NOTE.to_owned()))))
-}
-
-impl UpdateControl for NoUpdates {
-    fn status(&self) -> ClusterResult<UpdateStatus> {
-        Box::pin(std::future::ready(Ok(UpdateStatus::default())))
-    }
-
-    fn last_check(&self) -> UpdateCheck {
-        UpdateCheck::default()
-    }
-
-    fn check(&self) -> ClusterResult<UpdateCheck> {
-        refused()
-    }
-
-    fn install(&self, _: String) -> ClusterResult<()> {
-        refused()
-    }
-
-    fn put_chunk(&self, _: u64, _: u64, _: Bytes) -> ClusterResult<OfferedUpdate> {
-        refused()
-    }
-
-    fn fetch(&self, _: String) -> ClusterResult<()> {
-        refused()
-    }
-
-    fn begin(&self, _: Actor, _: Vec<u64>) -> ClusterResult<UpdateRound> {
-        refused()
-    }
-
-    fn stop(&self) -> ClusterResult<()> {
-        refused()
-    }
-
-    fn revert(&self) -> ClusterResult<String> {
-        refused()
-    }
-
-    fn disks(&self) -> ClusterResult<Vec<NodeDisks>> {
-        Box::pin(std::future::ready(Ok(Vec::new())))
-    }
-
-    fn move_data(&self, _: u64, _: String) -> ClusterResult<()> {
-        refused()
-    }
 }

@@ -30,32 +30,33 @@ pub struct ReclassifyResult {
 
 impl MessageTracker {
     /// Trains the Bayes filters on a message as spam or ham. Returns `None` if this node neither
-    /// accepted nor rejected the message.
+    /// accepted nor rejected the message, and fails if the tracking log cannot be read.
     pub async fn reclassify(
         &self,
         training: &TrainingContext,
         id: &str,
         is_spam: bool,
-    ) -> Option<ReclassifyResult> {
+    ) -> Result<Option<ReclassifyResult>, String> {
         let (tracker, log_id) = (self.clone(), id.to_owned());
-        let read = move || {
-            let events = tracker.events_of(std::slice::from_ref(&log_id));
-            (events, tracker.reader.lock().tokens(&log_id).unwrap_or_default())
+        let read = move || -> rusqlite::Result<_> {
+            let events = tracker.events_of(std::slice::from_ref(&log_id))?;
+            Ok((events, tracker.reader.lock().tokens(&log_id).unwrap_or_default()))
         };
-        let (events, stored_tokens) = training.env.blocking(read).await.ok()?;
+        let (events, stored_tokens) =
+            training.env.blocking(read).await?.map_err(|error| error.to_string())?;
         let is_initial_event = |one: &TrackingEvent| {
             one.id == id && matches!(one.what, EventKind::Accepted | EventKind::Refused)
         };
-        let event = events.into_iter().rfind(is_initial_event)?;
+        let Some(event) = events.into_iter().rfind(is_initial_event) else { return Ok(None) };
         if event.what == EventKind::Refused
             && matches!(event.cause.as_str(), "virus" | "attachment")
         {
             let problem = "The message was rejected because of an attachment or a virus. \
                            Training the spam filter or allowing the sender does not change that.";
-            return Some(ReclassifyResult {
+            return Ok(Some(ReclassifyResult {
                 problem: problem.to_owned(),
                 ..ReclassifyResult::default()
-            });
+            }));
         }
         let hosts = event.to.iter().filter_map(|address| address.rsplit_once('@'));
         let found = hosts.filter_map(|(_, host)| training.directory.domain_by_name(host));
@@ -79,7 +80,7 @@ impl MessageTracker {
             self.record(TrackingEvent { id, at, what, from, to, text, ..TrackingEvent::default() });
         }
         let author = if is_spam { String::new() } else { event.author };
-        Some(ReclassifyResult { problem, author, domains })
+        Ok(Some(ReclassifyResult { problem, author, domains }))
     }
 }
 

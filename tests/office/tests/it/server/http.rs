@@ -12,15 +12,12 @@ use axum::{
 };
 use futures_util::future::BoxFuture;
 use posthouse_activesync::ActiveSync;
-use posthouse_alerts::{Alerts, AlertsContext};
-use posthouse_api::{Backups, HttpContext, NoBackups, NoCluster, NoMail, NoUpdates};
-use posthouse_api_types::LocalToken;
+use posthouse_api::HttpContext;
+use posthouse_api_kit::ApiParts;
 use posthouse_control::sources::LocalSources;
 use posthouse_dav::DavContext;
-use posthouse_devices::DeviceService;
 use posthouse_ews::Ews;
 use posthouse_http::{WebUi, with_activesync, with_dav, with_ews};
-use posthouse_internet_calendars::{InternetCalendars, NoTransport};
 use posthouse_jmap::{JmapContext, RemoteImageClient};
 use posthouse_push::{PushClient, PushService};
 use posthouse_testkit::{HOST, Services, TestNode};
@@ -53,50 +50,16 @@ pub(super) fn router(node: &TestNode, services: &Services) -> Router {
 }
 
 fn api_context(node: &TestNode, services: &Services) -> HttpContext {
-    let TestNode { auth, directory, .. } = node;
-    HttpContext {
-        alerts: Alerts::new(AlertsContext {
-            directory: directory.clone(),
-            auth: auth.clone(),
-            node: 1,
-            host: HOST.into(),
-            data_dir: node.data_dir().into(),
-            mailer: Arc::new(|_| Box::pin(async { Err("the office sends no alerts".into()) })),
-        }),
-        devices: DeviceService::start(
-            node.raft(),
-            directory.clone(),
-            node.stores.clone(),
-            auth.clone(),
-        ),
-        queue_backlog: Default::default(),
-        tls: node.certificate.server.clone(),
-        usage_cache: Default::default(),
-        directory: directory.clone(),
-        auth: auth.clone(),
-        stores: node.stores.clone(),
+    let parts = ApiParts {
+        raft: node.raft(),
+        state: node.state(),
+        data_dir: node.data_dir(),
+        mta: services.mta.clone(),
         calendar: services.calendar.clone(),
-        internet_calendars: Arc::new(InternetCalendars::new(
-            services.calendar.clone(),
-            Arc::new(NoTransport),
-        )),
-        started: node.env.clock.now(),
-        env: node.env.clone(),
-        host: HOST.into(),
-        version: "0.0.0-test".into(),
-        data_dir: node.data_dir().into(),
-        token: LocalToken::create(node.data_dir()).unwrap(),
         sources: LocalSources::start(&node.state()),
-        cluster: Arc::new(NoCluster::default()),
-        updates: Arc::new(NoUpdates),
-        mail: Arc::new(NoMail),
-        backups: Backups::new(Arc::new(NoBackups)),
-        groups: Arc::new(Vec::new),
-        metrics: Arc::new(String::new),
-        ready: Arc::new(|| Ok(())),
-        services: Arc::new(Vec::new),
-        unbound_ports: Arc::new(Vec::new),
-    }
+        cluster: Arc::default(),
+    };
+    parts.into_context()
 }
 
 /// An HTTP client that reaches no host.

@@ -46,7 +46,7 @@ fn is_sync_overdue(directory: &Path, now: SystemTime) -> bool {
 }
 
 pub(super) fn resolver(context: &HttpContext) -> Option<Finding> {
-    let outage = context.mail.resolver_outage()?;
+    let outage = context.mta.resolver_outage()?;
     let consequence = match outage {
         ResolverOutage::Fallback => {
             "the network's DNS servers are used, with which DANE and DNS block lists may not work"

@@ -12,7 +12,6 @@ use posthouse_mta::{List, ListAction, ListError, Requester};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::service;
 use crate::{HttpContext, Input, Problem, api::quarantine::views, problem::PathParams};
 
 /// A link from a message of a mailing list.
@@ -66,7 +65,7 @@ async fn preview_list_link(
     State(context): State<Arc<HttpContext>>,
     Input(link): Input<ListLinkInput>,
 ) -> Result<Json<ListLinkView>, Problem> {
-    let lists = service(&context)?;
+    let lists = &context.lists;
     let request = lists.request_of(&link.token)?;
     let (kind, address, post) = match request.action {
         ListAction::Subscribe(address) => (ListLinkKind::Subscribe, address, None),
@@ -89,7 +88,7 @@ async fn confirm_list_link(
     peer: Peer,
     Input(link): Input<ListLinkInput>,
 ) -> Result<StatusCode, Problem> {
-    let lists = service(&context)?;
+    let lists = &context.lists;
     let by = format!("a moderation link that was used from {}", peer.address());
     lists.confirm_link(&lists.request_of(&link.token)?, link.accept, &by).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -102,7 +101,7 @@ async fn request_list_subscription(
     State(context): State<Arc<HttpContext>>,
     Input(input): Input<ListSubscriptionInput>,
 ) -> Result<StatusCode, Problem> {
-    let lists = service(&context)?;
+    let lists = &context.lists;
     let to = context.directory.list_address(&input.list);
     let to = to.filter(|to| to.function == ListFunction::Post).ok_or(ListError::NoList)?;
     let address = List::parse_address(&input.address)
@@ -126,7 +125,7 @@ async fn unsubscribe(
     State(context): State<Arc<HttpContext>>,
     PathParams(token): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
-    let lists = service(&context)?;
+    let lists = &context.lists;
     let request = lists.request_of(&token)?;
     if !matches!(request.action, ListAction::Unsubscribe(_)) {
         return Err(ListError::NoRequest.into());

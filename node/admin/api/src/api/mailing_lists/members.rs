@@ -17,7 +17,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{find, find_modifiable, import, recipient, service, view};
+use super::{find, find_modifiable, import, recipient, view};
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::{accounts, imports::MAX_TABLE_BYTES},
@@ -173,7 +173,7 @@ async fn change_mailing_list_members(
     )));
     context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
     for (address, accept) in applicants {
-        service(&context)?.decide_subscription(&list, address, accept).await?;
+        context.lists.decide_subscription(&list, address, accept).await?;
     }
     let group = accounts::find(&context, &caller, "group", id)?;
     view(&context, &group).map(Json)

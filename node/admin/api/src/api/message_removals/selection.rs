@@ -43,7 +43,7 @@ pub(super) async fn resolve(
 async fn look_up(context: &HttpContext, log_id: String) -> Result<RemovedMessage, Problem> {
     // The id can also occur in the subjects of newer messages.
     let search = MessageSearch { text: log_id.clone(), limit: 20, ..MessageSearch::default() };
-    let mut found = context.mail.messages(search).await;
+    let mut found = context.nodes.search_messages(search).await;
     found.items.retain(|event| event.id == log_id);
     let is_accepted = found.items.iter().any(|event| event.what == "accepted");
     let is_rejected =

@@ -13,7 +13,7 @@ use posthouse_store::{HeldMessage, MailboxId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::views::{QuarantineFilter, list, not_found, parse_id, preview, service};
+use super::views::{QuarantineFilter, list, not_found, parse_id, preview};
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::accounts,
@@ -73,7 +73,7 @@ async fn find_own(
     if !mailboxes_of(context, user.id).contains(&mailbox) {
         return Err(not_found());
     }
-    let quarantine = service(context)?;
+    let quarantine = Quarantine::new(context.mta.clone());
     let held = quarantine.get(mailbox, uid).await?;
     Ok((quarantine, held, Requester::Recipient(accounts::qualified_name(context, user))))
 }
@@ -83,7 +83,7 @@ async fn find_by_link(
     peer: &Peer,
     link: &QuarantineLinkInput,
 ) -> Result<(Quarantine, HeldMessage, Requester), Problem> {
-    let quarantine = service(context)?;
+    let quarantine = Quarantine::new(context.mta.clone());
     let held = quarantine.get_by_link(&link.token).await?;
     check_network(context, AccountId(held.mailbox.0), peer)?;
     let name = format!("a digest link that was used from {}", peer.address());
@@ -99,7 +99,15 @@ async fn list_own_quarantine(
     Params(filter): Params<QuarantineFilter>,
 ) -> Result<Json<HeldMessageList>, Problem> {
     let mailboxes = mailboxes_of(&context, signed_in_user(&context, &caller, &peer)?.id);
-    Ok(Json(list(&service(&context)?, mailboxes, &filter, Quarantine::is_visible_to_owner).await?))
+    Ok(Json(
+        list(
+            &Quarantine::new(context.mta.clone()),
+            mailboxes,
+            &filter,
+            Quarantine::is_visible_to_owner,
+        )
+        .await?,
+    ))
 }
 
 /// Returns one of the caller's held messages as plain text.

@@ -11,7 +11,7 @@ use posthouse_store::{HeldMessage, HoldReason, MailboxId, Uid};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use crate::{HttpContext, Problem, validate};
+use crate::{Problem, validate};
 
 const DEFAULT_LIMIT: usize = 200;
 const MAX_LIMIT: usize = 2000;
@@ -46,12 +46,6 @@ impl From<QuarantineError> for Problem {
 
 pub(super) fn not_found() -> Problem {
     QuarantineError::NotFound.into()
-}
-
-pub(super) fn service(context: &HttpContext) -> Result<Quarantine, Problem> {
-    let text = "the mail service is not running";
-    let missing = || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text);
-    context.mail.quarantine().ok_or_else(missing)
 }
 
 /// Parses [`HeldMessageView::id`].

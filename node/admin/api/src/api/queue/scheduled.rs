@@ -7,7 +7,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{ScheduledCancellation, ScheduledMessage, ScheduledMessageList};
 use posthouse_directory::AccountId;
 use posthouse_mime::fold_case;
-use posthouse_mta::{ScheduledListing, message::log_id};
+use posthouse_mta::{ScheduledListing, ScheduledMail, message::log_id};
 use posthouse_store::HeldSubmission;
 use serde::Deserialize;
 use serde_json::Value;
@@ -61,10 +61,7 @@ async fn list_scheduled_messages(
     Params(search): Params<ScheduledSearch>,
 ) -> Result<Json<ScheduledMessageList>, Problem> {
     let folded = fold_case(&validate::line("text", &search.text)?);
-    let listing = match context.mail.scheduled() {
-        Some(service) => service.list().await,
-        None => ScheduledListing::default(),
-    };
+    let listing = ScheduledMail::new(context.mta.clone()).list().await;
     let mut items: Vec<_> = listing.messages.iter().map(|(_, held)| view(&context, held)).collect();
     items.retain(|message| is_match(message, &folded));
     let total = items.len();
@@ -85,8 +82,7 @@ async fn cancel_scheduled_messages(
     if !(1..=MAX_MESSAGES).contains(&ids.len()) {
         return Err(Problem::invalid("ids", format!("specify from 1 to {MAX_MESSAGES} IDs")));
     }
-    let service =
-        context.mail.scheduled().ok_or_else(|| Problem::not_found("scheduled message"))?;
+    let service = ScheduledMail::new(context.mta.clone());
     let ScheduledListing { mut messages, is_complete } = service.list().await;
     messages.retain(|(_, held)| ids.contains(&message_id(held)));
     let mut cancelled = 0;

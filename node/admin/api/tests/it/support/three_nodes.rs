@@ -1,6 +1,6 @@
 //! A fake cluster of three nodes at two sites, for web UI development.
 
-use posthouse_api::NoCluster;
+use posthouse_api_kit::ClusterResponses;
 use posthouse_api_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterPlan, ClusterReplica,
     ClusterStatus, ClusterStore, DomainGroupView, PlannedAction,
@@ -60,7 +60,7 @@ fn store(id: u64) -> ClusterStore {
 }
 
 /// Returns the canned responses of the fake cluster.
-pub fn responses() -> NoCluster {
+pub fn responses() -> ClusterResponses {
     let link = |from: u64, to: u64| ClusterLink {
         from,
         to,
@@ -102,5 +102,5 @@ pub fn responses() -> NoCluster {
         warnings: vec!["It takes a while.".to_owned()],
         refuses: Vec::new(),
     };
-    NoCluster { status, read_only: None, plan }
+    ClusterResponses { status, read_only: None, plan }
 }

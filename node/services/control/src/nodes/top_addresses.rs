@@ -1,47 +1,48 @@
 //! Merges the nodes' rankings of senders and recipients.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
+use anyhow::Result;
 use posthouse_api_types::{AddressTotal, TopAddresses};
+use serde::{Deserialize, Serialize};
 
-use super::{Cluster, requests::NodeRequest, run_blocking};
+use super::{Answers, Nodes, Query, SCAN_TIMEOUT};
 
 /// The length of the merged rankings.
 const SHOWN: usize = 20;
 /// The length of a node's rankings. It is greater, because an address can rank low on some nodes.
 const PER_NODE: u32 = 1000;
 
-impl Cluster {
-    /// Ranks the messages that this node has accepted since `since`.
-    pub(super) async fn local_top_addresses(&self, since: u64) -> TopAddresses {
-        let missing = TopAddresses { silent: vec![self.config.host.clone()], ..Default::default() };
-        let Some(tracking) = self.tracking.clone() else { return missing };
-        let ranked = run_blocking(move || {
-            let rankings =
-                [tracking.top_senders(since, PER_NODE)?, tracking.top_recipients(since, PER_NODE)?];
-            let [senders, recipients] = rankings.map(|ranking| {
-                let totals = ranking.into_iter().map(|one| AddressTotal {
-                    address: one.address,
-                    messages: one.messages,
-                    bytes: one.bytes,
-                });
-                totals.collect()
-            });
-            Ok(TopAddresses { senders, recipients, silent: Vec::new() })
-        });
-        ranked.await.unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
-            missing
-        })
-    }
+/// Ranks the messages that a node has accepted since this time.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Ranking(u64);
 
-    pub(crate) async fn top_addresses(&self, since: u64) -> TopAddresses {
-        let request = NodeRequest::TopAddresses(since);
-        let (own, (mut nodes, mut silent)) = tokio::join!(
-            self.local_top_addresses(since),
-            self.query_peers::<TopAddresses>(&request)
-        );
-        nodes.push(own);
+impl Query for Ranking {
+    type Item = TopAddresses;
+    const NAME: &'static str = "TopAddresses";
+    const TIMEOUT: Duration = SCAN_TIMEOUT;
+
+    async fn answer(&self, node: &Nodes) -> Result<Vec<TopAddresses>> {
+        let since = self.0;
+        let rankings = node.read_tracking(move |log| {
+            Ok([log.top_senders(since, PER_NODE)?, log.top_recipients(since, PER_NODE)?])
+        });
+        let [senders, recipients] = rankings.await?.map(|ranking| {
+            let totals = ranking.into_iter().map(|one| AddressTotal {
+                address: one.address,
+                messages: one.messages,
+                bytes: one.bytes,
+            });
+            totals.collect()
+        });
+        Ok(vec![TopAddresses { senders, recipients, silent: Vec::new() }])
+    }
+}
+
+impl Nodes {
+    /// Ranks the addresses of the messages since `since`, in milliseconds since the Unix epoch.
+    pub async fn top_addresses(&self, since: u64) -> TopAddresses {
+        let Answers { items: nodes, mut silent } = self.ask_all(Ranking(since)).await;
         silent.extend(nodes.iter().flat_map(|node| node.silent.clone()));
         TopAddresses {
             senders: merge(nodes.iter().flat_map(|node| &node.senders)),

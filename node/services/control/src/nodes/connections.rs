@@ -1,12 +1,15 @@
-//! The client connections and web sessions of this node.
+//! The client connections and web sessions of all nodes. Each node knows only its own.
 
 use std::time::Duration;
 
 use posthouse_api_types::{ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView};
-use posthouse_auth::{Authenticator, ConnectionInfo, WebSessionId, WebSessionInfo};
-use posthouse_directory::{AccountId, ChangeError, Directory};
-use posthouse_store::Stores;
+use posthouse_auth::{ConnectionInfo, WebSessionId, WebSessionInfo};
+use posthouse_directory::{AccountId, ChangeError};
+use posthouse_jobs::NodeState;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+
+use super::{Answers, Nodes, Query};
 
 const MAX_LIMIT: usize = 1000;
 
@@ -14,36 +17,57 @@ const MAX_LIMIT: usize = 1000;
 /// requests between nodes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The connections and web sessions that one node knows.
-pub struct NodeConnections<'a> {
-    pub auth: &'a Authenticator,
-    pub directory: &'a Directory,
-    pub stores: &'a Stores,
-    pub host: &'a str,
+/// Returns the matching connections and web sessions that exist only on one node.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Connections(ConnectionSearch);
+
+impl Query for Connections {
+    type Item = ConnectionList;
+    const NAME: &'static str = "Connections";
+
+    async fn answer(&self, node: &Nodes) -> anyhow::Result<Vec<ConnectionList>> {
+        let own = node.views(&self.0).into_iter().filter(|view| view.node.is_some());
+        Ok(vec![node.select(own, &self.0)])
+    }
 }
 
-impl NodeConnections<'_> {
-    /// Returns the matching connections and web sessions that exist only on this node.
-    pub fn list(&self, search: &ConnectionSearch) -> ConnectionList {
-        self.select(self.views(search).into_iter().filter(|view| view.node.is_some()), search)
-    }
+/// Ends the connection or web session with this ID. Each node answers whether it has closed.
+#[derive(Serialize, Deserialize)]
+pub struct Disconnect(pub String);
 
-    /// Like [`Self::list`], but includes the replicated web sessions.
-    pub fn list_with_replicated(&self, search: &ConnectionSearch) -> ConnectionList {
-        self.select(self.views(search), search)
+impl Query for Disconnect {
+    type Item = bool;
+    const NAME: &'static str = "Disconnect";
+
+    async fn answer(&self, node: &Nodes) -> anyhow::Result<Vec<bool>> {
+        Ok(vec![node.disconnect_here(&self.0).await?])
+    }
+}
+
+impl Nodes {
+    /// Returns the newest matches of all nodes. Replicated web sessions come from this node.
+    pub async fn connections(&self, search: ConnectionSearch) -> ConnectionList {
+        let Answers { items: lists, silent } = self.ask_others(Connections(search.clone())).await;
+        let mut all = ConnectionList { silent, ..self.select(self.views(&search), &search) };
+        for list in lists {
+            all.total += list.total;
+            all.items.extend(list.items);
+        }
+        keep_newest(&mut all.items, search.limit);
+        all
     }
 
     /// Ends a connection or web session if this node knows it. Returns false if the connection is
     /// still finishing a command.
-    pub async fn disconnect(&self, id: &str) -> Result<bool, ChangeError> {
+    pub async fn disconnect_here(&self, id: &str) -> Result<bool, ChangeError> {
         if let Ok(id) = Uuid::parse_str(id) {
-            let closed = self.auth.connections().disconnect(id);
+            let closed = self.state.auth.connections().disconnect(id);
             return Ok(tokio::time::timeout(CLOSE_TIMEOUT, closed).await.is_ok());
         }
-        let found = self.auth.web_sessions().into_iter().find(|one| session_id(one.id) == id);
+        let found = self.state.auth.web_sessions().into_iter().find(|one| session_id(one.id) == id);
         if let Some(session) = found {
-            self.auth.end_web_session(session.id).await?;
-            let Self { directory, stores, .. } = self;
+            self.state.auth.end_web_session(session.id).await?;
+            let NodeState { directory, stores, .. } = &self.state;
             posthouse_push::remove_session_subscriptions(
                 directory,
                 stores,
@@ -58,12 +82,12 @@ impl NodeConnections<'_> {
     fn views(&self, search: &ConnectionSearch) -> Vec<ConnectionView> {
         let mut views = Vec::new();
         if search.kind != Some(ConnectionKind::WebSession) {
-            let connections = self.auth.connections().list();
-            views.extend(connections.iter().map(|info| connection_view(info, self.host)));
+            let connections = self.state.auth.connections().list();
+            views.extend(connections.iter().map(|info| connection_view(info, &self.host)));
         }
         if search.kind != Some(ConnectionKind::Connection) {
-            let sessions = self.auth.web_sessions();
-            views.extend(sessions.iter().map(|info| session_view(info, self.host)));
+            let sessions = self.state.auth.web_sessions();
+            views.extend(sessions.iter().map(|info| session_view(info, &self.host)));
         }
         views
     }
@@ -82,10 +106,10 @@ impl NodeConnections<'_> {
             {
                 continue;
             }
-            let account = view.user.and_then(|user| self.directory.account(AccountId(user)));
+            let account = view.user.and_then(|user| self.state.directory.account(AccountId(user)));
             let domain = account.as_ref().map(|account| account.domain.0);
             view.user_name = account.map(|account| {
-                self.directory.address_of(&account).unwrap_or_else(|| account.name.clone())
+                self.state.directory.address_of(&account).unwrap_or_else(|| account.name.clone())
             });
             if search.domain.is_none_or(|wanted| Some(wanted) == domain) && contains(&view, &text) {
                 items.push(view);
@@ -145,7 +169,7 @@ fn contains(view: &ConnectionView, lowercase: &str) -> bool {
 }
 
 /// Sorts the newest first, removes duplicates and applies `limit`, which is capped.
-pub fn keep_newest(items: &mut Vec<ConnectionView>, limit: usize) {
+fn keep_newest(items: &mut Vec<ConnectionView>, limit: usize) {
     items.sort_by(|a, b| b.since.cmp(&a.since).then_with(|| a.id.cmp(&b.id)));
     // A web session is reported twice if its replication timed out but succeeded later.
     items.dedup_by(|a, b| a.id == b.id);
