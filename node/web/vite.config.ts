@@ -40,7 +40,7 @@ const node = { target: "https://localhost:4040", secure: false };
 export default defineConfig({
   plugins: [react(), worker, headings],
   // The publisher's settings are named in full, so that no other variable of the server can reach the browser.
-  envPrefix: ["VITE_", "POSTHOUSE_DOWNLOAD_URL", "POSTHOUSE_SOURCE_URL", "POSTHOUSE_SUPPORT_CONTACT", "POSTHOUSE_SECURITY_CONTACT"],
+  envPrefix: ["POSTHOUSE_DOWNLOAD_URL", "POSTHOUSE_SOURCE_URL", "POSTHOUSE_SUPPORT_CONTACT", "POSTHOUSE_SECURITY_CONTACT"],
   build: { assetsInlineLimit: 0, modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1500, reportCompressedSize: false },
   environments: {
     client: { build: { cssCodeSplit: false, rolldownOptions: { input: "index.html" } } },

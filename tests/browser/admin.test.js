@@ -191,7 +191,7 @@ scenario("Save and Enter store every tab of the user page, and a refusal keeps t
   await password.press("Enter");
   await page.getByRole("button", { name: "Save policy" }).click();
   await form.getByText("All changes have been saved.").waitFor();
-  const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/keeping"].map((part) => api("GET", path + part)));
+  const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/retention"].map((part) => api("GET", path + part)));
   assert.deepEqual([user.description, user.enabled, leaver.mail, folders.deputies.length, keeping.set.trash], ["has left", false, "forward", 1, 14]);
 
   // A concurrent change is not overwritten.

@@ -136,7 +136,7 @@ scenario("one Save button stores the settings of several groups", async () => {
 
 scenario("one Save button stores the smart hosts and the split-domain server", async () => {
   const [{ id }] = await api("GET", "/domains");
-  const paths = ["/relay", `/domains/${id}/relay`, `/domains/${id}/elsewhere`];
+  const paths = ["/relay", `/domains/${id}/relay`, `/domains/${id}/split-domain`];
   const hosts = ["127.0.0.2", "127.0.0.3", "127.0.0.4"];
   for (const path of paths) defer(() => api("PUT", path, { host: "" }));
   ({ page } = await openConsole(browser, { path: "/sending", title: "Outbound mail" }));

@@ -18,7 +18,7 @@ after(async () => { await browser?.close(); });
 
 const amount = async (name) => [await page.getByRole("textbox", { name }).inputValue(), await page.getByLabel(`Unit: ${name}`).locator(":checked").textContent()];
 
-scenario("an old address leads on, and every setting has a page where it is needed", async () => {
+scenario("the admin port leads to the console, and every setting has a page where it is needed", async () => {
   ({ page } = await signedIn(browser));
   await page.goto(`${URL}/settings?from=bookmark`);
   await page.getByRole("region", { name: "Lockout" }).waitFor();

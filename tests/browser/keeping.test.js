@@ -22,7 +22,7 @@ async function api(tab, method, path, data) {
 /** Signs in as the administrator, and waits until the node keeps deleted items. */
 async function administrator() {
   const admin = await reader(browser, "admin");
-  await until(async () => (await api(admin, "GET", "/session/keeping")).body.bin === 30);
+  await until(async () => (await api(admin, "GET", "/session/retention")).body.bin === 30);
   return admin;
 }
 
@@ -84,7 +84,7 @@ scenario("an administrator recovers for a user, and sets rules after a preview",
   const admin = await administrator();
   const { page, button } = admin;
   await annaWithRecoverableItem();
-  defer(async () => assert.equal((await api(admin, "PUT", "/keeping", {})).status, 200));
+  defer(async () => assert.equal((await api(admin, "PUT", "/retention", {})).status, 200));
   await page.goto(`${URL}/admin/users`);
   await page.getByRole("row", { name: "anna@example.test" }).getByRole("button", { name: "Anna Example", exact: true }).click();
   await page.getByRole("tab", { name: "Recoverable items" }).click();
@@ -102,11 +102,11 @@ scenario("an administrator recovers for a user, and sets rules after a preview",
   await page.getByLabel("Trash", { exact: true }).fill("14");
   await button("Preview and save").click();
   await page.getByText("No messages would be deleted now. Deleted items can be recovered for 60 days.").waitFor();
-  assert.equal((await api(admin, "GET", "/keeping")).body.set.trash, null);
+  assert.equal((await api(admin, "GET", "/retention")).body.set.trash, null);
   await button("Save policy").click();
   await page.getByText("The retention policy has been saved.").waitFor();
   await eventually(async () => {
-    const { bin, trash } = (await api(admin, "GET", "/session/keeping")).body;
+    const { bin, trash } = (await api(admin, "GET", "/session/retention")).body;
     assert.deepEqual([bin, trash], [60, 14]);
   });
   await assertAccessible(page);
@@ -117,7 +117,7 @@ scenario("a kept mailbox is read, named by aliases, and has a user again", async
   const admin = await administrator();
   const { page, button } = admin;
   const anna = await newUser("anna");
-  defer(() => api(admin, "DELETE", `/kept-mailboxes/${anna}`));
+  defer(() => api(admin, "DELETE", `/retained-mailboxes/${anna}`));
   const mailbox = await reader(browser, "anna");
   await mailbox.put("inbox", { subject: "Offer for paper" });
   await mailbox.put("Projects", { subject: "Plan" }, { subject: "Costs" });
@@ -156,12 +156,12 @@ scenario("an administrator of one domain opens neither another's kept mailbox no
   await make("clerk", "own_domain");
   const [plain, boss, other] = [await make("plain", "none"), await make("boss", "full"), await newUser("chen")];
   for (const id of [plain, boss, other]) await api(admin, "DELETE", `/users/${id}`);
-  for (const id of [plain, boss, other]) defer(() => api(admin, "DELETE", `/kept-mailboxes/${id}`));
+  for (const id of [plain, boss, other]) defer(() => api(admin, "DELETE", `/retained-mailboxes/${id}`));
   const clerk = await reader(browser, "clerk@branch.test");
-  assert.deepEqual((await api(clerk, "GET", "/kept-mailboxes")).body.items.map(({ name }) => name).sort(), ["boss", "plain"]);
+  assert.deepEqual((await api(clerk, "GET", "/retained-mailboxes")).body.items.map(({ name }) => name).sort(), ["boss", "plain"]);
   for (const [id, read, erase] of [[other, 404, 404], [boss, 403, 403], [plain, 200, 204]]) {
-    assert.equal((await api(clerk, "GET", `/kept-mailboxes/${id}/folders`)).status, read);
-    assert.equal((await api(clerk, "DELETE", `/kept-mailboxes/${id}`)).status, erase);
+    assert.equal((await api(clerk, "GET", `/retained-mailboxes/${id}/folders`)).status, read);
+    assert.equal((await api(clerk, "DELETE", `/retained-mailboxes/${id}`)).status, erase);
   }
   const alias = await api(clerk, "POST", "/aliases", { name: "far", targets: ["chen@example.test", "boss"] });
   assert.deepEqual(alias.body.dead_targets.map(({ address }) => address), ["boss@branch.test"]);

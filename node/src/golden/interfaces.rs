@@ -1,7 +1,7 @@
 //! Pins the command line, the admin API, the settings and the metrics. Help texts and
 //! descriptions are not pinned.
 
-use std::{fs, iter::once, path::Path};
+use std::{fs, path::Path};
 
 use clap::{Arg, ArgAction, Command, CommandFactory};
 use posthouse_directory::{SETTINGS, SettingType};
@@ -17,24 +17,20 @@ fn command_line() {
     assert_facts("cli", facts);
 }
 
-/// An alias yields the same facts as a name, so a rename that keeps an alias only adds lines.
 fn command_facts(path: &str, command: &Command, facts: &mut Vec<String>) {
     facts.push(path.to_owned());
     for (index, argument) in command.get_positionals().enumerate() {
         argument_facts(&format!("{path} <{}>", index + 1), argument, facts);
     }
     for argument in command.get_arguments() {
-        let longs = argument.get_all_aliases().into_iter().flatten().chain(argument.get_long());
-        let shorts = argument.get_all_short_aliases().into_iter().flatten();
-        let shorts = shorts.chain(argument.get_short()).map(|short| format!("-{short}"));
-        for flag in longs.map(|long| format!("--{long}")).chain(shorts) {
+        let long = argument.get_long().map(|long| format!("--{long}"));
+        let short = argument.get_short().map(|short| format!("-{short}"));
+        for flag in long.into_iter().chain(short) {
             argument_facts(&format!("{path} {flag}"), argument, facts);
         }
     }
     for subcommand in command.get_subcommands() {
-        for name in once(subcommand.get_name()).chain(subcommand.get_all_aliases()) {
-            command_facts(&format!("{path} {name}"), subcommand, facts);
-        }
+        command_facts(&format!("{path} {}", subcommand.get_name()), subcommand, facts);
     }
 }
 
@@ -62,7 +58,7 @@ fn argument_facts(path: &str, argument: &Arg, facts: &mut Vec<String>) {
     }
     if takes_values {
         for value in argument.get_possible_values() {
-            value.get_name_and_aliases().for_each(|name| add(format!("accepts {name}")));
+            add(format!("accepts {}", value.get_name()));
         }
     }
 }

@@ -600,11 +600,11 @@ fn setup_page_restores_from_a_restore_point() -> Result<()> {
     std::fs::create_dir(&target)?;
     std::fs::write(&file, "canary of a plan")?;
     node.json(["backup", "plan", "add", "nightly", "--to", &target, "--passphrase-file", &file])?;
-    node.json(["backup", "now"])?;
+    node.json(["backup", "run"])?;
     let user_count = node.json(["user", "list"])?["total"].clone();
     node.json(["demo", "users", "1"])?;
     ensure!(node.json(["user", "list"])?["total"] != user_count, "nobody was added");
-    node.json(["backup", "now"])?;
+    node.json(["backup", "run"])?;
     node.kill()?;
     let blank = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
     let mut command = scenarios("backup-place.test.js");

@@ -14,7 +14,6 @@ use syn::{
 mod keyword {
     syn::custom_keyword!(without_quorum);
     syn::custom_keyword!(max_body);
-    syn::custom_keyword!(alias);
 }
 
 /// Declares the route, the required permission and the OpenAPI description of a handler.
@@ -23,14 +22,12 @@ mod keyword {
 /// #[operation(POST "/queue/{id}/retry", Full, without_quorum, tag = "queue", responses((status = 204)))]
 /// ```
 ///
-/// The method, the path and a variant of `Permission` come first. Three options may follow, in this
+/// The method, the path and a variant of `Permission` come first. Two options may follow, in this
 /// order:
 ///
 /// - `without_quorum` allows a write operation on a node that is cut off from the quorum. It is for
 ///   operations that change no settings, or that restore a lost quorum.
 /// - `max_body = BYTES` replaces the default limit of the request body.
-/// - `alias = "/old/path" as "old_operation_id"` also serves the operation under a deprecated path,
-///   with the same handler, permission and options. Both paths must have the same parameters.
 ///
 /// The remaining arguments are those of `utoipa::path`. If they lack `params`, `request_body` or
 /// `responses`, these are derived from the handler's `PathParams`, `Params`, `Input` and `Json` types.
@@ -51,8 +48,6 @@ struct Declaration {
     permission: Ident,
     without_quorum: bool,
     max_body: Option<Expr>,
-    /// The deprecated path and its operation id.
-    alias: Option<(LitStr, LitStr)>,
     /// The arguments for `utoipa::path`.
     description: TokenStream,
 }
@@ -73,17 +68,8 @@ impl Parse for Declaration {
             max_body = Some(input.parse()?);
             input.parse::<Token![,]>()?;
         }
-        let mut alias = None;
-        if input.parse::<Option<keyword::alias>>()?.is_some() {
-            input.parse::<Token![=]>()?;
-            let old_path: LitStr = input.parse()?;
-            input.parse::<Token![as]>()?;
-            let operation_id: LitStr = input.parse()?;
-            input.parse::<Token![,]>()?;
-            alias = Some((old_path, operation_id));
-        }
         let description = input.parse()?;
-        Ok(Self { method, path, permission, without_quorum, max_body, alias, description })
+        Ok(Self { method, path, permission, without_quorum, max_body, description })
     }
 }
 
@@ -96,7 +82,7 @@ impl Declaration {
 }
 
 fn expand(declaration: &Declaration, handler: &ItemFn) -> TokenStream {
-    let Declaration { method, path, permission, without_quorum, max_body, alias, description } =
+    let Declaration { method, path, permission, without_quorum, max_body, description } =
         declaration;
     let derived = [
         ("params", signature::params(&handler.sig, &path.value())),
@@ -110,38 +96,23 @@ fn expand(declaration: &Declaration, handler: &ItemFn) -> TokenStream {
     let utoipa_method = format_ident!("{}", method.to_string().to_lowercase());
     let utoipa_type = format_ident!("__path_{name}");
     let max_body = max_body.as_ref().map_or(quote!(None), |bytes| quote!(Some(#bytes)));
-    // Both paths are registered from one template, so their access rules cannot differ.
-    let register = |route: &LitStr, deprecation: TokenStream| {
-        quote! {
-            inventory::submit! {
-                crate::operation::Operation {
-                    method: stringify!(#method),
-                    path: #route,
-                    need: crate::Permission::#permission,
-                    deprecation: #deprecation,
-                    without_quorum: #without_quorum,
-                    max_body: #max_body,
-                    filter: axum::routing::MethodFilter::#method,
-                    handler: crate::operation::ErasedHandler(|request, context| {
-                        axum::handler::Handler::call(#name, request, context)
-                    }),
-                    describe: crate::operation::describe::<#utoipa_type>,
-                }
-            }
-        }
-    };
-    let current = register(path, quote!(None));
-    let deprecated = alias.as_ref().map(|(old_path, operation_id)| {
-        let deprecation = quote! {
-            Some(crate::operation::Deprecation { successor: #path, operation_id: #operation_id })
-        };
-        register(old_path, deprecation)
-    });
     quote! {
         #[utoipa::path(#utoipa_method, path = #path, #(#derived,)* #description)]
         #handler
 
-        #current
-        #deprecated
+        inventory::submit! {
+            crate::operation::Operation {
+                method: stringify!(#method),
+                path: #path,
+                need: crate::Permission::#permission,
+                without_quorum: #without_quorum,
+                max_body: #max_body,
+                filter: axum::routing::MethodFilter::#method,
+                handler: crate::operation::ErasedHandler(|request, context| {
+                    axum::handler::Handler::call(#name, request, context)
+                }),
+                describe: crate::operation::describe::<#utoipa_type>,
+            }
+        }
     }
 }

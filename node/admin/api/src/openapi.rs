@@ -37,25 +37,10 @@ pub fn openapi() -> String {
 
 fn document_from_types() -> Value {
     let mut document = Preamble::openapi();
-    for operation in operations().iter().filter(|operation| operation.deprecation.is_none()) {
+    for operation in operations() {
         (operation.describe)(&mut document);
     }
-    let mut document = serde_json::to_value(document).unwrap_or_default();
-    add_deprecated_paths(&mut document);
-    document
-}
-
-/// Describes each deprecated path as a copy of its successor, whose path is in `x-successor`.
-fn add_deprecated_paths(document: &mut Value) {
-    for operation in operations() {
-        let Some(deprecation) = operation.deprecation else { continue };
-        let method = operation.method.to_lowercase();
-        let mut entry = document["paths"][deprecation.successor][method.as_str()].clone();
-        entry["operationId"] = json!(deprecation.operation_id);
-        entry["deprecated"] = json!(true);
-        entry["x-successor"] = json!(deprecation.successor);
-        document["paths"][operation.path][method.as_str()] = entry;
-    }
+    serde_json::to_value(document).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -78,18 +63,5 @@ mod tests {
             let entry = &document["paths"][operation.path][operation.method.to_lowercase()];
             assert!(seen.insert(entry["operationId"].as_str().unwrap()), "{operation:?}");
         }
-    }
-
-    #[test]
-    fn only_the_old_path_is_deprecated() {
-        let document = document_from_types();
-        let old = &document["paths"]["/kept-mailboxes/{id}/give"]["post"];
-        let new = &document["paths"]["/retained-mailboxes/{id}/transfer"]["post"];
-        assert_eq!(old["operationId"], "give_kept");
-        assert_eq!(old["deprecated"], true);
-        assert_eq!(old["x-successor"], "/retained-mailboxes/{id}/transfer");
-        assert_eq!(new["operationId"], "transfer_retained_mailbox");
-        assert!(new["deprecated"].is_null());
-        assert_eq!(old["requestBody"], new["requestBody"]);
     }
 }

@@ -29,9 +29,6 @@ pub struct Operation {
     pub path: &'static str,
     /// The permission that the caller must have.
     pub need: Permission,
-    /// Present if `path` is a deprecated alias. An alias is a complete entry in the registry, so
-    /// every check that looks up an operation also applies to it.
-    pub(crate) deprecation: Option<Deprecation>,
     /// Whether this write operation works on a node that is cut off from the quorum. Such a node
     /// rejects all other writes immediately and gives the reason.
     pub(crate) without_quorum: bool,
@@ -41,15 +38,6 @@ pub struct Operation {
     pub(crate) handler: ErasedHandler,
     /// Adds the operation and its schemas to the OpenAPI document.
     pub(crate) describe: fn(&mut OpenApi),
-}
-
-/// The details of a deprecated path.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Deprecation {
-    /// The path that replaces the deprecated one.
-    pub(crate) successor: &'static str,
-    /// The `operationId` of the deprecated path, on which generated clients depend.
-    pub(crate) operation_id: &'static str,
 }
 
 inventory::collect!(Operation);
@@ -80,10 +68,9 @@ impl Operation {
     pub(crate) fn accepts_api_tokens(&self) -> bool {
         match self.need {
             Permission::Anonymous | Permission::SearchArchive => false,
-            Permission::Authenticated => matches!(
-                self.path,
-                "/cluster/writable" | "/openapi.json" | "/tls/authority" | "/tls/ca"
-            ),
+            Permission::Authenticated => {
+                matches!(self.path, "/cluster/writable" | "/openapi.json" | "/tls/ca")
+            }
             Permission::SeeAccounts
             | Permission::ChangeAccounts
             | Permission::Read
@@ -124,32 +111,4 @@ pub(crate) fn describe<P: utoipa::Path + Tags<'static> + SchemaReferences>(docum
     let mut schemas = Vec::new();
     P::schemas(&mut schemas);
     document.components.get_or_insert_default().schemas.extend(schemas);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parameters(path: &str) -> Vec<&str> {
-        path.split('/').filter(|segment| segment.starts_with('{')).collect()
-    }
-
-    #[test]
-    fn deprecated_paths_have_the_rules_of_their_successors() {
-        let mut count = 0;
-        for old in operations() {
-            let Some(deprecation) = old.deprecation else { continue };
-            let method = Method::from_bytes(old.method.as_bytes()).unwrap();
-            let [found, new] = [old.path, deprecation.successor]
-                .map(|path| Operation::find(&method, &format!("{API_PREFIX}{path}")).unwrap());
-            assert!(found.deprecation.is_some() && new.deprecation.is_none(), "{old:?}");
-            assert_eq!(
-                (found.need, found.without_quorum, found.max_body, parameters(found.path)),
-                (new.need, new.without_quorum, new.max_body, parameters(new.path)),
-                "{old:?}"
-            );
-            count += 1;
-        }
-        assert!(count > 0);
-    }
 }

@@ -103,7 +103,7 @@ pub enum ArchiveCommand {
         days: DateRange,
     },
     /// Release a legal hold.
-    #[command(name = "release-hold", alias = "lift")]
+    #[command(name = "release-hold")]
     Lift {
         /// The id shown by `posthouse archive holds`.
         id: uuid::Uuid,

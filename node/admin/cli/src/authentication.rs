@@ -102,7 +102,7 @@ pub enum ClientCertificateCommand {
         id: String,
     },
     /// List the CAs that are trusted to issue client certificates for users.
-    #[command(name = "cas", alias = "authorities")]
+    #[command(name = "cas")]
     Authorities,
     /// Trust a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
     Trust {
@@ -172,16 +172,14 @@ pub(super) async fn certificate(
         }
         ClientCertificateCommand::Trust { file } => {
             let body = AuthorityInput { certificate: read(&file)? };
-            session.post("client-certificates/authorities", &body).await?;
+            session.post("client-certificates/cas", &body).await?;
             session.print_success("The CA is now trusted.", &Value::Null)
         }
         ClientCertificateCommand::Distrust { fingerprint } => {
             let all = authorities(session).await?;
             let fingerprint = find_fingerprint_by_prefix(&all, &fingerprint)?;
-            let path = format!(
-                "client-certificates/authorities?fingerprint={}",
-                percent::encode(&fingerprint)
-            );
+            let path =
+                format!("client-certificates/cas?fingerprint={}", percent::encode(&fingerprint));
             session.delete(&path).await?;
             session.print_success("The CA is no longer trusted.", &Value::Null)
         }

@@ -38,7 +38,7 @@ pub enum BackupApiCommand {
     #[command(subcommand)]
     Plan(PlanCommand),
     /// Create a restore point now and wait for it to complete.
-    #[command(name = "run", alias = "now")]
+    #[command(name = "run")]
     Now(PlanSelector),
     /// List the restore points of a backup job. With --from, list those at a backup destination,
     /// which needs no running node.
@@ -50,7 +50,6 @@ pub enum BackupApiCommand {
         place: RepositoryArguments,
     },
     /// Test that the newest restore point can be restored, by comparing item counts and hashes.
-    #[command(name = "test-restore", alias = "rehearse")]
     TestRestore(PlanSelector),
     #[command(flatten)]
     Parts(granular_restore::GranularRestoreCommand),

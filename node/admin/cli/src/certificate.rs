@@ -65,7 +65,7 @@ To obtain and renew certificates automatically (ACME):
     Reset,
     /// Print the certificate of the built-in CA, for clients to trust.
     #[command(after_help = "Example:\n  posthouse certificate ca > posthouse-ca.pem")]
-    #[command(name = "ca", alias = "authority")]
+    #[command(name = "ca")]
     Authority {
         /// Write DER instead of PEM.
         #[arg(long)]
@@ -155,7 +155,7 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
             Ok(std::io::stdout().write_all(&der)?)
         }
         CertificateCommand::Authority { der: false } => {
-            let pem = session.client.send(Method::GET, "tls/authority", "", Vec::new());
+            let pem = session.client.send(Method::GET, "tls/ca", "", Vec::new());
             say!("{}", String::from_utf8_lossy(&pem.await?).trim_end());
             Ok(())
         }

@@ -30,11 +30,11 @@ pub enum ApiCommand {
     User(users::UserCommand),
     /// Open, transfer, restore or delete the retained mailboxes of removed users.
     #[command(subcommand)]
-    #[command(name = "retained-mailbox", alias = "kept")]
+    #[command(name = "retained-mailbox")]
     Kept(retained_mailboxes::RetainedMailboxCommand),
     /// Manage retention: how long deleted items are recoverable, and when old mail is deleted.
     #[command(subcommand)]
-    #[command(name = "retention", alias = "keeping")]
+    #[command(name = "retention")]
     Keeping(retention::RetentionCommand),
     /// Export a mailbox or a domain as mbox or Maildir, with .ics and .vcf files.
     #[command(subcommand)]
@@ -58,14 +58,13 @@ pub enum ApiCommand {
     InternetCalendar(internet_calendars::InternetCalendarArguments),
     /// List and recover the deleted items of a mailbox, and see who deleted them.
     #[command(subcommand)]
-    #[command(name = "recoverable-items", alias = "bin")]
+    #[command(name = "recoverable-items")]
     Bin(recoverable_items::RecoverableItemsCommand),
     /// Share mail folders, calendars and address books with other users.
     #[command(subcommand)]
     Folder(sharing::FolderCommand),
     /// Manage delegates of users and members of shared mailboxes.
     #[command(subcommand)]
-    #[command(name = "delegate", alias = "deputy")]
     Delegate(sharing::DelegateCommand),
     /// Manage shared mailboxes, such as info@, whose members read and answer the mail.
     #[command(subcommand)]
@@ -190,14 +189,14 @@ pub enum ApiCommand {
     Journaling(journaling::JournalingCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
-    #[command(name = "etrn", alias = "pickup")]
+    #[command(name = "etrn")]
     Pickup(etrn::EtrnCommand),
     /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
     Network(networks_and_times::NamedListCommand),
     /// Manage named schedules, which restrict tasks to certain hours.
     #[command(subcommand)]
-    #[command(name = "schedule", alias = "time")]
+    #[command(name = "schedule")]
     Time(networks_and_times::NamedListCommand),
     /// Manage the smart host (relay) for outbound mail.
     #[command(subcommand)]

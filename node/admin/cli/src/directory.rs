@@ -45,7 +45,7 @@ Examples:
       --password-file /root/password --trust 5A:1B:…")]
     Join(JoinArguments),
     /// Probe a directory without signing in: domain controllers, clock and certificate.
-    #[command(name = "discover", alias = "look")]
+    #[command(name = "discover")]
     Look(DirectoryConnection),
     /// List the machine accounts of this cluster.
     List,
@@ -210,7 +210,7 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
     match command {
         DirectoryCommand::Join(arguments) => join(session, arguments).await,
         DirectoryCommand::Look(connection) => session
-            .print_object(&session.post("directories/look", &connection.to_location()?).await?),
+            .print_object(&session.post("directories/discover", &connection.to_location()?).await?),
         DirectoryCommand::List => {
             let members = session.get_as::<Vec<MembershipView>>("directories").await?;
             session.print_rows(&members.json, &members.body, None, MEMBERSHIPS)

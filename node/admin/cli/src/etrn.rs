@@ -50,7 +50,7 @@ pub enum EtrnCommand {
     )]
     Add(Box<EtrnPollArguments>),
     /// Poll a server now and show the SMTP transcript.
-    #[command(name = "poll", alias = "ask")]
+    #[command(name = "poll")]
     Ask {
         /// Host name or id of the server. Can be omitted if there is only one.
         server: Option<String>,
@@ -65,13 +65,13 @@ pub enum EtrnCommand {
 pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<()> {
     match command {
         EtrnCommand::List => {
-            let servers = session.get_as::<Vec<EtrnServerView>>("pickups").await?;
+            let servers = session.get_as::<Vec<EtrnServerView>>("etrn").await?;
             session.print_rows(&servers.json, &servers.body, None, COLUMNS)
         }
         EtrnCommand::Add(arguments) => add(session, *arguments).await,
         EtrnCommand::Ask { server } => {
             let EtrnServerView { id, server, .. } = find(session, server.as_deref()).await?;
-            let result = session.post_as(&format!("pickups/{id}/ask"), &json!({})).await?;
+            let result = session.post_as(&format!("etrn/{id}/poll"), &json!({})).await?;
             print_transcript(
                 session,
                 &result,
@@ -80,7 +80,7 @@ pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<(
         }
         EtrnCommand::Remove { server } => {
             let EtrnServerView { id, server, .. } = find(session, Some(&server)).await?;
-            let response = session.delete(&format!("pickups/{id}")).await?;
+            let response = session.delete(&format!("etrn/{id}")).await?;
             session.print_success(&format!("{} is no longer polled.", server.host), &response)
         }
     }
@@ -98,7 +98,7 @@ async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
         description: String::new(),
         disabled: false,
     };
-    let created = session.post_as::<EtrnServerView>("pickups", &input).await?;
+    let created = session.post_as::<EtrnServerView>("etrn", &input).await?;
     let text = format!("{} is polled {when}.", created.server.host);
     session.print_success(&text, &created.json)
 }
@@ -110,7 +110,7 @@ async fn all_domains(session: &CliSession) -> Result<Vec<String>> {
 
 /// Returns the server with this id or host name or, if neither is given, the only server.
 async fn find(session: &CliSession, wanted: Option<&str>) -> Result<EtrnServerView> {
-    let mut found = session.get_as::<Vec<EtrnServerView>>("pickups").await?.body;
+    let mut found = session.get_as::<Vec<EtrnServerView>>("etrn").await?.body;
     if let Some(wanted) = wanted {
         found.retain(|etrn| {
             wanted == etrn.id.to_string() || wanted.eq_ignore_ascii_case(&etrn.server.host)

@@ -97,7 +97,7 @@ pub enum RulesCommand {
         user: String,
     },
     /// Enable or disable the out-of-office reply. The rules are not changed.
-    #[command(name = "out-of-office", alias = "away")]
+    #[command(name = "out-of-office")]
     Away {
         /// Login name or address.
         user: String,
@@ -206,7 +206,7 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
     if id.is_empty() || allow && is == Classification::Spam {
         bail!("specify the id of a message; --allow is valid only with --is wanted");
     }
-    let path = format!("messages/{}/wrong", percent_encode_all(id));
+    let path = format!("messages/{}/misclassified", percent_encode_all(id));
     let input = SpamTrainingInput { spam: is == Classification::Spam };
     let done = session.post_as::<Correction>(&path, &input).await?;
     let (problem, author) = (done.problem.as_str(), done.author.as_str());

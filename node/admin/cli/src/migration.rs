@@ -145,10 +145,10 @@ pub enum MigrationCommand {
     /// List the users found in a file source, and the local users that they map to.
     Found(MigrationSelector),
     /// Add users to a migration, or change their names and passwords on the source server.
-    #[command(name = "users", alias = "people")]
+    #[command(name = "users")]
     People(AddUsersArguments),
     /// Remove users from a migration. Data that was already migrated remains.
-    #[command(name = "remove-users", alias = "drop")]
+    #[command(name = "remove-users")]
     Drop {
         /// Name of the migration.
         name: String,
@@ -160,7 +160,6 @@ pub enum MigrationCommand {
     Survey(UserSelection),
     /// Perform a dry run: like `survey`, but also report what would not be migrated and estimate
     /// the duration. Nothing is stored.
-    #[command(name = "dry-run", alias = "rehearse")]
     DryRun(UserSelection),
     /// Copy new items once.
     Run(UserSelection),
@@ -189,7 +188,7 @@ pub enum MigrationCommand {
     },
     /// Cut users over to this server. Their mail is delivered here from now on, and a final run
     /// copies the remaining items.
-    #[command(name = "cutover", alias = "switch")]
+    #[command(name = "cutover")]
     Switch(CutoverArguments),
     /// Finish a migration. Its passwords are deleted, its reports are kept, and mail for all its
     /// users is delivered here.
@@ -428,7 +427,7 @@ async fn share_domain(
     server: SmtpServerArguments,
 ) -> Result<()> {
     let (path, id) = (path(session, name).await?, session.id("domains", domain).await?);
-    session.put(&format!("domains/{id}/elsewhere"), &server.into_input()?).await?;
+    session.put(&format!("domains/{id}/split-domain"), &server.into_input()?).await?;
     let mut settings = session.get_as::<MigrationPlan>(&path).await?.body.settings;
     settings.shares_domain = true;
     let plan = session.put(&path, &MigrationInput { settings, passwords: Vec::new() }).await?;

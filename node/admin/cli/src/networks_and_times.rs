@@ -61,14 +61,14 @@ pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> 
 pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
     match command {
         NamedListCommand::List => {
-            let list = session.get_as::<AllTimes>("times").await?;
+            let list = session.get_as::<AllTimes>("schedules").await?;
             session.print_rows(&list.json, &list.items, None, TIMES)
         }
         NamedListCommand::Set { name, parts, description } => {
             let input = TimesInput { times: parts.join(", "), description };
-            set(session, "times", &name, &input).await
+            set(session, "schedules", &name, &input).await
         }
-        NamedListCommand::Remove { name } => remove(session, "times", &name).await,
+        NamedListCommand::Remove { name } => remove(session, "schedules", &name).await,
     }
 }
 

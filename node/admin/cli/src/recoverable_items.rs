@@ -116,7 +116,7 @@ Examples:
     },
     /// Permanently delete recoverable items. Backups and the archive are not affected.
     #[command(after_help = "Example:\n  posthouse recoverable-items purge anna 12-345 --yes")]
-    #[command(name = "purge", alias = "erase")]
+    #[command(name = "purge")]
     Erase {
         #[command(flatten)]
         choice: ItemSelection,
@@ -127,7 +127,7 @@ Examples:
     /// Show who moved or deleted messages in the last 30 days, and with which client. The access is
     /// recorded in the audit log.
     #[command(after_help = "Example:\n  posthouse recoverable-items audit info \"order 4711\"")]
-    #[command(name = "audit", alias = "trail")]
+    #[command(name = "audit")]
     Trail {
         #[command(flatten)]
         looking: ListFilter,
@@ -243,7 +243,7 @@ async fn run_in_batches(
     to: Option<String>,
 ) -> Result<RecoveryResultView> {
     let ItemSelection { user, ids, folder, since, all } = choice;
-    let path = format!("{}/bin/{what}", user_path(session, &user).await?);
+    let path = format!("{}/recoverable-items/{what}", user_path(session, &user).await?);
     let body = ItemSelectionInput {
         items: Some(ids).filter(|ids| !ids.is_empty()),
         folder,
@@ -287,20 +287,21 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
             let mut more = format!("&replaced={replaced}");
             more.extend(folder.map(|folder| format!("&folder={}", percent::encode(&folder))));
             let list: RecoverableItemList =
-                fetch_all_pages(session, &looking, "bin", &more).await?;
+                fetch_all_pages(session, &looking, "recoverable-items", &more).await?;
             session.print_rows(&json!(list), &list.items, None, ITEMS)?;
             print_notes(session, list.next.is_some(), Some(list.days));
             Ok(())
         }
         RecoverableItemsCommand::Folders { user } => {
-            let path = format!("{}/bin/folders", user_path(session, &user).await?);
+            let path = format!("{}/recoverable-items/folders", user_path(session, &user).await?);
             let list = session.get_as::<RecoverableFolderList>(&path).await?;
             session.print_rows(&list.json, &list.items, None, FOLDERS)?;
             print_notes(session, false, Some(list.days));
             Ok(())
         }
         RecoverableItemsCommand::Trail { looking } => {
-            let list: MailboxAuditList = fetch_all_pages(session, &looking, "trail", "").await?;
+            let list: MailboxAuditList =
+                fetch_all_pages(session, &looking, "mailbox-audit", "").await?;
             session.print_rows(&json!(list), &list.items, None, AUDIT_COLUMNS)?;
             print_notes(session, list.next.is_some(), None);
             Ok(())
@@ -313,7 +314,7 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
             bail!("purged items cannot be recovered: add --yes to confirm")
         }
         RecoverableItemsCommand::Erase { choice, .. } => {
-            let outcome = run_in_batches(session, "erase", choice, None).await?;
+            let outcome = run_in_batches(session, "purge", choice, None).await?;
             session.print_success(
                 &format!("{} items were permanently deleted.", outcome.items),
                 &json!(outcome),

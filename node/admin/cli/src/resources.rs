@@ -69,7 +69,6 @@ Examples:
     ///
     /// With `max_conflicts=3`, the resource accepts a series that has up to three conflicts, and
     /// declines only those occurrences.
-    #[command(visible_alias = "edit")]
     Set(SetArguments),
     /// Remove a resource. A resource from an external directory is added again automatically.
     Remove {

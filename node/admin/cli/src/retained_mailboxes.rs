@@ -73,7 +73,7 @@ pub enum RetainedMailboxCommand {
         offset: usize,
     },
     /// Transfer a retained mailbox to a user, as a folder with subfolders.
-    #[command(name = "transfer", alias = "give")]
+    #[command(name = "transfer")]
     Give {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -81,7 +81,7 @@ pub enum RetainedMailboxCommand {
         user: String,
     },
     /// Recreate the user and reconnect the retained mailbox.
-    #[command(name = "restore", alias = "revive")]
+    #[command(name = "restore")]
     Revive {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -99,7 +99,7 @@ pub enum RetainedMailboxCommand {
         password: PasswordSource,
     },
     /// Permanently delete a retained mailbox.
-    #[command(name = "delete", alias = "erase")]
+    #[command(name = "delete")]
     Erase {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -110,7 +110,7 @@ pub enum RetainedMailboxCommand {
 }
 
 async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
-    let path = format!("kept-mailboxes?search={}", percent::encode(name));
+    let path = format!("retained-mailboxes?search={}", percent::encode(name));
     let page = session.get_as::<RetainedMailboxPage>(&path).await?.body;
     let mut all = page.items.into_iter().filter(|one| {
         let id = one.id.to_string();
@@ -134,7 +134,7 @@ async fn open(
     (folder, number): (Option<String>, Option<u32>),
     query: &str,
 ) -> Result<()> {
-    let path = format!("kept-mailboxes/{}/folders", find(session, name).await?.id);
+    let path = format!("retained-mailboxes/{}/folders", find(session, name).await?.id);
     let folders = session.get_as::<Vec<RetainedFolder>>(&path).await?;
     let Some(folder) = folder else {
         return session.print_rows(&folders.json, &folders.body, None, FOLDERS);
@@ -170,7 +170,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
         |search: &str, offset: usize| format!("search={}&offset={offset}", percent::encode(search));
     match command {
         RetainedMailboxCommand::List { search, offset } => {
-            let path = format!("kept-mailboxes?{}", query(&search, offset));
+            let path = format!("retained-mailboxes?{}", query(&search, offset));
             let page = session.get_as::<RetainedMailboxPage>(&path).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), MAILBOXES)
         }
@@ -178,7 +178,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             open(session, &name, (folder, number), &query(&search, offset)).await
         }
         RetainedMailboxCommand::Give { name, user } => {
-            let path = format!("kept-mailboxes/{}/give", find(session, &name).await?.id);
+            let path = format!("retained-mailboxes/{}/transfer", find(session, &name).await?.id);
             let target = TransferTargetInput { mail_to: session.uuid("users", &user).await? };
             let given = session.post_as::<MailboxTransferView>(&path, &target).await?;
             let (to, folder) = (sanitized(&given.name), sanitized(&given.folder));
@@ -208,7 +208,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
                 ..UserInput::default()
             };
             let query = same_person.map(|same| format!("?same_person={same}")).unwrap_or_default();
-            let path = format!("kept-mailboxes/{}/user{query}", mailbox.id);
+            let path = format!("retained-mailboxes/{}/user{query}", mailbox.id);
             let created = session.post_as::<UserView>(&path, &user).await?;
             for omitted in &created.not_restored {
                 eprintln!("Not restored: {}", sanitized(omitted));
@@ -227,7 +227,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             if !yes {
                 bail!("{what} would be permanently deleted. Nothing was changed: add --yes.");
             }
-            session.delete(&format!("kept-mailboxes/{}", mailbox.id)).await?;
+            session.delete(&format!("retained-mailboxes/{}", mailbox.id)).await?;
             session.print_success(&format!("{what} was deleted."), &json!(mailbox))
         }
     }

@@ -103,9 +103,9 @@ pub enum RetentionCommand {
 
 async fn path(session: &CliSession, whose: &RetentionScope) -> Result<String> {
     Ok(match (&whose.domain, &whose.user) {
-        (Some(name), _) => format!("domains/{}/keeping", session.id("domains", name).await?),
-        (_, Some(name)) => format!("users/{}/keeping", session.id("users", name).await?),
-        _ => "keeping".to_owned(),
+        (Some(name), _) => format!("domains/{}/retention", session.id("domains", name).await?),
+        (_, Some(name)) => format!("users/{}/retention", session.id("users", name).await?),
+        _ => "retention".to_owned(),
     })
 }
 
@@ -159,13 +159,13 @@ fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Resu
 }
 
 async fn run(session: &CliSession) -> Result<()> {
-    let mut run = session.post_as::<ExpiryRun>("clean-out", &json!({})).await?;
+    let mut run = session.post_as::<ExpiryRun>("retention/runs", &json!({})).await?;
     if !session.json {
         say!("Applying the retention policies …");
     }
     while run.asked {
         tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-        run = session.get_as("clean-out").await?;
+        run = session.get_as("retention/runs").await?;
     }
     let at = format_utc(run.at);
     let mut text =

@@ -351,7 +351,7 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
             session.print_rows(&json!(rows), &rows, None, DELEGATES)
         }
         DelegateCommand::Add { user, who, private_items } => {
-            let path = format!("{}/deputies", home(session, &user).await?);
+            let path = format!("{}/delegates", home(session, &user).await?);
             let all =
                 session.post(&path, &DelegateInput { who: who.clone(), private_items }).await?;
             session.print_success(&format!("{who} is now a delegate of {user}."), &all)
@@ -360,7 +360,7 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
             let home = home(session, &user).await?;
             let found = mail_folders(session, &home).await?;
             let id = find_principal_id(found.delegates.iter(), &who)?;
-            let gone = session.delete(&format!("{home}/deputies/{id}")).await?;
+            let gone = session.delete(&format!("{home}/delegates/{id}")).await?;
             session.print_success(&format!("{who} is no longer a delegate of {user}."), &gone)
         }
     }

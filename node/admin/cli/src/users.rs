@@ -79,7 +79,6 @@ Examples:
     Export(ExportArguments),
     /// Change fields of one or more users: `person.phone=+49-30-1234 own_domain_only=true`.
     #[command(
-        visible_alias = "edit",
         after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=5GB person.department=Sales\n  posthouse user set anna protocols.pop3=false expires=2027-03-31"
     )]
     Set(SetArguments),

@@ -93,8 +93,7 @@ impl WebUi {
             UiRoute::Webmail => page(&self.webmail_html, &bootstrap_json.await),
             UiRoute::Redirect(location) => {
                 let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-                // The redirect is temporary so that browsers do not cache it, because the server
-                // may be rolled back to a release with the old paths.
+                // The redirect is temporary, because the ports can be changed.
                 (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response()
             }
         }

@@ -1,49 +1,11 @@
-//! Decides whether a path belongs to the admin console or to webmail, and redirects legacy URLs.
+//! Decides whether a path belongs to the admin console or to webmail.
 
 use axum::{Extension, Router};
 
 /// The path prefix of the admin console on every port.
 const ADMIN_PREFIX: &str = "/admin";
 
-/// Legacy top-level paths of the admin console, which redirect to [`ADMIN_PREFIX`]. Paths that
-/// webmail uses are excluded.
-const LEGACY_ADMIN_PATHS: &[&str] = &[
-    "access",
-    "aliases",
-    "audit",
-    "backup",
-    "causes",
-    "certificate",
-    "check",
-    "client-certificates",
-    "cluster",
-    "domains",
-    "failures",
-    "figures",
-    "filter",
-    "groups",
-    "import",
-    "kerberos",
-    "log",
-    "membership",
-    "messages",
-    "networks",
-    "public-folders",
-    "queue",
-    "records",
-    "resources",
-    "sending",
-    "service-accounts",
-    "setup",
-    "shared-mailboxes",
-    "source",
-    "sources",
-    "templates",
-    "updates",
-    "users",
-];
-
-/// Webmail paths that do not overlap with legacy paths of the admin console.
+/// The paths that lead to webmail even on the admin port.
 const WEBMAIL_PATHS: &[&str] = &["mail", "calendar", "tasks", "notes"];
 
 /// Marks requests that arrived on the admin port.
@@ -79,8 +41,8 @@ impl UiRoute {
                 let port = if https == 443 { String::new() } else { format!(":{https}") };
                 Self::Redirect(format!("https://{host}{port}{path}"))
             }
-            None if !LEGACY_ADMIN_PATHS.contains(&first) => Self::Webmail,
-            _ => Self::Redirect(format!("{ADMIN_PREFIX}{path}")),
+            None => Self::Webmail,
+            Some(_) => Self::Redirect(format!("{ADMIN_PREFIX}{path}")),
         }
     }
 }

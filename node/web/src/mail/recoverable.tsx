@@ -6,7 +6,7 @@ import { ownAccount, useManagesMailbox } from "./jmap/session";
 import { homeOf } from "./settings/mailbox-choice";
 
 /** How long the user's mail stays. */
-export const useKeeping = () => useQuery({ queryKey: ["own-keeping"], queryFn: () => api("get", "/session/keeping") }).data;
+export const useKeeping = () => useQuery({ queryKey: ["own-keeping"], queryFn: () => api("get", "/session/retention") }).data;
 
 /** Whether what is about to be deleted can be got back. Says nothing as long as that is not known. */
 export function Recoverable({ accountId }: { accountId: string }) {

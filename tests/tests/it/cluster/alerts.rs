@@ -132,7 +132,7 @@ fn fail_a_backup(node: &TestNode) {
     let (to, file) = (target.display(), passphrase.display());
     run(node, &format!("backup plan add nightly --to {to} --passphrase-file {file}"));
     std::fs::remove_dir_all(&target).unwrap();
-    assert!(node.json(["backup", "now"]).is_err());
+    assert!(node.json(["backup", "run"]).is_err());
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     let hold = ["archive", "hold", "Anna@example.test", "--until", "1970-01-01", "--reason", "why"];
     let hold = one.json(hold).unwrap();
     assert!(hold["mailbox"] == true && hold["before"] == 86_400_000, "{hold}");
-    run_ok(one, &["archive", "lift", hold["id"].as_str().unwrap()]);
+    run_ok(one, &["archive", "release-hold", hold["id"].as_str().unwrap()]);
 
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();

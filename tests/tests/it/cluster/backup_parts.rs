@@ -136,7 +136,7 @@ fn folder_restore_survives_leader_crash_during_delivery() -> Result<()> {
             anna.ok("CLOSE")?;
         }
         append(&mut bob, "INBOX", round, 2);
-        read += json_on_any_node(&cluster, &["backup", "now"])["read"].as_u64().unwrap();
+        read += json_on_any_node(&cluster, &["backup", "run"])["read"].as_u64().unwrap();
         let newest =
             json_on_any_node(&cluster, &["backup", "points"])["items"][0]["id"].to_string();
         points.push((newest, read_folders(&mut anna)));
@@ -150,7 +150,7 @@ fn folder_restore_survives_leader_crash_during_delivery() -> Result<()> {
 
     let restore_args = [
         "backup",
-        "bring",
+        "restore-items",
         "anna",
         "--folder",
         "INBOX",
@@ -216,7 +216,8 @@ fn folder_restore_survives_leader_crash_during_delivery() -> Result<()> {
         now["Private"] == before["Private"]
             && read_folders(&mut imap(&cluster, "bob")) == bobs_mail
     );
-    let recoverable = json_on_any_node(&cluster, &["bin", "list", "anna", "INBOX/Projects-5-"]);
+    let recoverable =
+        json_on_any_node(&cluster, &["recoverable-items", "list", "anna", "INBOX/Projects-5-"]);
     assert_eq!(
         recoverable["items"].as_array().unwrap().len(),
         5,
@@ -225,7 +226,7 @@ fn folder_restore_survives_leader_crash_during_delivery() -> Result<()> {
 
     let run_restore_test = || -> Result<(bool, Value)> {
         let output =
-            cluster.node(cluster.running()[0]).command(["backup", "rehearse", "--json"])?;
+            cluster.node(cluster.running()[0]).command(["backup", "test-restore", "--json"])?;
         let plans = json_on_any_node(&cluster, &["backup", "plan", "list"]);
         Ok((output.status.success(), plans["items"][0]["rehearsal"].clone()))
     };

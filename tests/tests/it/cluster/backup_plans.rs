@@ -36,13 +36,13 @@ fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     for ids in [&["one"][..], &["one", "two"]] {
         assert!(cluster.deliver(1, "anna", ids[ids.len() - 1]).unwrap().starts_with("250"));
         cluster.wait_for_inbox(1, "anna", ids).unwrap();
-        points.push(node.json(["backup", "now"]).unwrap()["point"]["id"].to_string());
+        points.push(node.json(["backup", "run"]).unwrap()["point"]["id"].to_string());
     }
 
     let inbox = NodeEndpoint::for_node(&cluster, 1).unwrap().imap("admin", TIMEOUT);
     let before = inbox.unwrap().message_ids("INBOX").unwrap().len();
     fs::rename(target, moved_target).unwrap();
-    assert!(run_failing(node, &["backup", "now"]).contains("no restore point was created"));
+    assert!(run_failing(node, &["backup", "run"]).contains("no restore point was created"));
     let problems = node.json(["status"]).unwrap()["problems"].to_string();
     assert!(problems.contains("failed, and the last successful backup was on"), "{problems}");
     wait(TIMEOUT, || {
@@ -69,7 +69,7 @@ fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     cluster.restart(1).unwrap();
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
     let node = cluster.node(1);
-    assert!(run_failing(node, &["backup", "now"]).contains("another cluster writes"));
+    assert!(run_failing(node, &["backup", "run"]).contains("another cluster writes"));
     node.json(["backup", "plan", "take-over"]).unwrap();
-    assert_eq!(node.json(["backup", "now"]).unwrap()["damaged"].to_string(), "[]");
+    assert_eq!(node.json(["backup", "run"]).unwrap()["damaged"].to_string(), "[]");
 }

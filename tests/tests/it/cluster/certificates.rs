@@ -85,10 +85,7 @@ fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
     let cluster = TestCluster::start(2)?;
     let folder = tempfile::tempdir()?;
     let ca_path = folder.path().join("authority.pem");
-    std::fs::write(
-        &ca_path,
-        wait(TIMEOUT, || run_ok(&cluster, 2, &["certificate", "authority"]))?,
-    )?;
+    std::fs::write(&ca_path, wait(TIMEOUT, || run_ok(&cluster, 2, &["certificate", "ca"]))?)?;
     check_client_host_name(&cluster, &ca_path)?;
     run_ok(&cluster, 2, &["setting", "set", "tls.names", "mail.example.test"])?;
     wait(TIMEOUT, || verify_all_nodes(&cluster, &ca_path, "mail.example.test"))?;

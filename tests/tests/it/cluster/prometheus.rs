@@ -95,7 +95,7 @@ fn back_up(node: &TestNode) -> Result<()> {
     fs::write(&passphrase, "passphrase of the job")?;
     let add = ["backup", "plan", "add", BACKUP_JOB, "--to", &target];
     node.json(add.into_iter().chain(["--passphrase-file", &passphrase]))?;
-    node.json(["backup", "now"]).map(drop)
+    node.json(["backup", "run"]).map(drop)
 }
 
 fn metric_names(text: &str) -> BTreeSet<&str> {

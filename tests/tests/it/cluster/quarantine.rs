@@ -206,7 +206,7 @@ fn domain_administrator_sees_only_the_own_domain_and_legal_holds_prevent_deletio
     let delete = || call(&chen, "DELETE", &format!("quarantine/{local}"), &Value::Null);
     let hold = node.json(["archive", "hold", "anna@example.test", "--reason", "audit"])?;
     assert_eq!(delete()?.0, 409);
-    node.json(["archive", "lift", hold["id"].as_str().context("no id")?])?;
+    node.json(["archive", "release-hold", hold["id"].as_str().context("no id")?])?;
     assert_eq!(delete()?.0, 204);
     Ok(())
 }

@@ -400,8 +400,8 @@ fn shared_folders_work_on_any_node_after_mailbox_moves() {
         "public-folder add News",
         "public-folder add Holidays --kind calendar",
         "folder share public-folders News bob --access write",
-        "deputy add info chen",
-        "deputy remove info chen",
+        "delegate add info chen",
+        "delegate remove info chen",
     ] {
         run(command);
     }
@@ -635,13 +635,16 @@ fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
         [shown["away_starts_at"].clone(), shown["away_ends_at"].clone()]
     };
     let start = "--start=2998-12-24T00:00+01:00";
-    run_ok(1, &["rules", "away", "bob", "On holiday", start, "--end=2999-01-01T08:00+01:00"]);
+    run_ok(
+        1,
+        &["rules", "out-of-office", "bob", "On holiday", start, "--end=2999-01-01T08:00+01:00"],
+    );
     assert_eq!(period(), ["2998-12-23T23:00:00Z", "2999-01-01T07:00:00Z"]);
-    run_ok(1, &["rules", "away", "bob", "On holiday", "--until", "2999-01-01"]);
+    run_ok(1, &["rules", "out-of-office", "bob", "On holiday", "--until", "2999-01-01"]);
     assert_eq!(period(), ["", "2999-01-02T00:00:00Z"]);
     let file = cluster.node(1).scratch().join("rules.json");
     fs::write(&file, run_ok(1, &["rules", "show", "bob"])).unwrap();
-    run_ok(1, &["rules", "away", "bob"]);
+    run_ok(1, &["rules", "out-of-office", "bob"]);
     run_ok(1, &["rules", "set", "chen", file.to_str().unwrap()]);
     for (user, enabled) in [("bob", false), ("chen", true)] {
         let shown = cluster.node(1).json(["rules", "show", user]).unwrap();

@@ -34,7 +34,7 @@ fn imap(node: &TestNode, user: &str, password: &str) -> Imap {
 /// Waits until exactly these mailboxes are retained, and returns the list.
 fn wait_for_retained(node: &TestNode, expected: &[&str]) -> Value {
     wait(TIMEOUT, || {
-        let list = node.json(["kept", "list"])?["items"].take();
+        let list = node.json(["retained-mailbox", "list"])?["items"].take();
         let mut names: Vec<_> =
             list.as_array().unwrap().iter().map(|one| one["mail"].as_str().unwrap()).collect();
         names.sort_unstable();
@@ -53,7 +53,7 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
         assert!(cluster.deliver(1, user, user).unwrap().starts_with("250"));
         cluster.wait_for_inbox(1, user, &[user]).unwrap();
     }
-    wait(TIMEOUT, || one.json(["keeping", "set", "--bin", "60"])).unwrap();
+    wait(TIMEOUT, || one.json(["retention", "set", "--bin", "60"])).unwrap();
     json(one, "alias add sales anna bob nobody");
     json(one, "user remove anna");
     json(one, "archive hold bob@example.test --reason case");
@@ -74,10 +74,10 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
         true,
         "anna@example.test: this user was deleted",
     );
-    assert_output(one, "kept open anna INBOX 1", true, "Subject: ");
+    assert_output(one, "retained-mailbox open anna INBOX 1", true, "Subject: ");
     assert_eq!(one.count_audit_entries("in the retained mailbox of anna@").unwrap(), 1);
 
-    json(one, "kept give anna bob");
+    json(one, "retained-mailbox transfer anna bob");
     wait_for_retained(one, &["chen@example.test"]);
     let folder = "\"Deleted mailbox - anna@example.test/INBOX\"";
     assert_eq!(imap(two, "bob", PASSWORD).message_ids(folder).unwrap(), ["anna"]);
@@ -90,8 +90,8 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
     fs::write(&passphrase, "a passphrase of the test\n").unwrap();
     let backup_args = format!("{} --passphrase-file {}", file.display(), passphrase.display());
     assert_output(one, &format!("backup create {backup_args}"), true, "");
-    assert_output(one, "kept erase chen", false, "add --yes");
-    assert_output(one, "kept erase chen --yes", true, "was deleted");
+    assert_output(one, "retained-mailbox delete chen", false, "add --yes");
+    assert_output(one, "retained-mailbox delete chen --yes", true, "was deleted");
     wait_for_retained(two, &[]);
 
     assert_output(&blank, &format!("backup restore {backup_args}"), true, "");
@@ -99,7 +99,8 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
     blank.options_mut().no_answers = false;
     blank.spawn().unwrap();
     wait_for_retained(&blank, &["chen@example.test"]);
-    let password = json(&blank, "kept revive chen --generate-password")["password"].take();
+    let password =
+        json(&blank, "retained-mailbox restore chen --generate-password")["password"].take();
     let mut chen = imap(&blank, "chen", password.as_str().unwrap());
     assert_eq!(chen.message_ids("INBOX").unwrap(), ["chen"]);
     wait_for_retained(&blank, &[]);
@@ -119,35 +120,43 @@ fn mailbox_left_by_older_release_is_found_and_retention_runs() {
     })
     .unwrap();
     json(&node, "user remove anna");
-    assert_output(&node, "keeping set --trash 30", false, "level");
+    assert_output(&node, "retention set --trash 30", false, "level");
     node.stop().unwrap();
     node.options_mut().environment.clear();
     node.spawn().unwrap();
     let list = wait_for_retained(&node, &["anna@example.test"]);
     assert_eq!((&list[0]["removed"], &list[0]["messages"]), (&Value::Null, &json!(1)));
-    assert_output(&node, "kept revive anna@example.test --generate-password", false, "--as");
     assert_output(
         &node,
-        "kept revive anna@example.test --as bob --generate-password",
+        "retained-mailbox restore anna@example.test --generate-password",
+        false,
+        "--as",
+    );
+    assert_output(
+        &node,
+        "retained-mailbox restore anna@example.test --as bob --generate-password",
         false,
         "already",
     );
-    assert_eq!(json(&node, "kept open anna@example.test INBOX")["items"][0]["subject"], "left");
+    assert_eq!(
+        json(&node, "retained-mailbox open anna@example.test INBOX")["items"][0]["subject"],
+        "left"
+    );
 
     let mut bob = imap(&node, "bob", PASSWORD);
     bob.ok("CREATE Trash/empty").unwrap();
-    assert_output(&node, "keeping set --domain example.test --all 7", false, "at least 30 days");
+    assert_output(&node, "retention set --domain example.test --all 7", false, "at least 30 days");
     assert_output(
         &node,
-        "keeping set --domain example.test --trash 30 --dry-run",
+        "retention set --domain example.test --trash 30 --dry-run",
         true,
         "0 messages in 0 mailboxes",
     );
-    assert_eq!(json(&node, "keeping run")["folders"], 0);
-    json(&node, "keeping set --domain example.test --trash 30 --folder Lists=90");
-    json(&node, "keeping set --user bob --trash off");
-    assert_output(&node, "keeping show --user bob", true, "Lists are deleted after 90 days");
-    json(&node, "keeping set --user bob --trash inherit");
-    assert_eq!(json(&node, "keeping run")["folders"], 1);
+    assert_eq!(json(&node, "retention run")["folders"], 0);
+    json(&node, "retention set --domain example.test --trash 30 --folder Lists=90");
+    json(&node, "retention set --user bob --trash off");
+    assert_output(&node, "retention show --user bob", true, "Lists are deleted after 90 days");
+    json(&node, "retention set --user bob --trash inherit");
+    assert_eq!(json(&node, "retention run")["folders"], 1);
     assert!(bob.ok("EXAMINE Trash/empty").is_err());
 }

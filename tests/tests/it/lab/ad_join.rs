@@ -391,7 +391,8 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
             expect_join_failure(&node, &all, parts)?;
         }
         // An untrusted certificate is accepted by its fingerprint.
-        let look = node.json(["directory", "look", "--domain", domain, "--ca-file", &other_ca])?;
+        let look =
+            node.json(["directory", "discover", "--domain", domain, "--ca-file", &other_ca])?;
         ensure!(look["trusted"] == false, "{look}");
         let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
         let mut all: Vec<String> = args(domain, "joiner", "", &other_ca);

@@ -69,7 +69,7 @@ async fn release_spns(lab: &AdLab) -> Result<()> {
 
 /// Joins the domain, trusting only the fingerprint of the controller's certificate.
 fn join_by_fingerprint(node: &TestNode, lab: &AdLab, extra_args: &[&str]) -> Result<Output> {
-    let look = node.json(["directory", "look", "--domain", &lab.dns_domain])?;
+    let look = node.json(["directory", "discover", "--domain", &lab.dns_domain])?;
     ensure!(look["trusted"] == false && look["certificate"]["authority"] == false, "{look}");
     let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
     let file = password_file(node, &lab.admin_password)?;

@@ -164,7 +164,7 @@ fn directory_users_import_as_local_and_rooms_get_managers() -> Result<()> {
         "6",
     ])?;
     assert_eq!(managers(made), BTreeSet::from(["staff".to_owned()]));
-    node.json(["resource", "edit", "room 13", "capacity=8", "place=2nd floor"])?;
+    node.json(["resource", "set", "room 13", "capacity=8", "place=2nd floor"])?;
     let room = node.json(["resource", "show", "room13@example.test"])?;
     assert_eq!((&room["capacity"], &room["place"]), (&json!(8), &json!("2nd floor")));
     node.json(["resource", "remove", "room 13"])?;
@@ -232,7 +232,7 @@ fn cli_previews_sets_and_validates_source_mapping() -> Result<()> {
 #[test]
 fn bulk_user_edit_reports_failed_users() -> Result<()> {
     let node = TestNode::start()?;
-    node.json(["user", "edit", "anna", "bob", "person.department=Night", "quota_items=77"])?;
+    node.json(["user", "set", "anna", "bob", "person.department=Night", "quota_items=77"])?;
     for name in ["anna", "bob"] {
         let user = node.json(["user", "show", name])?;
         let found = (&user["person"]["department"], &user["quota_items"]);
@@ -309,7 +309,7 @@ fn cli_restricts_and_lists_service_accounts_and_client_cas() -> Result<()> {
 
     let file = node.scratch().join("authority.pem");
     std::fs::write(&file, TestCa::new()?.pem)?;
-    let trusted_cas = || node.json(["auth", "certificate", "authorities"]);
+    let trusted_cas = || node.json(["auth", "certificate", "cas"]);
     node.json(["auth", "certificate", "trust", file.to_str().unwrap()])?;
     let trusted = trusted_cas()?;
     let fingerprint = trusted[0]["fingerprint"].as_str().unwrap();

@@ -203,7 +203,7 @@ fn files_import_once_and_export_only_to_authorised_users() -> Result<()> {
         "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20260601T120000Z\nEND:VEVENT\nEND:VCALENDAR\n",
     );
     node.json(["migration", "add", "old", "--files", old.to_str().unwrap()])?;
-    node.json(["migration", "people", "old", "--found"])?;
+    node.json(["migration", "users", "old", "--found"])?;
     // The run reports a failure for the broken file, but imports the rest.
     node.command(["migration", "run", "old"])?;
     put(&old.join("erika/Work.mbox"), &(message(2) + &message(1)));

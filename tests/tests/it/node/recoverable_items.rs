@@ -130,16 +130,16 @@ fn check_other_users_are_denied(
         json!({"name": "clerk", "domain": domain, "rights": "own_domain", "password": PASSWORD});
     api(admin, "users", Some(clerk))?;
     let mut other = DavClient::new(node, Vec::new(), "bob")?;
-    assert!(lines(&api(&other, "session/bin", None)?, &["id"]).is_empty());
+    assert!(lines(&api(&other, "session/recoverable-items", None)?, &["id"]).is_empty());
     for (user, refusal) in [("bob@example.test", 403), ("clerk@branch.test", 404)] {
         other.user = user.into();
         let all = || Some(json!({"all": true}));
         for (path, body) in [
-            ("bin", None),
-            ("bin/folders", None),
-            ("trail", None),
-            ("bin/recover", all()),
-            ("bin/erase", all()),
+            ("recoverable-items", None),
+            ("recoverable-items/folders", None),
+            ("mailbox-audit", None),
+            ("recoverable-items/recover", all()),
+            ("recoverable-items/purge", all()),
         ] {
             let (status, _) =
                 send_json(&other, &format!("/api/v1/users/{}/{path}", anna.id), body)?;
@@ -160,7 +160,7 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
     let found = jmap(&anna, "Email/query", json!({"filter": {"text": "quince"}}))?;
     assert_eq!(found["ids"], json!([]));
     assert_eq!(mail.ok(r#"LIST "" "*""#)?.len(), 7 + 1, "the usual folders and Orders");
-    let recoverable = api(&anna, "session/bin", None)?;
+    let recoverable = api(&anna, "session/recoverable-items", None)?;
     assert_eq!(
         lines(&recoverable, &["subject", "folder/title", "folder/kind", "deleted_by"]),
         [
@@ -175,7 +175,7 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
         ]
     );
     assert_eq!(recoverable["days"], 30);
-    let audit_log = api(&anna, "session/trail?search=127.0.0.1", None)?;
+    let audit_log = api(&anna, "session/mailbox-audit?search=127.0.0.1", None)?;
     assert_eq!(
         lines(&audit_log, &["from", "action", "to", "message_id", "protocol", "program"]),
         [
@@ -189,15 +189,17 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
         ]
     );
     assert_eq!(
-        lines(&node.json(["bin", "trail", "anna", "taken"])?, &["who"]),
+        lines(&node.json(["recoverable-items", "audit", "anna", "taken"])?, &["who"]),
         ["bob@example.test"]
     );
     check_other_users_are_denied(&node, &admin, &anna)?;
 
     // The owner recovers one item.
-    let one = api(&anna, "session/bin?search=EXPUNGED", None)?["items"][0]["id"].clone();
+    let one =
+        api(&anna, "session/recoverable-items?search=EXPUNGED", None)?["items"][0]["id"].clone();
     for expected in [1, 0] {
-        let recovered = api(&anna, "session/bin/recover", Some(json!({"items": [one]})))?;
+        let recovered =
+            api(&anna, "session/recoverable-items/recover", Some(json!({"items": [one]})))?;
         assert_eq!(recovered["items"], expected);
     }
     mail.ok("EXAMINE Trash")?;
@@ -207,11 +209,14 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
         "{recovered}"
     );
     for bad in [json!({}), json!({"items": ["x"]}), json!({"all": true, "to": "a//b"})] {
-        assert_eq!(send_json(&anna, "/api/v1/session/bin/recover", Some(bad))?.0, 422);
+        assert_eq!(
+            send_json(&anna, "/api/v1/session/recoverable-items/recover", Some(bad))?.0,
+            422
+        );
     }
 
     // Items can be erased permanently, except under a hold.
-    let erase = ["bin", "erase", "anna", "--folder", "Junk", "--yes"];
+    let erase = ["recoverable-items", "purge", "anna", "--folder", "Junk", "--yes"];
     let refusal = |args: &[&str]| -> Result<String> {
         let output = node.command(args)?;
         ensure!(!output.status.success(), "{args:?}");
@@ -226,13 +231,17 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
     assert_eq!(node.json(erase)?["items"], 1);
 
     // The CLI recovers one folder, and then all remaining items.
-    let printed = node.command(["bin", "folders", "anna"])?.stdout;
+    let printed = node.command(["recoverable-items", "folders", "anna"])?.stdout;
     assert!(String::from_utf8_lossy(&printed).contains("Projects"));
-    assert_eq!(node.json(["bin", "recover", "anna", "--folder", "Projects"])?["items"], 1);
+    assert_eq!(
+        node.json(["recoverable-items", "recover", "anna", "--folder", "Projects"])?["items"],
+        1
+    );
     assert_eq!(mail.message_ids("Projects")?, ["filed"]);
-    let listed = node.json(["bin", "list", "anna", "--since", "1h", "--limit", "2"])?;
+    let listed =
+        node.json(["recoverable-items", "list", "anna", "--since", "1h", "--limit", "2"])?;
     assert_eq!(lines(&listed, &["subject"]), ["Eve", "Talk"]);
-    assert_eq!(node.json(["bin", "recover", "anna", "--since", "1h"])?["items"], 5);
+    assert_eq!(node.json(["recoverable-items", "recover", "anna", "--since", "1h"])?["items"], 5);
     assert_eq!(mail.message_ids("INBOX")?, ["popped"]);
     for path in [anna.event_path("talk"), format!("/dav/card/{}/friends/eve.vcf", anna.id)] {
         assert_eq!(anna.send("GET", &path, &[], "")?.status, 200, "{path}");

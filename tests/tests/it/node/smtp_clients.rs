@@ -567,7 +567,7 @@ fn split_domain_routing_lasts_until_last_user_is_switched() {
     // No user has a password for the old server, so no migration run connects to it. Mail routing
     // does not depend on the runs.
     migration(&format!("add old --imap 127.0.0.2:{port} --tls none"));
-    migration("people old anna bob");
+    migration("users old anna bob");
     let send = |port: &str, to: &str, extra_args: &[&str]| {
         let output =
             swaks(&node, port, &[&["--to", &format!("{to}@example.test")], extra_args].concat());
@@ -617,17 +617,17 @@ fn split_domain_routing_lasts_until_last_user_is_switched() {
     send("smtp", "anna", &["--from", "pal@old.test", "--data", &format!("@{}", back.display())]);
     expect_delivered("own", &["anna"], [2, 0, 1]);
 
-    migration("switch old anna --no-wait");
+    migration("cutover old anna --no-wait");
     send_inbound("team", "one is here");
     expect_delivered("one is here", &["bob"], [3, 0, 2]);
-    migration("switch old anna --back");
+    migration("cutover old anna --back");
     send_inbound("anna", "back");
     expect_delivered("back", &["anna"], [3, 0, 2]);
-    migration("switch old --domain example.test --no-wait");
+    migration("cutover old --domain example.test --no-wait");
     send_inbound("team", "all are here");
     expect_delivered("all are here", &[], [4, 1, 3]);
     // When the migration is removed, no user's mail is still routed to the old server.
-    migration("switch old bob --back");
+    migration("cutover old bob --back");
     migration("remove old");
     send_inbound("bob", "over");
     expect_delivered("over", &[], [4, 2, 3]);

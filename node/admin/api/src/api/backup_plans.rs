@@ -119,8 +119,7 @@ async fn run_backup_plan(
 
 /// Requests a restore test, which restores and verifies the newest restore point. The test has
 /// finished when the plan's `asked` field stops listing it.
-#[operation(POST "/backup-plans/{id}/restore-tests", Full,
-    alias = "/backup-plans/{id}/rehearsals" as "rehearse_backup_plan", tag = "backups",
+#[operation(POST "/backup-plans/{id}/restore-tests", Full, tag = "backups",
     responses((status = 200, body = PlanView)))]
 async fn run_restore_test(
     State(context): State<Arc<HttpContext>>,

@@ -208,7 +208,6 @@ async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<Cl
 
 /// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
 #[operation(POST "/client-certificates/cas", Full,
-    alias = "/client-certificates/authorities" as "trust_authority",
     operation_id = "trust_client_ca", tag = "authentication",
     responses((status = 204, description = "Trusted")))]
 async fn trust_authority(
@@ -222,7 +221,6 @@ async fn trust_authority(
 
 /// Stops trusting a CA.
 #[operation(DELETE "/client-certificates/cas", Full,
-    alias = "/client-certificates/authorities" as "distrust_authority",
     operation_id = "distrust_client_ca", tag = "authentication",
     responses((status = 204, description = "No longer trusted")))]
 async fn distrust_authority(

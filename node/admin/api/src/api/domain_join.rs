@@ -194,8 +194,7 @@ async fn list_directories(State(context): State<Arc<HttpContext>>) -> Json<Vec<M
 }
 
 /// Discovers a directory and checks its controllers, clock and certificate. No password is sent.
-#[operation(POST "/directories/discover", Full, without_quorum,
-    alias = "/directories/look" as "look_at_directory", operation_id = "discover_directory",
+#[operation(POST "/directories/discover", Full, without_quorum, operation_id = "discover_directory",
     tag = "directories")]
 async fn probe_directory(
     State(context): State<Arc<HttpContext>>,

@@ -85,16 +85,13 @@ fn not_found() -> Problem {
 }
 
 /// Lists the servers that are polled with ETRN.
-#[operation(GET "/etrn", Read,
-    alias = "/pickups" as "list_pickups", tag = "mail")]
+#[operation(GET "/etrn", Read, tag = "mail")]
 async fn list_etrn_servers(State(context): State<Arc<HttpContext>>) -> Json<Vec<EtrnServerView>> {
     Json(context.directory.get_all::<EtrnServer>().into_iter().map(view).collect())
 }
 
 /// Adds a server to poll regularly with ETRN.
-#[operation(POST "/etrn", Full,
-    alias = "/pickups" as "create_pickup", tag = "mail",
-    responses((status = 201, body = EtrnServerView)))]
+#[operation(POST "/etrn", Full, tag = "mail", responses((status = 201, body = EtrnServerView)))]
 async fn create_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -105,8 +102,7 @@ async fn create_etrn_server(
 }
 
 /// Updates an ETRN server and its schedule.
-#[operation(PUT "/etrn/{id}", Full,
-    alias = "/pickups/{id}" as "update_pickup", tag = "mail")]
+#[operation(PUT "/etrn/{id}", Full, tag = "mail")]
 async fn update_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -121,8 +117,7 @@ async fn update_etrn_server(
 }
 
 /// Removes an ETRN server.
-#[operation(DELETE "/etrn/{id}", Full,
-    alias = "/pickups/{id}" as "remove_pickup", tag = "mail", responses((status = 204)))]
+#[operation(DELETE "/etrn/{id}", Full, tag = "mail", responses((status = 204)))]
 async fn remove_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -138,8 +133,7 @@ async fn remove_etrn_server(
 }
 
 /// Polls an ETRN server now and returns the SMTP transcript.
-#[operation(POST "/etrn/{id}/poll", Full, without_quorum,
-    alias = "/pickups/{id}/ask" as "ask_pickup", tag = "mail")]
+#[operation(POST "/etrn/{id}/poll", Full, without_quorum, tag = "mail")]
 async fn poll_etrn_server(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,

@@ -165,7 +165,6 @@ async fn mail_reports(
 
 /// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
 #[operation(POST "/messages/{id}/misclassified", Full,
-    alias = "/messages/{id}/wrong" as "correct_message",
     operation_id = "report_misclassified_message", tag = "mail")]
 async fn correct_message(
     State(context): State<Arc<HttpContext>>,

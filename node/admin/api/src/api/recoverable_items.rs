@@ -26,8 +26,7 @@ use crate::{
 };
 
 /// Lists the recoverable items in the caller's mailbox.
-#[operation(GET "/session/recoverable-items", Authenticated,
-    alias = "/session/bin" as "own_bin", tag = "session")]
+#[operation(GET "/session/recoverable-items", Authenticated, tag = "session")]
 async fn own_recoverable_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -38,8 +37,7 @@ async fn own_recoverable_items(
 }
 
 /// Lists the folders of the caller's mailbox that have recoverable items.
-#[operation(GET "/session/recoverable-items/folders", Authenticated,
-    alias = "/session/bin/folders" as "own_bin_folders", tag = "session")]
+#[operation(GET "/session/recoverable-items/folders", Authenticated, tag = "session")]
 async fn own_recoverable_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -50,8 +48,7 @@ async fn own_recoverable_folders(
 
 /// Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
 /// fit. The request can safely be repeated.
-#[operation(POST "/session/recoverable-items/recover", Authenticated, without_quorum,
-    alias = "/session/bin/recover" as "own_bin_recover", tag = "session")]
+#[operation(POST "/session/recoverable-items/recover", Authenticated, without_quorum, tag = "session")]
 async fn recover_own_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -62,8 +59,7 @@ async fn recover_own_items(
 }
 
 /// Returns the mailbox audit log of the caller: who moved or deleted messages.
-#[operation(GET "/session/mailbox-audit", Authenticated,
-    alias = "/session/trail" as "own_trail", tag = "session")]
+#[operation(GET "/session/mailbox-audit", Authenticated, tag = "session")]
 async fn own_mailbox_audit_log(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -116,8 +112,7 @@ async fn recover_managed_items(
 }
 
 /// Lists the recoverable items in a mailbox. The access is recorded in the audit log.
-#[operation(GET "/users/{id}/recoverable-items", ChangeAccounts,
-    alias = "/users/{id}/bin" as "user_bin", tag = "users")]
+#[operation(GET "/users/{id}/recoverable-items", ChangeAccounts, tag = "users")]
 async fn user_recoverable_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -128,8 +123,7 @@ async fn user_recoverable_items(
 }
 
 /// Lists the folders of a mailbox that have recoverable items.
-#[operation(GET "/users/{id}/recoverable-items/folders", ChangeAccounts,
-    alias = "/users/{id}/bin/folders" as "user_bin_folders", tag = "users")]
+#[operation(GET "/users/{id}/recoverable-items/folders", ChangeAccounts, tag = "users")]
 async fn user_recoverable_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -140,8 +134,7 @@ async fn user_recoverable_folders(
 
 /// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
 /// request can safely be repeated.
-#[operation(POST "/users/{id}/recoverable-items/recover", ChangeAccounts,
-    alias = "/users/{id}/bin/recover" as "user_bin_recover", tag = "users")]
+#[operation(POST "/users/{id}/recoverable-items/recover", ChangeAccounts, tag = "users")]
 async fn recover_user_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -153,8 +146,7 @@ async fn recover_user_items(
 
 /// Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
 /// mailbox.
-#[operation(POST "/users/{id}/recoverable-items/purge", ChangeAccounts,
-    alias = "/users/{id}/bin/erase" as "user_bin_erase", operation_id = "purge_user_items",
+#[operation(POST "/users/{id}/recoverable-items/purge", ChangeAccounts, operation_id = "purge_user_items",
     tag = "users")]
 async fn erase_user_items(
     State(context): State<Arc<HttpContext>>,
@@ -167,8 +159,7 @@ async fn erase_user_items(
 
 /// Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
 /// in the audit log.
-#[operation(GET "/users/{id}/mailbox-audit", ChangeAccounts,
-    alias = "/users/{id}/trail" as "user_trail", tag = "users")]
+#[operation(GET "/users/{id}/mailbox-audit", ChangeAccounts, tag = "users")]
 async fn user_mailbox_audit_log(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

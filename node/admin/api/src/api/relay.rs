@@ -202,8 +202,7 @@ pub(super) fn is_ascii_recipient(text: &str) -> bool {
 
 /// Returns the server that receives mail for a domain's recipients who are not local (split-domain
 /// routing).
-#[operation(GET "/domains/{id}/split-domain", Full,
-    alias = "/domains/{id}/elsewhere" as "get_elsewhere", tag = "domains")]
+#[operation(GET "/domains/{id}/split-domain", Full, tag = "domains")]
 async fn get_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -215,8 +214,7 @@ async fn get_split_domain_host(
 
 /// Sets the server that receives mail for a domain's recipients who are not local, for a migration
 /// or for a backup MX.
-#[operation(PUT "/domains/{id}/split-domain", Full,
-    alias = "/domains/{id}/elsewhere" as "set_elsewhere", tag = "domains")]
+#[operation(PUT "/domains/{id}/split-domain", Full, tag = "domains")]
 async fn set_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

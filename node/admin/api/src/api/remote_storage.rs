@@ -57,8 +57,7 @@ async fn run_test(input: StorageTestInput) -> posthouse_remote_storage::Result<u
 }
 
 /// Tests a storage location from this node. Nothing is saved.
-#[operation(POST "/backup-destinations/test", Full,
-    alias = "/places/trial" as "try_place", operation_id = "test_backup_destination",
+#[operation(POST "/backup-destinations/test", Full, operation_id = "test_backup_destination",
     tag = "backups")]
 async fn test_storage(Input(input): Input<StorageTestInput>) -> Json<StorageTestResult> {
     Json(match run_test(input).await {

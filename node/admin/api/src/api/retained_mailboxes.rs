@@ -108,8 +108,7 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(
 }
 
 /// Lists the retained mailboxes of removed users, 200 per page.
-#[operation(GET "/retained-mailboxes", SeeAccounts,
-    alias = "/kept-mailboxes" as "list_kept", tag = "retention")]
+#[operation(GET "/retained-mailboxes", SeeAccounts, tag = "retention")]
 async fn list_retained_mailboxes(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -138,8 +137,7 @@ async fn list_retained_mailboxes(
 }
 
 /// Returns a retained mailbox.
-#[operation(GET "/retained-mailboxes/{id}", SeeAccounts,
-    alias = "/kept-mailboxes/{id}" as "get_kept", tag = "retention")]
+#[operation(GET "/retained-mailboxes/{id}", SeeAccounts, tag = "retention")]
 async fn get_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -151,8 +149,7 @@ async fn get_retained_mailbox(
 
 /// Permanently erases a retained mailbox, including its recoverable items. The request is rejected
 /// while a hold covers the mailbox.
-#[operation(DELETE "/retained-mailboxes/{id}", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}" as "erase_kept", tag = "retention",
+#[operation(DELETE "/retained-mailboxes/{id}", ChangeAccounts, tag = "retention",
     responses((status = 204, description = "Deleted")))]
 async fn erase_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
@@ -168,8 +165,7 @@ async fn erase_retained_mailbox(
 /// subfolders. It leaves the list once all messages have been transferred. If the request is
 /// repeated before then with a different user, that user receives the remainder. The request is
 /// rejected while a hold covers the mailbox.
-#[operation(POST "/retained-mailboxes/{id}/transfer", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/give" as "give_kept", tag = "retention")]
+#[operation(POST "/retained-mailboxes/{id}/transfer", ChangeAccounts, tag = "retention")]
 async fn transfer_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -207,8 +203,7 @@ pub(crate) struct RestoreParams {
 
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
 /// contacts.
-#[operation(POST "/retained-mailboxes/{id}/user", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/user" as "revive_kept", tag = "retention",
+#[operation(POST "/retained-mailboxes/{id}/user", ChangeAccounts, tag = "retention",
     responses((status = 201, body = UserView)))]
 async fn reconnect_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
@@ -228,8 +223,7 @@ async fn reconnect_retained_mailbox(
 }
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
-#[operation(GET "/retained-mailboxes/{id}/folders", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/folders" as "kept_folders", tag = "retention")]
+#[operation(GET "/retained-mailboxes/{id}/folders", ChangeAccounts, tag = "retention")]
 async fn list_retained_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -257,8 +251,7 @@ async fn describe_folder(
 
 /// Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
 /// sender and recipients. The access is recorded in the audit log.
-#[operation(GET "/retained-mailboxes/{id}/folders/{folder}", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/folders/{folder}" as "kept_messages", tag = "retention")]
+#[operation(GET "/retained-mailboxes/{id}/folders/{folder}", ChangeAccounts, tag = "retention")]
 async fn list_retained_messages(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -288,8 +281,7 @@ async fn read(
 }
 
 /// Returns a message of a retained mailbox as text. The access is recorded in the audit log.
-#[operation(GET "/retained-mailboxes/{id}/folders/{folder}/{uid}", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/folders/{folder}/{uid}" as "kept_message", tag = "retention")]
+#[operation(GET "/retained-mailboxes/{id}/folders/{folder}/{uid}", ChangeAccounts, tag = "retention")]
 async fn get_retained_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -302,8 +294,7 @@ async fn get_retained_message(
 
 /// Downloads a message of a retained mailbox as a file, with its attachments. The access is
 /// recorded in the audit log.
-#[operation(GET "/retained-mailboxes/{id}/folders/{folder}/{uid}/file", ChangeAccounts,
-    alias = "/kept-mailboxes/{id}/folders/{folder}/{uid}/file" as "kept_file", tag = "retention",
+#[operation(GET "/retained-mailboxes/{id}/folders/{folder}/{uid}/file", ChangeAccounts, tag = "retention",
     responses((status = 200, description = "The message", content_type = "application/octet-stream")))]
 async fn download_retained_message(
     State(context): State<Arc<HttpContext>>,

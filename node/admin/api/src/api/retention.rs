@@ -151,8 +151,7 @@ fn describe(rules: &RetentionPolicy) -> String {
 }
 
 /// Returns the default retention policy for all domains.
-#[operation(GET "/retention", SeeAccounts,
-    alias = "/keeping" as "get_keeping", tag = "retention")]
+#[operation(GET "/retention", SeeAccounts, tag = "retention")]
 async fn get_retention(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<RetentionView>, Problem> {
@@ -160,8 +159,7 @@ async fn get_retention(
 }
 
 /// Sets the default retention policy for all domains.
-#[operation(PUT "/retention", Full,
-    alias = "/keeping" as "put_keeping", tag = "retention")]
+#[operation(PUT "/retention", Full, tag = "retention")]
 async fn put_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -172,8 +170,7 @@ async fn put_retention(
 }
 
 /// Returns the retention policy of a domain.
-#[operation(GET "/domains/{id}/retention", SeeAccounts,
-    alias = "/domains/{id}/keeping" as "get_domain_keeping", tag = "retention")]
+#[operation(GET "/domains/{id}/retention", SeeAccounts, tag = "retention")]
 async fn get_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -183,8 +180,7 @@ async fn get_domain_retention(
 }
 
 /// Sets the retention policy of a domain.
-#[operation(PUT "/domains/{id}/retention", Full,
-    alias = "/domains/{id}/keeping" as "put_domain_keeping", tag = "retention")]
+#[operation(PUT "/domains/{id}/retention", Full, tag = "retention")]
 async fn put_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -196,8 +192,7 @@ async fn put_domain_retention(
 }
 
 /// Returns the retention policy of a user.
-#[operation(GET "/users/{id}/retention", SeeAccounts,
-    alias = "/users/{id}/keeping" as "get_user_keeping", tag = "retention")]
+#[operation(GET "/users/{id}/retention", SeeAccounts, tag = "retention")]
 async fn get_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -208,8 +203,7 @@ async fn get_user_retention(
 }
 
 /// Sets the retention policy of a user. Each value overrides that of the domain.
-#[operation(PUT "/users/{id}/retention", ChangeAccounts,
-    alias = "/users/{id}/keeping" as "put_user_keeping", tag = "retention")]
+#[operation(PUT "/users/{id}/retention", ChangeAccounts, tag = "retention")]
 async fn put_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -222,8 +216,7 @@ async fn put_user_retention(
 }
 
 /// Returns the caller's effective retention policy.
-#[operation(GET "/session/retention", Authenticated,
-    alias = "/session/keeping" as "own_keeping", tag = "retention")]
+#[operation(GET "/session/retention", Authenticated, tag = "retention")]
 async fn own_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -235,15 +228,13 @@ async fn own_retention(
 }
 
 /// Returns the result of the last retention run.
-#[operation(GET "/retention/runs", Read,
-    alias = "/clean-out" as "last_clean_out", tag = "retention")]
+#[operation(GET "/retention/runs", Read, tag = "retention")]
 async fn last_retention_run(State(context): State<Arc<HttpContext>>) -> Json<ExpiryRun> {
     Json(cleaner(&context).last_run())
 }
 
 /// Starts a retention run within seconds, regardless of when the last one ran.
-#[operation(POST "/retention/runs", Full,
-    alias = "/clean-out" as "begin_clean_out", tag = "retention")]
+#[operation(POST "/retention/runs", Full, tag = "retention")]
 async fn start_retention_run(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

@@ -20,16 +20,14 @@ fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
 }
 
 /// Lists the named time ranges.
-#[operation(GET "/schedules", Read,
-    alias = "/times" as "list_times", operation_id = "list_schedules", tag = "settings")]
+#[operation(GET "/schedules", Read, operation_id = "list_schedules", tag = "settings")]
 async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<AllTimes> {
     let all = context.directory.time_ranges().into_iter();
     Json(AllTimes { items: all.map(|(name, range)| view(&context, name, range)).collect() })
 }
 
 /// Creates or replaces a named time range.
-#[operation(PUT "/schedules/{name}", Full,
-    alias = "/times/{name}" as "put_times", operation_id = "put_schedule", tag = "settings")]
+#[operation(PUT "/schedules/{name}", Full, operation_id = "put_schedule", tag = "settings")]
 async fn put_times(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -59,8 +57,7 @@ async fn put_times(
 }
 
 /// Removes a time range. The time range must not be in use.
-#[operation(DELETE "/schedules/{name}", Full,
-    alias = "/times/{name}" as "remove_times", operation_id = "remove_schedule", tag = "settings",
+#[operation(DELETE "/schedules/{name}", Full, operation_id = "remove_schedule", tag = "settings",
     responses((status = 204)))]
 async fn remove_times(
     State(context): State<Arc<HttpContext>>,

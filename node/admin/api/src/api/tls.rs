@@ -69,8 +69,7 @@ async fn remove_tls(
 }
 
 /// Downloads the certificate of the internal CA, for clients to trust.
-#[operation(GET "/tls/ca", Authenticated,
-    alias = "/tls/authority" as "get_tls_authority", operation_id = "get_tls_ca", tag = "settings",
+#[operation(GET "/tls/ca", Authenticated, operation_id = "get_tls_ca", tag = "settings",
     responses((status = 200, content_type = "application/x-pem-file", body = String)))]
 async fn get_tls_authority(
     State(context): State<Arc<HttpContext>>,

@@ -57,27 +57,27 @@ async fn etrn_server_uses_a_named_time_range() {
         json!({"server": {"host": "mail.far.test", "user": "company", "password": "secret 1"},
             "domains": ["Example.test"], "every": 10, "during": during})
     };
-    send(&mut admin, "POST", "pickups", etrn("office"), 422).await;
+    send(&mut admin, "POST", "etrn", etrn("office"), 422).await;
     let wrong = json!({"times": "Mon-Fri 8-25"});
-    let wrong = send(&mut admin, "PUT", "times/office", wrong, 422).await;
+    let wrong = send(&mut admin, "PUT", "schedules/office", wrong, 422).await;
     assert!(wrong.to_string().contains("Mon-Fri 8-25"), "{wrong}");
-    send(&mut admin, "PUT", "times/office", json!({"times": "Mon-Fri 8-18"}), 200).await;
-    let created = send(&mut admin, "POST", "pickups", etrn("Office"), 201).await;
+    send(&mut admin, "PUT", "schedules/office", json!({"times": "Mon-Fri 8-18"}), 200).await;
+    let created = send(&mut admin, "POST", "etrn", etrn("Office"), 201).await;
     assert_eq!(
         (&created["domains"], &created["server"]["port"], &created["during"]),
         (&json!(["example.test"]), &json!(587), &json!("office"))
     );
     assert!(!created.to_string().contains("secret"), "{created}");
-    send(&mut admin, "DELETE", "times/office", Value::Null, 422).await;
-    let path = format!("pickups/{}", created["id"].as_str().unwrap());
+    send(&mut admin, "DELETE", "schedules/office", Value::Null, 422).await;
+    let path = format!("etrn/{}", created["id"].as_str().unwrap());
     // The stored password is kept as long as the host and user name are unchanged.
     let same = json!({"server": {"host": "mail.far.test", "user": "company"}, "domains": ["example.test"]});
     send(&mut admin, "PUT", &path, same, 200).await;
     let other = json!({"server": {"host": "mail.other.test", "user": "company"}, "domains": ["example.test"]});
     send(&mut admin, "PUT", &path, other, 422).await;
-    send(&mut admin, "DELETE", "times/office", Value::Null, 204).await;
+    send(&mut admin, "DELETE", "schedules/office", Value::Null, 204).await;
     send(&mut admin, "DELETE", &path, Value::Null, 204).await;
-    assert_eq!(send(&mut admin, "GET", "pickups", Value::Null, 200).await, json!([]));
+    assert_eq!(send(&mut admin, "GET", "etrn", Value::Null, 200).await, json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,16 +108,4 @@ async fn protocol_paths_do_not_serve_the_web_ui() {
     ] {
         assert_eq!(admin.get(path).await.status.as_u16(), status, "{path}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deprecated_and_current_paths_serve_the_same_resource() {
-    let (_node, mut admin) = started().await;
-    let schedule = json!({"times": "Mon-Fri 08:00-18:00"});
-    send(&mut admin, "PUT", "schedules/office", schedule, 200).await;
-    let current = send(&mut admin, "GET", "schedules", Value::Null, 200).await;
-    assert!(current.to_string().contains("office"), "{current}");
-    assert_eq!(send(&mut admin, "GET", "times", Value::Null, 200).await, current);
-    send(&mut admin, "DELETE", "times/office", Value::Null, 204).await;
-    send(&mut admin, "DELETE", "schedules/office", Value::Null, 404).await;
 }

@@ -11,7 +11,9 @@ async fn the_dkim_setting_defaults_to_rsa_and_is_kept_when_omitted() {
     node.user("admin", Rights::Full, node.domain).await;
     let mut admin = node.login("admin").await;
     let domain = format!("/api/v1/domains/{}", node.domain.0);
-    for path in ["/api/v1/relay".into(), format!("{domain}/relay"), format!("{domain}/elsewhere")] {
+    for path in
+        ["/api/v1/relay".into(), format!("{domain}/relay"), format!("{domain}/split-domain")]
+    {
         for (body, dkim) in [
             (json!({"host": "a.test"}), "rsa"),
             (json!({"host": "a.test", "dkim": "none"}), "none"),

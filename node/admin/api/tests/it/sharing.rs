@@ -52,10 +52,10 @@ async fn users_can_share_only_their_own_folders() {
         (Some(ShareAccess::Read), None)
     );
 
-    send(&mut anna, "POST session/deputies", json!({"who": "anyone"}), 422).await;
-    send(&mut anna, "POST session/deputies", json!({"who": "berta"}), 200).await;
+    send(&mut anna, "POST session/delegates", json!({"who": "anyone"}), 422).await;
+    send(&mut anna, "POST session/delegates", json!({"who": "berta"}), 200).await;
     assert!(directory.acts_for(berta_id, anna_id) && !directory.acts_for(anna_id, berta_id));
-    send(&mut anna, &format!("DELETE session/deputies/{}", berta_id.0), Value::Null, 204).await;
+    send(&mut anna, &format!("DELETE session/delegates/{}", berta_id.0), Value::Null, 204).await;
     assert!(!directory.acts_for(berta_id, anna_id));
 
     let calendars = get(&mut anna, "session/calendars").await;
@@ -111,9 +111,10 @@ async fn domain_admin_manages_shared_mailboxes_public_folders_and_rooms() {
         (&listed["total"], &listed["items"][0]["members"][0]["mail"]),
         (&json!(1), &json!("anna@example.test"))
     );
-    send(&mut admin, &format!("POST users/{}/deputies", boss.0), json!({"who": "admin"}), 403)
+    send(&mut admin, &format!("POST users/{}/delegates", boss.0), json!({"who": "admin"}), 403)
         .await;
-    send(&mut admin, &format!("POST users/{}/deputies", zoe.0), json!({"who": "admin"}), 404).await;
+    send(&mut admin, &format!("POST users/{}/delegates", zoe.0), json!({"who": "admin"}), 404)
+        .await;
     send(&mut admin, &format!("POST users/{}/folders", anna.0), json!({"name": "x"}), 403).await;
 
     send(&mut admin, &format!("POST domains/{}/public-folders", other_domain.0), json!({}), 404)
@@ -186,13 +187,13 @@ async fn request_without_private_items_keeps_the_permission() {
     let berta = node.user("berta", Rights::None, node.domain).await;
     let mut anna = node.login("anna").await;
     let set = |value: bool| json!({"who": "berta", "private_items": value});
-    for (route, body, permitted) in [
-        ("deputies", json!({"who": "berta"}), json!([])),
-        ("delegates", set(true), json!([berta.0])),
-        ("deputies", json!({"who": "berta"}), json!([berta.0])),
-        ("delegates", set(false), json!([])),
+    for (body, permitted) in [
+        (json!({"who": "berta"}), json!([])),
+        (set(true), json!([berta.0])),
+        (json!({"who": "berta"}), json!([berta.0])),
+        (set(false), json!([])),
     ] {
-        send(&mut anna, &format!("POST session/{route}"), body, 200).await;
+        send(&mut anna, "POST session/delegates", body, 200).await;
         assert_eq!(get(&mut anna, "session/folders").await["private_item_delegates"], permitted);
     }
 }

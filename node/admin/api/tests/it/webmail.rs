@@ -55,7 +55,7 @@ fn scripts(page: &TestResponse) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn webmail_is_at_the_root_and_legacy_urls_redirect() {
+async fn webmail_is_at_the_root_and_the_admin_port_redirects() {
     let node = node().await;
     let mut https = node.client();
     let router = posthouse_http::for_admin_port(node.router.clone(), 8443);
@@ -71,7 +71,6 @@ async fn webmail_is_at_the_root_and_legacy_urls_redirect() {
         let response = admin.get(path).await;
         assert_eq!((response.status, response.header("location")), (StatusCode::FOUND, location));
     }
-    assert_eq!(https.get("/queue?page=2").await.header("location"), "/admin/queue?page=2");
     assert_eq!(https.get("/jmap/nothing").await.status, StatusCode::NOT_FOUND);
     assert_eq!(admin.get("/healthz").await.text(), "ok\n");
     let (webmail, administration) =

@@ -71,7 +71,7 @@ pub enum GranularRestoreCommand {
         from: RestorePointSelector,
     },
     /// Preview and restore a message, folder, mailbox or domain into the running cluster.
-    #[command(name = "restore-items", alias = "bring")]
+    #[command(name = "restore-items")]
     Bring(RestoreArguments),
     /// List the groups, mailing lists and aliases that were deleted after a restore point.
     DeletedGroups(RestorePointSelector),

@@ -269,7 +269,7 @@ pub(super) async fn run_job(
 ) -> Result<()> {
     let before = find(session, which.plan.as_deref()).await?;
     let path = format!("backup-plans/{}", before.id);
-    let what = if job == BackupJob::Backup { "runs" } else { "rehearsals" };
+    let what = if job == BackupJob::Backup { "runs" } else { "restore-tests" };
     let mut plan: PlanView = session.post_as(&format!("{path}/{what}"), &json!({})).await?.body;
     let (mut last_progress, mut failures) = (None, 0);
     while plan.asked.contains(&job) {

@@ -107,7 +107,7 @@ function Shown({ tls }: { tls: Tls }) {
           </Alert>
         )}
         <Group>
-          <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem" h="auto" py={10} styles={{ label: { whiteSpace: "normal", overflow: "visible" } }}>{t("Download the built-in CA certificate")}</Button>
+          <Button component="a" variant="default" href="/api/v1/tls/ca" download="posthouse-ca.pem" h="auto" py={10} styles={{ label: { whiteSpace: "normal", overflow: "visible" } }}>{t("Download the built-in CA certificate")}</Button>
           {rights.full && tls.given && <ExportCertificate />}
           {rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{tls.given ? t("Revert to the built-in CA") : t("Issue new certificates")}</Button>}
         </Group>

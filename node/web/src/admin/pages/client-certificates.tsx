@@ -87,7 +87,7 @@ function AuthorityDialog({ authority, close }: { authority: Authority; close: ()
       extra={rights.full && (
         <RemoveButton what={authority.subject || t("the CA")} onRemoved={close}
           consequence={t("Certificates from this CA will no longer be accepted unless they are registered for a user. Open connections are not closed.")}
-          remove={() => api("delete", "/client-certificates/authorities", { query: { fingerprint: authority.fingerprint } })} />
+          remove={() => api("delete", "/client-certificates/cas", { query: { fingerprint: authority.fingerprint } })} />
       )}>
       <Text>{t("Valid until")} <GoodUntil ends={authority.ends} /></Text>
       <div>
@@ -103,7 +103,7 @@ function Trust({ close }: { close: () => void }) {
   const [file, setFile] = useState<File | null>(null);
   const [missing, setMissing] = useState(false);
   const trust = useMutation({
-    mutationFn: async (chosen: File) => api("post", "/client-certificates/authorities", { body: { certificate: await certificates(chosen) } }),
+    mutationFn: async (chosen: File) => api("post", "/client-certificates/cas", { body: { certificate: await certificates(chosen) } }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

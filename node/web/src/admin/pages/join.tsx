@@ -155,7 +155,7 @@ function JoinEditor({ close }: { close: () => void }) {
   const [shown, setShown] = useState<Schemas["ShownCertificate"] | null>(null);
   const [agreed, setAgreed] = useState<string | null>(null);
   const place = () => ({ domain: domain.trim(), controllers: lines(controllers), tls: tls === "auto" ? undefined : tls, ca: "" });
-  const look = useMutation({ mutationFn: () => api("post", "/directories/look", { body: place() }) });
+  const look = useMutation({ mutationFn: () => api("post", "/directories/discover", { body: place() }) });
   const body = (ca: string) => ({
     ...place(),
     ca,

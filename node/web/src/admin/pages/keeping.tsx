@@ -30,8 +30,8 @@ export function KeepingPage() {
 }
 
 function LastRun({ mayRun }: { mayRun: boolean }) {
-  const { data: run, error } = useQuery({ queryKey: ["clean-out"], queryFn: () => api("get", "/clean-out"), refetchInterval: (now) => (now.state.data?.asked ? 1000 : false) });
-  const begin = useChange(() => api("post", "/clean-out"));
+  const { data: run, error } = useQuery({ queryKey: ["clean-out"], queryFn: () => api("get", "/retention/runs"), refetchInterval: (now) => (now.state.data?.asked ? 1000 : false) });
+  const begin = useChange(() => api("post", "/retention/runs"));
   if (!run) return <ProblemAlert error={error} />;
   return (
     <>

@@ -196,7 +196,7 @@ function Wrong({ event }: { event: Event }) {
   const queries = useQueryClient();
   const spam = event.what === "accepted" && !event.junk;
   const learn = useMutation({
-    mutationFn: () => api("post", "/messages/{id}/wrong", { at: { id: event.id ?? "" }, body: { spam } }),
+    mutationFn: () => api("post", "/messages/{id}/misclassified", { at: { id: event.id ?? "" }, body: { spam } }),
     onSuccess: () => queries.invalidateQueries({ queryKey: ["messages"] }),
   });
   const allow = useMutation({

@@ -52,9 +52,9 @@ const KINDS: Kind[] = [
     add: t("Add a schedule"),
     mark: "",
     help: t("One per line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01"),
-    load: async () => (await api("get", "/times")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
-    save: (name, times, description) => api("put", "/times/{name}", { at: { name }, body: { times, description } }),
-    remove: (name) => api("delete", "/times/{name}", { at: { name } }),
+    load: async () => (await api("get", "/schedules")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
+    save: (name, times, description) => api("put", "/schedules/{name}", { at: { name }, body: { times, description } }),
+    remove: (name) => api("delete", "/schedules/{name}", { at: { name } }),
   },
 ];
 

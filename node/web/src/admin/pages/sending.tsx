@@ -40,8 +40,8 @@ export function SendingPage() {
                       save={(body) => api("put", "/domains/{id}/relay", { at: { id }, body })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />
                     <Text fw={600}>{t("Split-domain server")}</Text>
                     <Text size="sm">{t("Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.")}</Text>
-                    <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without={t("mail for unknown recipients is rejected")} load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
-                      save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body })} />
+                    <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without={t("mail for unknown recipients is rejected")} load={() => api("get", "/domains/{id}/split-domain", { at: { id } })}
+                      save={(body) => api("put", "/domains/{id}/split-domain", { at: { id }, body })} />
                     <SplitDomainForwarding key={`forwarding ${id}`} id={id} />
                   </Stack>
                 </Paper>

@@ -20,7 +20,7 @@ const inWords = (days?: number | null) => (days ? plural(days, "{n} day", "{n} d
 
 /** How long deleted items stay and what is cleaned out by age. Nothing is saved before it is shown what would go. */
 export function Keeping({ at, readOnly }: { at: KeepingAt; readOnly: boolean }) {
-  const query = useQuery({ queryKey: ["keeping", at], queryFn: () => request<View>("get", `${at}/keeping`), gcTime: 0 });
+  const query = useQuery({ queryKey: ["keeping", at], queryFn: () => request<View>("get", `${at}/retention`), gcTime: 0 });
   return <Loaded query={query}>{(view) => <Form key={at} at={at} view={view} readOnly={readOnly} />}</Loaded>;
 }
 
@@ -34,9 +34,9 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     ...Object.fromEntries(Object.entries(days).map(([key, value]) => [key, value === "" ? null : Number(value)])),
     folders: Object.fromEntries(folders.filter(([, value]) => value !== "").map(([name, value]) => [name, Number(value)])),
   } as Rules;
-  const trial = useMutation({ mutationFn: (wanted: Rules) => request<View>("put", `${at}/keeping?dry_run=true`, wanted) });
+  const trial = useMutation({ mutationFn: (wanted: Rules) => request<View>("put", `${at}/retention?dry_run=true`, wanted) });
   const save = useMutation({
-    mutationFn: (wanted: Rules) => request<View>("put", `${at}/keeping`, wanted),
+    mutationFn: (wanted: Rules) => request<View>("put", `${at}/retention`, wanted),
     onSuccess: async () => {
       trial.reset();
       await queries.invalidateQueries({ queryKey: ["keeping"] });

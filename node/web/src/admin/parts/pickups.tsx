@@ -16,7 +16,7 @@ type Pickup = Schemas["PickupView"];
 
 /** Servers where mail waits until they are asked for it. */
 export function Pickups({ domains }: { domains: string[] }) {
-  const pickups = useQuery({ queryKey: ["pickups"], queryFn: () => api("get", "/pickups") });
+  const pickups = useQuery({ queryKey: ["pickups"], queryFn: () => api("get", "/etrn") });
   const [opened, setOpened] = useState<{ pickup?: Pickup } | null>(null);
   return (
     <Paper withBorder p="md">
@@ -51,17 +51,17 @@ function PickupEditor({ before, domains, close }: { before?: Pickup; domains: st
   const save = useMutation({
     mutationFn: () => {
       const body = { server, domains: lines(wanted), ...schedule, disabled, description: before?.description ?? "" };
-      return before ? api("put", "/pickups/{id}", { at: { id: before.id }, body }) : api("post", "/pickups", { body });
+      return before ? api("put", "/etrn/{id}", { at: { id: before.id }, body }) : api("post", "/etrn", { body });
     },
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();
     },
   });
-  const ask = useMutation({ mutationFn: (id: string) => api("post", "/pickups/{id}/ask", { at: { id } }) });
+  const ask = useMutation({ mutationFn: (id: string) => api("post", "/etrn/{id}/poll", { at: { id } }) });
   return (
     <Editor title={before?.server.host ?? t("Add a server")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton what={before.server.host} consequence={t("This server will no longer be polled for mail.")} onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
+      extra={before && <RemoveButton what={before.server.host} consequence={t("This server will no longer be polled for mail.")} onRemoved={close} remove={() => api("delete", "/etrn/{id}", { at: { id: before.id } })} />}>
       <ServerFields value={server} found={before?.server} error={save.error} onChange={setServer} />
       <Textarea label={t("Domains to request mail for")} description={t("One per line")} required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
       <PollScheduleFields value={schedule} error={save.error} onChange={(change) => setSchedule({ ...schedule, ...change })} />

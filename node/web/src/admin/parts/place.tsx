@@ -27,7 +27,7 @@ export const NEW_PLACE: Place = { location: KINDS.folder[1], secret: "" };
 /** The fields of a place, and a button that tries it. `writes`: it has to take files, too. `hasSecret`: one is kept. `noTrial`: no button. */
 export function PlaceFields(props: { value: Place; onChange: (place: Place) => void; error?: unknown; writes?: boolean; hasSecret?: boolean; noTrial?: boolean }) {
   const { location, secret } = props.value;
-  const trial = useMutation({ mutationFn: () => api("post", "/places/trial", { body: { location, secret, writes: props.writes ?? false } }) });
+  const trial = useMutation({ mutationFn: () => api("post", "/backup-destinations/test", { body: { location, secret, writes: props.writes ?? false } }) });
   const change = (place: Partial<Place>) => {
     trial.reset();
     props.onChange({ ...props.value, ...place });

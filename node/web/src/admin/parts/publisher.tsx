@@ -2,8 +2,8 @@ import { Anchor, Stack, Text } from "@mantine/core";
 
 import { t } from "../../shared/language";
 
-// The publisher's build settings; see docs/releasing.md. VITE_SOURCE_URL is a deprecated name.
-const SOURCE: string | undefined = import.meta.env.POSTHOUSE_SOURCE_URL || import.meta.env.VITE_SOURCE_URL;
+// The publisher's build settings; see docs/releasing.md.
+const SOURCE: string | undefined = import.meta.env.POSTHOUSE_SOURCE_URL;
 const DOWNLOAD: string | undefined = import.meta.env.POSTHOUSE_DOWNLOAD_URL;
 const SUPPORT: string | undefined = import.meta.env.POSTHOUSE_SUPPORT_CONTACT;
 const SECURITY: string | undefined = import.meta.env.POSTHOUSE_SECURITY_CONTACT;

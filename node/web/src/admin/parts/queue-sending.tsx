@@ -23,7 +23,7 @@ function useChange<T = void>(request: (input: T) => Promise<unknown>, done?: () 
 }
 
 function ScheduleSelect({ none, value, error, onChange }: { none: string; value: string; error: unknown; onChange: (name: string) => void }) {
-  const schedules = useQuery({ queryKey: ["times"], queryFn: () => api("get", "/times") }).data?.items ?? [];
+  const schedules = useQuery({ queryKey: ["times"], queryFn: () => api("get", "/schedules") }).data?.items ?? [];
   const options = schedules.map(({ name, times }) => ({ value: name, label: `${name} (${times})` }));
   return (
     <NativeSelect label={t("Schedule")} description={t("Schedules are defined on the page Networks and schedules.")} data={[{ value: "", label: none }, ...options]}

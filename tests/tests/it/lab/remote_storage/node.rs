@@ -29,7 +29,7 @@ pub(crate) async fn check_migration_and_backup(
     let mbox = "From a@old.test Mon Jan  5 10:00:00 2015\nMessage-ID: <moved@old.test>\n\ntext\n";
     storage.put("export/anna.mbox", mbox.into()).await.unwrap();
     run_json(&format!("migration add old --files {}", location_args("export")));
-    run_json("migration people old --found");
+    run_json("migration users old --found");
     assert_eq!(run_json("migration run old")["items"][0]["progress"]["brought"]["messages"], 1);
     let mut anna = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD).unwrap();
     assert_eq!(anna.message_ids("INBOX").unwrap(), ["moved@old.test"]);
@@ -42,12 +42,12 @@ pub(crate) async fn check_migration_and_backup(
         location_args("points"),
         passphrase.display()
     ));
-    assert_eq!(run_json("backup now")["point"]["messages"], 1);
+    assert_eq!(run_json("backup run")["point"]["messages"], 1);
     let mut smtp = Smtp::connect(node.port("smtp")).unwrap();
     let reply = smtp.deliver("bob@example.test", "Subject: later\r\n\r\ntext").unwrap();
     assert!(reply.starts_with("250"), "{reply}");
-    assert_eq!(run_json("backup now")["point"]["messages"], 2);
-    let restore_test = run_json("backup rehearse");
+    assert_eq!(run_json("backup run")["point"]["messages"], 2);
+    let restore_test = run_json("backup test-restore");
     assert!(restore_test["passed"] == true && restore_test["messages"] == 2, "{restore_test}");
     assert!(!storage.list("points").await.unwrap().is_empty());
     assert!(!node.log().contains(SECRET));

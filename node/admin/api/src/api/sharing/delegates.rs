@@ -66,8 +66,7 @@ async fn remove_delegate(
 /// Adds a delegate for the caller. The user, or the members of the group, can send mail on the
 /// caller's behalf, and can send and answer invitations in the caller's calendars to which they
 /// have write access.
-#[operation(POST "/session/delegates", Authenticated,
-    alias = "/session/deputies" as "name_own_deputy", tag = "session")]
+#[operation(POST "/session/delegates", Authenticated, tag = "session")]
 async fn add_own_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -77,8 +76,7 @@ async fn add_own_delegate(
 }
 
 /// Removes one of the caller's delegates.
-#[operation(DELETE "/session/delegates/{who}", Authenticated,
-    alias = "/session/deputies/{who}" as "dismiss_own_deputy", tag = "session",
+#[operation(DELETE "/session/delegates/{who}", Authenticated, tag = "session",
     responses((status = 204, description = "Removed")))]
 async fn remove_own_delegate(
     State(context): State<Arc<HttpContext>>,
@@ -89,8 +87,7 @@ async fn remove_own_delegate(
 }
 
 /// Adds a delegate to a user, or a member to a shared mailbox.
-#[operation(POST "/users/{id}/delegates", ChangeAccounts,
-    alias = "/users/{id}/deputies" as "name_user_deputy", tag = "users")]
+#[operation(POST "/users/{id}/delegates", ChangeAccounts, tag = "users")]
 async fn add_user_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -101,8 +98,7 @@ async fn add_user_delegate(
 }
 
 /// Removes a delegate from a user, or a member from a shared mailbox.
-#[operation(DELETE "/users/{id}/delegates/{who}", ChangeAccounts,
-    alias = "/users/{id}/deputies/{who}" as "dismiss_user_deputy", tag = "users",
+#[operation(DELETE "/users/{id}/delegates/{who}", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Removed")))]
 async fn remove_user_delegate(
     State(context): State<Arc<HttpContext>>,

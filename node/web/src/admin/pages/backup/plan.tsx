@@ -22,7 +22,7 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
   const rights = useRights();
   const [takingOver, setTakingOver] = useState(false);
   const ask = useMutation({
-    mutationFn: (what: "runs" | "rehearsals" | "take-over") => api("post", `/backup-plans/{id}/${what}`, { at: { id: plan.id } }),
+    mutationFn: (what: "runs" | "restore-tests" | "take-over") => api("post", `/backup-plans/{id}/${what}`, { at: { id: plan.id } }),
     onSuccess: async () => {
       setTakingOver(false);
       await queries.invalidateQueries({ queryKey: ["backup-plans"] });
@@ -77,7 +77,7 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
             {plan.foreign
               ? <Button variant="default" onClick={() => setTakingOver(true)}>{t("Take over")}</Button>
               : <Button variant="default" onClick={() => ask.mutate("runs")}>{t("Back up now")}</Button>}
-            <Button variant="default" onClick={() => ask.mutate("rehearsals")}>{t("Run restore test")}</Button>
+            <Button variant="default" onClick={() => ask.mutate("restore-tests")}>{t("Run restore test")}</Button>
             <Button variant="default" onClick={onEdit}>{t("Edit")}</Button>
           </Group>
         )}

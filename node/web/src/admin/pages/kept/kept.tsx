@@ -33,7 +33,7 @@ export function KeptPage() {
   const [opened, setOpened] = useState<Kept>();
   const list = useQuery({
     queryKey: ["kept", words, page], placeholderData: keepPreviousData,
-    queryFn: () => api("get", "/kept-mailboxes", { query: { search: words, offset: (page - 1) * SIZE } }),
+    queryFn: () => api("get", "/retained-mailboxes", { query: { search: words, offset: (page - 1) * SIZE } }),
     refetchInterval: (now) => (now.state.data?.items.some((one) => one.successor) ? 1000 : false),
   });
   return (
@@ -70,7 +70,7 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
   return (
     <Editor title={kept.mail} opened onClose={close} keep
       extra={!kept.held && (
-        <RemoveButton label={t("Delete mailbox")} what={kept.mail} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
+        <RemoveButton label={t("Delete mailbox")} what={kept.mail} onRemoved={close} remove={() => api("delete", "/retained-mailboxes/{id}", { at: { id: kept.id } })}
           consequence={t("All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive.")} />
       )}>
       {kept.held && <Alert color="blue" role="note">{t("This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.")}</Alert>}
@@ -96,7 +96,7 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
 
 function Give({ kept, done }: { kept: Kept; done: () => void }) {
   const [heir, setHeir] = useState<Chosen[]>([]);
-  const give = useChange((mail_to: string) => api("post", "/kept-mailboxes/{id}/give", { at: { id: kept.id }, body: { mail_to } }), done);
+  const give = useChange((mail_to: string) => api("post", "/retained-mailboxes/{id}/transfer", { at: { id: kept.id }, body: { mail_to } }), done);
   return (
     <Stack>
       <Text size="sm">{t("The mailbox becomes a folder with subfolders in the selected user’s mailbox. Its calendars and address books are added to that user’s own.")}</Text>
@@ -113,7 +113,7 @@ function Revive({ kept, done }: { kept: Kept; done: () => void }) {
   const [samePerson, setSamePerson] = useState(true);
   const make = useChange(async () => {
     const body = { ...accountInput(account), password: password || null };
-    const { not_restored: omitted = [] } = await api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, query: { same_person: samePerson }, body });
+    const { not_restored: omitted = [] } = await api("post", "/retained-mailboxes/{id}/user", { at: { id: kept.id }, query: { same_person: samePerson }, body });
     if (omitted.length === 0) done();
     return omitted;
   });

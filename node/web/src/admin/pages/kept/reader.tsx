@@ -17,7 +17,7 @@ const ONCE = { gcTime: 0, staleTime: Infinity };
 
 /** The mail of a kept mailbox, as text. */
 export function Reader({ id }: { id: string }) {
-  const folders = useQuery({ queryKey: ["kept-folders", id], queryFn: () => api("get", "/kept-mailboxes/{id}/folders", { at: { id } }), ...ONCE });
+  const folders = useQuery({ queryKey: ["kept-folders", id], queryFn: () => api("get", "/retained-mailboxes/{id}/folders", { at: { id } }), ...ONCE });
   const [chosen, setChosen] = useState<string | null>(null);
   return (
     <Loaded query={folders}>
@@ -42,7 +42,7 @@ function Messages({ id, folder }: { id: string; folder: string }) {
   const [uid, setUid] = useState<number>();
   const lines = useQuery({
     queryKey: ["kept-messages", id, folder, words, page], ...ONCE,
-    queryFn: () => api("get", "/kept-mailboxes/{id}/folders/{folder}", { at: { id, folder }, query: { search: words, offset: (page - 1) * SIZE } }),
+    queryFn: () => api("get", "/retained-mailboxes/{id}/folders/{folder}", { at: { id, folder }, query: { search: words, offset: (page - 1) * SIZE } }),
   });
   if (uid) return <Letter at={{ id, folder, uid }} back={() => setUid(undefined)} />;
   return (
@@ -66,12 +66,12 @@ function Messages({ id, folder }: { id: string; folder: string }) {
 }
 
 function Letter({ at, back }: { at: { id: string; folder: string; uid: number }; back: () => void }) {
-  const letter = useQuery({ queryKey: ["kept-message", at], queryFn: () => api("get", "/kept-mailboxes/{id}/folders/{folder}/{uid}", { at }), ...ONCE });
+  const letter = useQuery({ queryKey: ["kept-message", at], queryFn: () => api("get", "/retained-mailboxes/{id}/folders/{folder}/{uid}", { at }), ...ONCE });
   return (
     <Stack>
       <Group>
         <Button variant="default" onClick={back} autoFocus>{t("Back to the list")}</Button>
-        <Button component="a" variant="default" download href={`/api/v1/kept-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>{t("Download message")}</Button>
+        <Button component="a" variant="default" download href={`/api/v1/retained-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>{t("Download message")}</Button>
       </Group>
       <Loaded query={letter}>
         {({ subject, from, to, received, attachments, text }) => (

@@ -32,7 +32,7 @@ function What({ line }: { line: Line }) {
 export function Trail({ home }: { home: Home }) {
   const [search, setSearch] = useState("");
   const [words] = useDebouncedValue(search.trim(), 400);
-  const { query, rows, more } = usePages<Schemas["TrailList"]>(`${home}/trail`, { search: words });
+  const { query, rows, more } = usePages<Schemas["TrailList"]>(`${home}/mailbox-audit`, { search: words });
   return (
     <Stack>
       <Text size="sm">{t("This log shows who moved or deleted mail in the last 30 days, and with which client.")}</Text>
