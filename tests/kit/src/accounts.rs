@@ -39,10 +39,13 @@ pub fn account(domain: DomainId, name: &str, kind: AccountKind) -> Account {
 }
 
 impl TestNode {
-    /// Applies a change that the directory must accept.
+    /// Applies a change that must be accepted. The documents of a mailbox go to its store.
     pub fn change(&self, change: Change) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.directory.change(actor(), change).await.unwrap();
+            match self.mailbox_of(&change) {
+                Some(owner) => self.change_documents(owner, change).await,
+                None => self.directory.change(actor(), change).await.unwrap(),
+            }
         })
     }
 

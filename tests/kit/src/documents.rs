@@ -1,8 +1,8 @@
 //! Writes and reads the settings in a mailbox.
 
 use futures_util::future::BoxFuture;
-use posthouse_directory::{AccountId, Change, DocumentSpace};
-use posthouse_documents::MailboxDocuments;
+use posthouse_directory::{AccountId, Change, DocumentKey, DocumentSpace};
+use posthouse_documents::{MailboxDocuments, is_mailbox_space};
 use posthouse_filter::rules::{StoredScript, user_scripts};
 
 use crate::{TestNode, actor};
@@ -10,6 +10,21 @@ use crate::{TestNode, actor};
 impl TestNode {
     pub fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
         MailboxDocuments::new(&self.directory, &self.stores, owner)
+    }
+
+    /// Returns the account whose mailbox holds all that a change writes, if there is one.
+    pub(crate) fn mailbox_of(&self, change: &Change) -> Option<AccountId> {
+        match change {
+            Change::PutDocument { space, key, .. } if is_mailbox_space(*space) => {
+                let owner = AccountId::decode(key.get(..16)?)?;
+                self.directory.store_of(owner).map(|_| owner)
+            }
+            Change::All(changes) => {
+                let owner = self.mailbox_of(changes.first()?)?;
+                changes.iter().all(|one| self.mailbox_of(one) == Some(owner)).then_some(owner)
+            }
+            _ => None,
+        }
     }
 
     pub fn change_documents(&self, owner: AccountId, change: Change) -> BoxFuture<'_, ()> {

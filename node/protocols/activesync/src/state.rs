@@ -122,30 +122,9 @@ impl<'a> State<'a> {
         [&self.key(b"s")[..], &digest.0].concat()
     }
 
-    /// Returns whether the documents are known to be writable and recent.
-    pub(crate) fn is_available(&self) -> bool {
-        self.documents.is_available()
-    }
-
-    /// Makes later reads see what another node has just written.
-    pub(crate) async fn catch_up(&self) -> Result<()> {
-        Ok(self.documents.catch_up().await?)
-    }
-
     /// Reads the document. An unreadable one counts as missing.
     pub(crate) async fn get<T: Document<Key = Vec<u8>>>(&self) -> Result<Option<T>> {
         Ok(self.documents.get(self.key(b"")).await?)
-    }
-
-    /// Reads a document that another node may have just written.
-    async fn get_latest<T: Document<Key = Vec<u8>>>(&self, key: Vec<u8>) -> Result<Option<T>> {
-        let is_final = self.documents.is_in_store();
-        let found = self.documents.get(key.clone()).await?;
-        if found.is_some() || is_final {
-            return Ok(found);
-        }
-        self.catch_up().await?;
-        Ok(self.documents.get(key).await?)
     }
 
     async fn with_prefix(&self, suffix: &[u8]) -> Result<DocumentSet> {
@@ -154,7 +133,7 @@ impl<'a> State<'a> {
 
     /// Returns the state of a collection, or `None` if the device has never synchronised it.
     pub(crate) async fn collection(&self) -> Result<Option<CollectionState>> {
-        self.get_latest(self.key(b"")).await
+        self.get().await
     }
 
     /// Stores the document, unless it is stored already.
@@ -176,7 +155,7 @@ impl<'a> State<'a> {
         if digest == Digest::default() {
             return Ok(Some(T::default()));
         }
-        let snapshot: Option<Snapshot> = self.get_latest(self.snapshot_key(digest)).await?;
+        let snapshot: Option<Snapshot> = self.documents.get(self.snapshot_key(digest)).await?;
         let bytes = snapshot.and_then(|snapshot| STANDARD_NO_PAD.decode(snapshot.value).ok());
         Ok(bytes.and_then(|bytes| postcard::from_bytes(&bytes).ok()))
     }

@@ -208,19 +208,6 @@ pub(crate) fn validate(edit: &Edit<'_>) -> Result<()> {
     check_size(&values)
 }
 
-/// Refuses an edit whose properties could not be stored. They are written after their item, so a
-/// later failure would leave a new item or a new version of a draft whose id the client never learns.
-pub(crate) async fn check_quorum(
-    session: &Session,
-    class: ItemClass,
-    edit: &Edit<'_>,
-) -> Result<()> {
-    if edit.extended.iter().any(|(uri, _)| is_stored(class, uri)) {
-        session.documents(session.account().id).catch_up().await?;
-    }
-    Ok(())
-}
-
 fn check_size(values: &Values) -> Result<()> {
     (stored_size(values) <= MAX_BYTES).then_some(()).ok_or(TOO_LARGE)
 }
@@ -283,7 +270,7 @@ pub(crate) async fn store_for_copy(
     check_size(&values)?;
     let key = Key::new(owner, Pool::ItemProperties, &ItemName::Message(copy.0));
     let properties = Properties { written: session.service.env.clock.now().0, values };
-    client_data::write(session, owner, key.put(session, &properties).await?).await
+    client_data::write(session, owner, vec![key.put(&properties)]).await
 }
 
 /// Stores the values of an edit that the item model does not hold, and returns whether any has
@@ -303,12 +290,6 @@ pub(crate) async fn store(
     if !edits.is_empty() {
         subject.check_writable()?;
     }
-    // Another node may have just written the properties. Most items have none to carry over, so this
-    // node's replica is enough to decide that while a directory that holds them has no quorum.
-    let caught_up = session.documents(key.owner).catch_up().await;
-    if edits.iter().any(|(_, values)| !values.is_empty()) {
-        caught_up?;
-    }
     let old = subject.all_values(session).await?;
     let mut values = old.clone();
     if let Some(previous) = previous {
@@ -322,7 +303,7 @@ pub(crate) async fn store(
     let written = session.service.env.clock.now().0;
     let mut changes = match values.is_empty() && series.is_none() {
         true => vec![Change::remove::<Properties>(key.bytes.clone())],
-        false => key.put(session, &Properties { written, values }).await?,
+        false => vec![key.put(&Properties { written, values })],
     };
     // Each version of a draft would otherwise keep a copy until the next cleanup.
     if let (Some(old @ Subject::Item(Item::Message(from))), Subject::Item(Item::Message(to))) =

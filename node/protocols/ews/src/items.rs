@@ -160,7 +160,6 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
     };
     let implied = Implied::of(item_class, &edit)?;
     let edit = implied.add_to(item_class, edit)?;
-    extended::check_quorum(session, item_class, &edit).await?;
     let created = match (class, item.local_name()) {
         (_, "AcceptItem" | "TentativelyAcceptItem" | "DeclineItem")
         | (_, "CancelCalendarItem" | "RemoveItem") => {
@@ -232,7 +231,6 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     let edit = implied.add_to(class, edit)?;
     let reminder = Box::pin(extended::resumed_reminder(session, &item, &edit)).await?;
     let edit = reminder.add_to(class, edit)?;
-    extended::check_quorum(session, class, &edit).await?;
     let mut updated = match &item {
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {

@@ -1,5 +1,7 @@
 //! User configuration objects (MS-OXWSUSRCFG): named settings that clients store on a folder.
 
+use std::sync::Arc;
+
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
 use posthouse_store::FolderId;
@@ -19,6 +21,9 @@ use crate::{
 /// The limit for one document.
 const MAX_BYTES: usize = 256 << 10;
 const MAX_PER_MAILBOX: usize = 200;
+/// The maximum size of all objects of a mailbox, each of which counts with [`OVERHEAD`].
+const MAX_TOTAL_BYTES: usize = 1 << 20;
+const OVERHEAD: usize = 256;
 const TYPES: &str = "DateTime Boolean Byte String Integer32 UnsignedInteger32 Integer64 \
     UnsignedInteger64 StringArray ByteArray";
 const SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
@@ -137,8 +142,6 @@ impl Target {
         let folder = lookup::folder(session, id).await?;
         client_data::check_access(&folder, needed)?;
         let key = key_of(folder.reference(), name);
-        // Another node may have just written the object.
-        session.documents(key.owner).catch_up().await?;
         let mut stored: Option<UserConfiguration> = key.get(session).await?;
         if let Some(object) = WorkHoursObject::new(session, &folder, name) {
             match object.content().await? {
@@ -181,7 +184,10 @@ impl Target {
         if self.stored.as_ref() == Some(&new) {
             return Ok(());
         }
-        let fits = |all: &[_]| all.len() < MAX_PER_MAILBOX && self.key.excess(all, size) == 0;
+        let fits = |all: &[(Vec<u8>, Arc<str>)]| {
+            let used: usize = all.iter().map(|(_, text)| text.len() + OVERHEAD).sum();
+            all.len() < MAX_PER_MAILBOX && used + size + OVERHEAD <= MAX_TOTAL_BYTES
+        };
         let (mut others, mut changes) = (self.key.others(session).await?, Vec::new());
         if !fits(&others) {
             for (key, text) in std::mem::take(&mut others) {
@@ -194,7 +200,7 @@ impl Target {
         if !fits(&others) {
             return Err(FULL);
         }
-        changes.push(Change::put(self.key.bytes.clone(), &new));
+        changes.push(self.key.put(&new));
         self.write(session, changes).await
     }
 

@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Device, DeviceKey, DeviceService,
     record::{StoredKey, key_bytes, stored_key},
-    registration::LAST_SYNC_INTERVAL,
     system_actor,
 };
 
+/// The resolution of [`Device::last_sync`].
+const LAST_SYNC_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// The time for which a list of devices waits for a store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -12,8 +12,6 @@ use crate::{
 };
 
 pub(crate) const RECORD_LOCKS: usize = 32;
-/// The resolution of [`Device::last_sync`].
-pub(crate) const LAST_SYNC_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// The shortest interval between two updates of a record by one node. It limits the writes that a
 /// client causes by varying its description.
 const MIN_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
@@ -27,13 +25,8 @@ impl DeviceService {
     ) -> Result<bool, ChangeError> {
         let (key, seen) = (request.key, self.record_from(request));
         let Some(known) = self.device(key) else { return self.register(key, seen).await };
-        let is_due = if self.documents(key.0).is_in_store() {
-            self.note_activity(key, &known, &seen);
-            has_new_facts(&known, &seen)
-        } else {
-            is_outdated(&known, &seen)
-        };
-        if is_due && self.directory.has_quorum() && self.may_update(key) {
+        self.note_activity(key, &known, &seen);
+        if has_new_facts(&known, &seen) && self.directory.has_quorum() && self.may_update(key) {
             let service = self.clone();
             tokio::spawn(async move {
                 let update = service.update(key, |known| *known = merged(known, seen));
@@ -177,13 +170,6 @@ fn merged(known: &Device, seen: Device) -> Device {
     }
 }
 
-/// Returns whether a request justifies a write. A new address alone does not, because phones change
-/// networks often.
-fn is_outdated(known: &Device, seen: &Device) -> bool {
-    seen.last_sync.0.abs_diff(known.last_sync.0) >= LAST_SYNC_INTERVAL.as_millis() as u64
-        || has_new_facts(known, seen)
-}
-
 /// Returns whether more than the time and the address differ.
 fn has_new_facts(known: &Device, seen: &Device) -> bool {
     let same_time = Device { last_sync: known.last_sync, address: known.address, ..seen.clone() };
@@ -197,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn record_is_written_for_new_facts_and_otherwise_every_five_minutes() {
+    fn record_is_written_only_for_new_facts() {
         let known = Device {
             information: Some(DeviceInformation::default()),
             policy_key: 7,
@@ -205,11 +191,13 @@ mod tests {
         };
         let after =
             |seconds: u64| Device { last_sync: Timestamp(seconds * 1000), ..Device::default() };
-        assert!(!is_outdated(&known, &after(299)));
-        assert!(is_outdated(&known, &after(300)));
-        assert!(!is_outdated(&known, &Device { address: Some([192, 0, 2, 1].into()), ..after(1) }));
-        assert!(is_outdated(&known, &Device { user_agent: "new".into(), ..after(1) }));
-        assert!(is_outdated(&known, &Device { policy_key: 8, ..after(1) }));
+        assert!(!has_new_facts(&known, &after(300)));
+        assert!(!has_new_facts(
+            &known,
+            &Device { address: Some([192, 0, 2, 1].into()), ..after(1) }
+        ));
+        assert!(has_new_facts(&known, &Device { user_agent: "new".into(), ..after(1) }));
+        assert!(has_new_facts(&known, &Device { policy_key: 8, ..after(1) }));
         assert_eq!(merged(&known, after(300)), Device { last_sync: Timestamp(300_000), ..known });
     }
 }

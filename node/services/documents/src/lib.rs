@@ -2,8 +2,7 @@
 //! state of clients. They live in the mailbox's store, so using them needs no quorum of the
 //! directory. See `docs/decisions/0050-documents-in-the-mailbox.md`.
 //!
-//! Earlier releases kept these documents in the directory, and a cluster below
-//! [`DOCUMENTS_LEVEL`] still does. A read therefore combines both places, and the store wins.
+//! An owner without a mailbox, such as a domain or a group, has its documents in the directory.
 #![forbid(unsafe_code)]
 
 mod audit;
@@ -13,11 +12,10 @@ mod spaces;
 mod write;
 
 use posthouse_directory::{AccountId, ChangeError, Directory};
-use posthouse_store::{CallError, CallResult, MailboxId, Refusal, StoreError, Stores};
+use posthouse_store::{CallError, MailboxId, Refusal, StoreError, Stores};
 
 pub use audit::{PendingAudit, forward_pending_audit};
 pub use migration::migrate;
-pub use posthouse_store::DOCUMENTS_LEVEL;
 pub use read::{DocumentSet, StoredDocument};
 pub use spaces::is_mailbox_space;
 pub use write::ConditionalWrite;
@@ -44,27 +42,8 @@ impl<'a> MailboxDocuments<'a> {
         MailboxId(self.owner.0)
     }
 
-    /// Returns whether writes go to the store. Otherwise they go to the directory.
-    pub fn is_in_store(self) -> bool {
-        self.stores.level() >= DOCUMENTS_LEVEL && self.directory.store_of(self.owner).is_some()
-    }
-
-    /// Returns whether the account was removed, so that only its mailbox can still have documents.
-    fn is_orphaned(self) -> bool {
-        self.stores.level() >= DOCUMENTS_LEVEL && self.directory.account(self.owner).is_none()
-    }
-
-    /// Returns whether the documents are known to be writable, and reads to be recent.
-    pub fn is_available(self) -> bool {
-        self.is_in_store() || self.directory.has_quorum()
-    }
-
-    /// Makes later reads see every write that any node has acknowledged. Reads from a store always do.
-    pub async fn catch_up(self) -> CallResult<()> {
-        match self.is_in_store() {
-            true => Ok(()),
-            false => self.directory.catch_up().await.map_err(directory_error),
-        }
+    fn has_mailbox(self) -> bool {
+        self.directory.store_of(self.owner).is_some()
     }
 }
 

@@ -1,13 +1,20 @@
 //! Moves the documents of mailboxes from the directory to their stores. The store adopts a document
 //! before the directory releases it, and both steps can be repeated, so a crash loses nothing.
+//!
+//! A job does this for all mailboxes. A read that comes first makes the store adopt what it needs,
+//! which takes no quorum of the directory.
 
 use std::collections::BTreeSet;
 
-use posthouse_cluster::failpoint;
+use posthouse_cluster::GroupId;
 use posthouse_directory::{Actor, Change, Directory, DocumentKey, DocumentSpace};
-use posthouse_store::{CallError, CallResult, DocumentChange, DocumentRow, Stores};
+use posthouse_store::{CallError, CallResult, DocumentChange, DocumentKeys, DocumentRow, Stores};
 
-use crate::{MailboxDocuments, directory_error, read::owner_of, spaces::SPACES};
+use crate::{
+    DocumentSet, MailboxDocuments, directory_error,
+    read::{or_none, owner_of},
+    spaces::SPACES,
+};
 
 /// The size at which a command for a store ends.
 const BATCH_BYTES: u64 = 1 << 20;
@@ -21,12 +28,10 @@ pub async fn migrate(directory: &Directory, stores: &Stores) -> CallResult<usize
     let mut failure = None;
     let mut failed_stores = BTreeSet::new();
     for space in SPACES.iter().map(|rules| rules.space) {
-        let all = directory.documents(space, &[]).into_iter();
         let mut adopted = Vec::new();
-        for owner in BTreeSet::from_iter(all.filter_map(|(key, _)| owner_of(&key))) {
-            let documents = MailboxDocuments::new(directory, stores, owner);
+        for documents in unmigrated(directory, stores, space) {
             let store = stores.store_of(documents.mailbox());
-            if !documents.is_in_store() || failed_stores.contains(&store) {
+            if failed_stores.contains(&store) {
                 continue;
             }
             match documents.adopt(space).await {
@@ -47,13 +52,39 @@ pub async fn migrate(directory: &Directory, stores: &Stores) -> CallResult<usize
     failure.map_or(Ok(count), Err)
 }
 
+/// Returns the mailboxes of which the directory still has documents in a space.
+fn unmigrated<'a>(
+    directory: &'a Directory,
+    stores: &'a Stores,
+    space: DocumentSpace,
+) -> Vec<MailboxDocuments<'a>> {
+    let all = directory.documents(space, &[]).into_iter();
+    let owners = BTreeSet::from_iter(all.filter_map(|(key, _)| owner_of(&key))).into_iter();
+    let documents = owners.map(|owner| MailboxDocuments::new(directory, stores, owner));
+    documents.filter(|documents| documents.has_mailbox()).collect()
+}
+
+/// Works like [`MailboxDocuments::prepare_read`] for all mailboxes in a store.
+pub(crate) async fn prepare_store(
+    directory: &Directory,
+    stores: &Stores,
+    store: GroupId,
+    space: DocumentSpace,
+) -> CallResult<()> {
+    for documents in unmigrated(directory, stores, space) {
+        if stores.store_of(documents.mailbox()) == store {
+            documents.prepare_read(space, &documents.all_keys()).await?;
+        }
+    }
+    Ok(())
+}
+
 async fn release(
     directory: &Directory,
     space: DocumentSpace,
     keys: Vec<Vec<u8>>,
 ) -> CallResult<usize> {
     for batch in keys.chunks(RELEASE_BATCH) {
-        failpoint::hit("documents-adopted");
         let actor = Actor::System("migration of mailbox settings".to_owned());
         let change = Change::ReleaseDocuments { space, keys: batch.to_vec() };
         directory.change(actor, change).await.map_err(directory_error)?;
@@ -62,6 +93,28 @@ async fn release(
 }
 
 impl MailboxDocuments<'_> {
+    pub(crate) fn is_migrated(self, space: DocumentSpace) -> bool {
+        self.directory.documents(space, &self.owner.encode()).is_empty()
+    }
+
+    /// Makes the store adopt a space if it lacks one of the selected documents.
+    pub(crate) async fn prepare_read(
+        self,
+        space: DocumentSpace,
+        keys: &DocumentKeys,
+    ) -> CallResult<()> {
+        let waiting = DocumentSet::from_directory(self.directory, space, keys);
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        let rows = self.rows(space, keys).await?;
+        let adopted = BTreeSet::from_iter(rows.into_iter().map(|row| row.key));
+        if waiting.iter().any(|(key, _)| !adopted.contains(key)) {
+            or_none(self.adopt(space).await)?;
+        }
+        Ok(())
+    }
+
     /// Copies a space from the directory to the store, and returns the keys.
     async fn adopt(self, space: DocumentSpace) -> CallResult<Vec<Vec<u8>>> {
         // References are updated as of this time, so it must not be later than the read.

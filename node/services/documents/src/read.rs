@@ -1,4 +1,4 @@
-//! Reads documents from the store, and from the directory as far as they have not been migrated.
+//! Reads documents.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,18 +7,15 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{
     AccountId, Directory, Document, DocumentKey, DocumentSpace, UnreadableDocument,
 };
-use posthouse_store::{
-    CallError, CallResult, DOCUMENTS_LEVEL, DocumentKeys, DocumentRow, MailboxId, ModSeq, Refusal,
-    Stores,
-};
+use posthouse_store::{CallError, CallResult, DocumentKeys, DocumentRow, ModSeq, Refusal, Stores};
 
-use crate::MailboxDocuments;
+use crate::{MailboxDocuments, migration};
 
 #[derive(Clone)]
 pub struct StoredDocument {
     /// The JSON text, in which references to accounts are up to date.
     pub text: Arc<str>,
-    /// The version in the store, or 0 for a document in the directory.
+    /// The version in the store, or 0 if the owner has no mailbox.
     pub version: ModSeq,
 }
 
@@ -36,9 +33,11 @@ pub(crate) fn owner_of(key: &[u8]) -> Option<AccountId> {
 }
 
 impl DocumentSet {
-    /// The directory must be read before the store. In the other order, a document that is migrated
-    /// between the two reads would be in neither result.
-    fn from_directory(directory: &Directory, space: DocumentSpace, keys: &DocumentKeys) -> Self {
+    pub(crate) fn from_directory(
+        directory: &Directory,
+        space: DocumentSpace,
+        keys: &DocumentKeys,
+    ) -> Self {
         let texts = match keys {
             DocumentKeys::Exact(key) => {
                 Vec::from_iter(directory.document(space, key).map(|text| (key.clone(), text)))
@@ -50,16 +49,15 @@ impl DocumentSet {
         Self { directory: directory.clone(), space, documents: documents.collect() }
     }
 
-    fn overlay(&mut self, rows: &[DocumentRow]) {
-        for row in rows {
-            let Some(text) = &row.value else {
-                self.documents.remove(&row.key);
-                continue;
-            };
-            let updated = self.directory.updated_document(self.space, text, row.written);
+    fn from_rows(directory: &Directory, space: DocumentSpace, rows: &[DocumentRow]) -> Self {
+        let decode = |row: &DocumentRow| {
+            let text = row.value.as_deref()?;
+            let updated = directory.updated_document(space, text, row.written);
             let text = Arc::from(updated.as_deref().unwrap_or(text));
-            self.documents.insert(row.key.clone(), StoredDocument { text, version: row.version });
-        }
+            Some((row.key.clone(), StoredDocument { text, version: row.version }))
+        };
+        let documents = rows.iter().filter_map(decode).collect();
+        Self { directory: directory.clone(), space, documents }
     }
 
     /// Reads a space of all mailboxes in a store.
@@ -70,13 +68,9 @@ impl DocumentSet {
         space: DocumentSpace,
     ) -> BoxFuture<'a, CallResult<Self>> {
         Box::pin(async move {
-            let mut set = Self::from_directory(directory, space, &DocumentKeys::Prefix(Vec::new()));
-            let is_here = |owner: AccountId| stores.store_of(MailboxId(owner.0)) == store;
-            set.documents.retain(|key, _| owner_of(key).is_some_and(is_here));
-            if stores.level() >= DOCUMENTS_LEVEL {
-                set.overlay(&stores.in_store(store).documents(space.key()).await?);
-            }
-            Ok(set)
+            migration::prepare_store(directory, stores, store, space).await?;
+            let rows = stores.in_store(store).documents(space.key()).await?;
+            Ok(Self::from_rows(directory, space, &rows))
         })
     }
 
@@ -109,7 +103,7 @@ impl DocumentSet {
 }
 
 /// A mailbox that has not been created yet has no documents.
-fn or_none<T: Default>(rows: CallResult<T>) -> CallResult<T> {
+pub(crate) fn or_none<T: Default>(rows: CallResult<T>) -> CallResult<T> {
     match rows {
         Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(T::default()),
         rows => rows,
@@ -117,8 +111,17 @@ fn or_none<T: Default>(rows: CallResult<T>) -> CallResult<T> {
 }
 
 impl<'a> MailboxDocuments<'a> {
-    fn all_keys(self) -> DocumentKeys {
+    pub(crate) fn all_keys(self) -> DocumentKeys {
         DocumentKeys::Prefix(self.owner.encode())
+    }
+
+    /// Returns the rows of the store, including tombstones.
+    pub(crate) async fn rows(
+        self,
+        space: DocumentSpace,
+        keys: &DocumentKeys,
+    ) -> CallResult<Vec<DocumentRow>> {
+        or_none(self.stores.mailbox(self.mailbox()).documents(space.key(), keys).await)
     }
 
     /// Reads the selected documents of a space.
@@ -128,12 +131,11 @@ impl<'a> MailboxDocuments<'a> {
         keys: DocumentKeys,
     ) -> BoxFuture<'a, CallResult<DocumentSet>> {
         Box::pin(async move {
-            let mut set = DocumentSet::from_directory(self.directory, space, &keys);
-            if self.is_in_store() {
-                let client = self.stores.mailbox(self.mailbox());
-                set.overlay(&or_none(client.documents(space.key(), &keys).await)?);
+            if !self.has_mailbox() {
+                return Ok(DocumentSet::from_directory(self.directory, space, &keys));
             }
-            Ok(set)
+            self.prepare_read(space, &keys).await?;
+            Ok(DocumentSet::from_rows(self.directory, space, &self.rows(space, &keys).await?))
         })
     }
 
@@ -146,17 +148,12 @@ impl<'a> MailboxDocuments<'a> {
     /// another node may become visible a moment after its acknowledgement.
     pub fn load_cached(self, space: DocumentSpace) -> BoxFuture<'a, CallResult<DocumentSet>> {
         Box::pin(async move {
-            let mut set = DocumentSet::from_directory(self.directory, space, &self.all_keys());
-            // Otherwise the cache could still be empty when the migration has emptied the directory.
-            if !set.is_empty() {
+            // The cache could otherwise still be empty when the migration has emptied the directory.
+            if !self.has_mailbox() || !self.is_migrated(space) {
                 return self.load(space).await;
             }
-            if self.is_in_store() {
-                set.overlay(&or_none(
-                    self.stores.cached_documents(self.mailbox(), space.key()).await,
-                )?);
-            }
-            Ok(set)
+            let rows = or_none(self.stores.cached_documents(self.mailbox(), space.key()).await)?;
+            Ok(DocumentSet::from_rows(self.directory, space, &rows))
         })
     }
 

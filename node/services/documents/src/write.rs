@@ -43,13 +43,9 @@ impl<'a> MailboxDocuments<'a> {
     /// Atomically applies a change that consists of this account's documents and of audit entries.
     pub fn change(self, actor: Actor, change: Change) -> BoxFuture<'a, CallResult<()>> {
         Box::pin(async move {
-            if !self.is_in_store() && !self.is_orphaned() {
-                let written = self.directory.change(actor.clone(), change.clone()).await;
-                written.map_err(directory_error)?;
-                // If the level has risen meanwhile, a document in the store could hide this write.
-                if !self.is_in_store() {
-                    return Ok(());
-                }
+            // Only the mailbox of a removed account can still have documents.
+            if !self.has_mailbox() && self.directory.account(self.owner).is_some() {
+                return self.directory.change(actor, change).await.map_err(directory_error);
             }
             let mut batch = Batch::default();
             self.add(&mut batch, change)?;
@@ -65,7 +61,7 @@ impl<'a> MailboxDocuments<'a> {
         })
     }
 
-    /// Returns whether the write took effect. It requires [`Self::is_in_store`].
+    /// Returns whether the write took effect. The owner must have a mailbox.
     pub fn write_if(self, write: ConditionalWrite) -> BoxFuture<'a, CallResult<bool>> {
         Box::pin(async move {
             let ConditionalWrite { space, key, version, value, expires } = write;
@@ -86,7 +82,7 @@ impl<'a> MailboxDocuments<'a> {
     /// mailbox inherits neither forwards nor devices.
     pub fn clear(self) -> BoxFuture<'a, CallResult<()>> {
         Box::pin(async move {
-            if !self.is_in_store() {
+            if !self.has_mailbox() {
                 return Ok(());
             }
             let spaces = SPACES.iter().filter(|rules| rules.space != DocumentSpace::PendingAudit);

@@ -25,8 +25,6 @@ pub struct InboxRules {
 impl InboxRules {
     pub async fn load(session: &ItemSession) -> Result<Self> {
         let documents = session.documents(session.account().id);
-        // Another node may have just changed the rules.
-        documents.catch_up().await?;
         let scripts = user_scripts(documents).await?;
         let script = scripts.iter().find(|script| script.name == WEB_UI_SCRIPT);
         let stored = script.and_then(|script| UserRules::from_script(&script.text));

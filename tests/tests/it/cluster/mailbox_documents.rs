@@ -1,22 +1,18 @@
 //! Tests that settings and client state live in the mailbox's store.
 
-use std::fs;
-
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     activesync::{CALENDAR, CONTACTS, INBOX, Phone, tags::contacts},
-    cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
+    cluster::{TIMEOUT, TestCluster, wait},
     dav::{DavClient, event},
     node::TestNode,
     wire::Smtp,
 };
 use serde_json::json;
 
-use super::{activesync::connect_to, backup_parts::is_zombie, user_data::client::Client};
+use super::user_data::client::Client;
 
 pub(super) const DOMAIN: &str = "example.test";
-/// The last level at which the directory holds the documents of mailboxes.
-const OLD_LEVEL: &str = "max_level = 47\n";
 
 fn update(user: &Client<'_>, kind: &str, id: &str, changes: serde_json::Value) -> Result<()> {
     user.jmap(&format!("{kind}/set"), json!({ "update": { id: changes } })).map(drop)
@@ -119,39 +115,4 @@ fn user_works_on_a_node_that_is_cut_off() -> Result<()> {
         Ok(())
     })?;
     check_settings(&Client::new(cluster.node(1), "anna", DOMAIN)?, "cut")
-}
-
-#[test]
-fn update_migrates_settings_despite_a_crash_and_phones_keep_their_sync_keys() -> Result<()> {
-    let options = ClusterOptions { extra_node_toml: OLD_LEVEL.into(), ..ClusterOptions::nodes(3) };
-    let mut cluster = TestCluster::with(options)?;
-    change_settings(&Client::new(cluster.node(1), "anna", DOMAIN)?, "old")?;
-    let mut phone = synchronised_phone(cluster.node(1), "anna")?;
-    for number in [3, 2, 1] {
-        use_phone(cluster.node(1), &mut phone, &format!("before{number}"))?;
-        cluster.stop(number)?;
-        let path = cluster.node(number).data().join("node.toml");
-        fs::write(&path, fs::read_to_string(&path)?.replace(OLD_LEVEL, ""))?;
-        // The node that migrates crashes when both the store and the directory have a document.
-        let fail_point = ("POSTHOUSE_FAIL_POINT".to_owned(), "documents-adopted".to_owned());
-        cluster.node_mut(number).options_mut().environment = vec![fail_point];
-        cluster.restart(number)?;
-        if number != 1 {
-            cluster.wait_until_healthy()?;
-        }
-    }
-    let has_crashed = || (1..=3).any(|number| is_zombie(&cluster, number));
-    wait(TIMEOUT, || has_crashed().then_some(()).context("the migration has not begun"))?;
-    for number in 1..=3 {
-        cluster.kill(number)?;
-        cluster.node_mut(number).options_mut().environment.clear();
-    }
-    (1..=3).try_for_each(|number| cluster.restart(number))?;
-    cluster.wait_until_healthy()?;
-
-    connect_to(&mut phone, &cluster, 1)?;
-    use_phone(cluster.node(1), &mut phone, "during")?;
-    wait_for_migration(&cluster)?;
-    use_phone(cluster.node(1), &mut phone, "after")?;
-    check_settings(&Client::new(cluster.node(2), "anna", DOMAIN)?, "old")
 }

@@ -88,10 +88,5 @@ pub(crate) async fn has_changed(session: &Session) -> bool {
     let Ok(hierarchy) = current(session).await else { return false };
     let (state, digest) =
         (State::new(session, HIERARCHY), Digest::of(&snapshot(&hierarchy.entries)));
-    let is_outdated = || async { state.is_newest(digest).await == Ok(Some(false)) };
-    // Another node may just have answered FolderSync.
-    hierarchy.unavailable.is_empty()
-        && is_outdated().await
-        && state.catch_up().await.is_ok()
-        && is_outdated().await
+    hierarchy.unavailable.is_empty() && state.is_newest(digest).await == Ok(Some(false))
 }

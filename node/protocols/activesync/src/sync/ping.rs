@@ -100,10 +100,6 @@ pub(crate) async fn handle(session: &Session, request: Option<&Element>) -> Resu
 async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<Vec<String>> {
     let state = State::new(session, PING);
     let Some(listed) = listed else {
-        // In a directory without a quorum, the stored list may not be the last one.
-        if !state.is_available() {
-            return Err(INCOMPLETE_REQUEST);
-        }
         return state
             .get::<PingState>()
             .await?
@@ -118,9 +114,7 @@ async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<V
     collections.sort_unstable();
     collections.dedup();
     let listed = PingState { collections };
-    if state.is_available() {
-        state.put(&listed).await?;
-    }
+    state.put(&listed).await?;
     Ok(listed.collections)
 }
 

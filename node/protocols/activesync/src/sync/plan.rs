@@ -110,10 +110,7 @@ impl Target {
     /// Stores what has changed, and returns the next key.
     pub(super) async fn save(mut self, session: &Session) -> Result<SyncKey> {
         let stored = State::new(session, &self.collection.id());
-        // Clients that vary their options also send them each time, so these need not stop mail in
-        // a site that is cut off from a directory that still holds them.
-        if self.state != self.loaded && (stored.is_available() || !self.state.own_items.is_empty())
-        {
+        if self.state != self.loaded {
             stored.put(&self.state).await?;
         }
         if let Position::Objects(position) = &mut self.key.position {

@@ -41,9 +41,6 @@ pub async fn remove_orphaned_properties(
     owner: AccountId,
 ) -> CallResult<()> {
     let documents = MailboxDocuments::new(directory, stores, owner);
-    if !documents.is_in_store() {
-        return Ok(());
-    }
     let space = DocumentSpace::ClientData;
     let prefix = Key::new(owner, Pool::ItemProperties, &()).bytes;
     let stored = documents.select(space, DocumentKeys::Prefix(prefix.clone())).await?;

@@ -1,6 +1,6 @@
 //! A user's web UI preferences: a singleton record whose properties the client defines.
 
-use posthouse_directory::{Change, Document, DocumentKey, Preferences};
+use posthouse_directory::{Document, DocumentKey, Preferences};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_store::{CallResult, ModSeq};
 use serde_json::{Value, json};
@@ -91,13 +91,8 @@ async fn try_update(call: &MethodCall, changes: &Object) -> Result<bool, SetErro
     let value = Some(serialise(record)?);
     let space = Preferences::SPACE;
     let key = documents.owner().encode();
-    let written = if documents.is_in_store() {
-        documents.write_if(ConditionalWrite { space, key, version, value, expires: None }).await
-    } else {
-        let change = Change::PutDocument { space, key, value };
-        documents.change(call.viewer.actor(), change).await.map(|()| true)
-    };
-    written.map_err(settings_error)
+    let write = ConditionalWrite { space, key, version, value, expires: None };
+    documents.write_if(write).await.map_err(settings_error)
 }
 
 fn serialise(record: Object) -> Result<String, SetError> {

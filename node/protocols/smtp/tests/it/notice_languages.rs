@@ -19,7 +19,6 @@ async fn bounce_is_in_the_senders_language_and_its_status_part_is_not_translated
     let english = Preferences(serde_json::from_value(json!({ "language": "en" })).unwrap());
     let ben = AccountId(site.mailbox("ben").0);
     let documents = MailboxDocuments::new(&site.directory, &site.stores, ben);
-    assert!(documents.is_in_store());
     documents.change(Actor::Account(ben), Change::put(ben, &english)).await.unwrap();
 
     let mut bounces = Vec::new();

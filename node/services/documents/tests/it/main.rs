@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use posthouse_directory::{AccountId, Change, DocumentSpace, User};
-use posthouse_documents::{forward_pending_audit, migrate};
-use posthouse_store::{CallError, DocumentChange, MailboxId, Refusal};
+use posthouse_documents::{DocumentSet, forward_pending_audit, migrate};
+use posthouse_store::{CallError, DocumentChange, DocumentKeys, MailboxId, Refusal};
 use posthouse_testkit::{STORE, TestNode, actor};
 
 /// The spaces that earlier releases kept in the directory.
@@ -33,6 +33,11 @@ fn put(space: DocumentSpace, owner: AccountId, number: u8, value: Option<&str>) 
     Change::PutDocument { space, key: key(owner, number), value: value.map(str::to_owned) }
 }
 
+/// Stores documents where earlier releases did.
+async fn put_in_directory(node: &TestNode, change: Change) {
+    node.directory.change(actor(), change).await.unwrap();
+}
+
 async fn audit_log(node: &TestNode) -> Vec<String> {
     let entries = node.directory.search_audit_log(None, 1000, |_| true).await.unwrap();
     entries.into_iter().map(|entry| entry.text).collect()
@@ -42,15 +47,15 @@ async fn audit_log(node: &TestNode) -> Vec<String> {
 async fn reads_are_the_same_at_every_step_of_the_migration() {
     let (mut node, anna) = start().await;
     let domain = AccountId(node.domain.0);
-    node.change(put(DocumentSpace::SieveScript, domain, 0, Some("domain"))).await;
+    put_in_directory(&node, put(DocumentSpace::SieveScript, domain, 0, Some("domain"))).await;
     for space in MIGRATED {
         let old = (0..4).map(|number| put(space, anna, number, Some("old")));
-        node.change(Change::All(old.collect())).await;
+        put_in_directory(&node, Change::All(old.collect())).await;
         let edits = vec![put(space, anna, 1, Some("new")), put(space, anna, 2, None)];
         node.change_documents(anna, Change::All(edits)).await;
         assert_eq!(node.document_texts(anna, space).await, ["old", "new", "old"], "{space:?}");
 
-        // A crash has ended a migration after its first step, and the user then removes a document.
+        // A crash has ended the job after its first step, and the user then removes a document.
         let documents = (0..4).map(|number| (key(anna, number), "old".to_owned())).collect();
         let read_at = node.env.clock.now();
         let adoption = DocumentChange::Adopt { space: space.key().into(), documents, read_at };
@@ -72,13 +77,37 @@ async fn reads_are_the_same_at_every_step_of_the_migration() {
 }
 
 #[tokio::test]
+async fn every_read_moves_the_documents_once_without_writing_to_the_directory() {
+    let (node, anna) = start().await;
+    for (number, space) in MIGRATED.into_iter().take(4).enumerate() {
+        put_in_directory(&node, put(space, anna, 0, Some("{}"))).await;
+        let before = node.directory.status().last_log;
+        let documents = node.documents(anna);
+        let read = || match number {
+            0 => documents.select(space, DocumentKeys::Exact(key(anna, 0))),
+            1 => documents.load(space),
+            2 => documents.load_cached(space),
+            _ => DocumentSet::of_store(&node.directory, &node.stores, STORE, space),
+        };
+        let versions = |set: DocumentSet| Vec::from_iter(set.iter().map(|(_, one)| one.version));
+        let first = versions(read().await.unwrap());
+        assert!(first.len() == 1 && first[0] > 0, "{space:?}: {first:?}");
+        assert_eq!(versions(read().await.unwrap()), first, "{space:?}");
+        assert_eq!(node.directory.status().last_log, before, "{space:?}");
+        // A second adoption would have used up a version.
+        node.change_documents(anna, put(space, anna, 0, Some("[]"))).await;
+        assert_eq!(versions(read().await.unwrap()), [first[0] + 1], "{space:?}");
+    }
+}
+
+#[tokio::test]
 async fn migration_takes_more_than_a_command_holds_and_creates_a_missing_mailbox() {
     let (node, _) = start().await;
     let owner = node.add_user_without_mailbox("chen", User::default()).await;
     let space = DocumentSpace::DeviceSyncState;
     let large = "x".repeat(250_000);
     for number in 0..40 {
-        node.change(put(space, owner, number, Some(&large))).await;
+        put_in_directory(&node, put(space, owner, number, Some(&large))).await;
     }
     assert_eq!(migrate(&node.directory, &node.stores).await.unwrap(), 40);
     assert!(node.document_texts(owner, space).await == vec![large; 40]);
@@ -129,7 +158,7 @@ async fn forwards_and_reply_addresses_follow_their_accounts() {
     let script = r#"{"name":"a","text":"redirect \"ben@example.test\";","active":true}"#;
     let identity = r#"{"replyTo":[{"email":"ben@example.test"}]}"#;
     node.change_documents(anna, put(DocumentSpace::SieveScript, anna, 0, Some(script))).await;
-    node.change(put(DocumentSpace::Identity, anna, 0, Some(identity))).await;
+    put_in_directory(&node, put(DocumentSpace::Identity, anna, 0, Some(identity))).await;
     migrate(&node.directory, &node.stores).await.unwrap();
     node.advance_clock(Duration::from_secs(1));
     let former = AccountId(node.mailbox("ben").0);

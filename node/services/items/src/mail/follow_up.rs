@@ -170,7 +170,7 @@ async fn store(session: &ItemSession, key: &Key, values: Values) -> Result<()> {
     let written = session.service.env.clock.now().0;
     let changes = match values.is_empty() {
         true => vec![Change::remove::<Properties>(key.bytes.clone())],
-        false => key.put(session, &Properties { written, values }).await?,
+        false => vec![key.put(&Properties { written, values })],
     };
     client_data::write(session, key.owner, changes).await
 }

@@ -1,26 +1,18 @@
 //! The records by which `vacation` and `duplicate` recognise later messages.
-//!
-//! They are documents of the mailbox. Below the level of those, they are ephemeral entries of the
-//! directory, which stay valid until they expire. While the directory is read-only, this node keeps
-//! them in memory, so that delivery continues.
+//! They are documents of the mailbox.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
-use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, Document, DocumentSpace,
-};
+use posthouse_directory::{AccountId, Directory, Document, DocumentSpace};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_filter::rules::DuplicateId;
 use posthouse_store::{CallError, CallResult, DeliveryId, DocumentKeys, ModSeq, Refusal};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// The ephemeral key space of the records.
-const SPACE: &str = "mail rules";
-/// The maximum number of records in memory. Beyond it, new senders receive no reply.
-const MAX_LOCAL_RECORDS: usize = 50_000;
+/// The ephemeral space of the directory in which earlier releases kept the records.
+const FORMER_SPACE: &str = "mail rules";
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Record {
@@ -43,7 +35,6 @@ impl Document for Record {
 
 pub(crate) struct DuplicateRecords {
     directory: Directory,
-    local: Mutex<HashMap<Vec<u8>, Record>>,
 }
 
 fn record_key(owner: AccountId, id: &str) -> Vec<u8> {
@@ -74,7 +65,7 @@ async fn store_in_mailbox(
 
 impl DuplicateRecords {
     pub(crate) fn new(directory: Directory) -> Self {
-        Self { directory, local: Mutex::default() }
+        Self { directory }
     }
 
     /// Returns whether another delivery has recorded this id.
@@ -101,11 +92,7 @@ impl DuplicateRecords {
         let expires = self.now().after(Duration::from_secs(id.seconds));
         if first.is_none() || id.renew {
             let record = Record { delivery: Uuid::from_u128(first.unwrap_or(delivery).0), expires };
-            let is_stored = match documents.is_in_store() {
-                true => store_in_mailbox(documents, &key, record, version).await?,
-                false => self.store(&key, record, first.is_none()).await,
-            };
-            if is_stored {
+            if store_in_mailbox(documents, &key, record, version).await? {
                 return Ok(true);
             }
         }
@@ -122,55 +109,16 @@ impl DuplicateRecords {
         let version = stored.iter().next().map_or(0, |(_, document)| document.version);
         let record = stored.get::<Record>(key.to_vec()).ok().flatten();
         let first = record.filter(|record| record.expires > self.now()).map(Record::delivery);
-        Ok((first.or_else(|| self.first_delivery(key)), version))
+        Ok((first.or_else(|| self.former_record(key)), version))
     }
 
     fn now(&self) -> Timestamp {
         self.directory.environment().clock.now()
     }
 
-    fn first_delivery(&self, key: &[u8]) -> Option<DeliveryId> {
-        if let Some(stored) = self.directory.ephemeral(SPACE, key) {
-            return Some(DeliveryId(u128::from_be_bytes(*stored.first_chunk()?)));
-        }
-        let record = *self.local.lock().get(key)?;
-        (record.expires > self.now()).then_some(record.delivery())
-    }
-
-    /// Returns whether the record was stored.
-    async fn store(&self, key: &[u8], record: Record, only_new: bool) -> bool {
-        if self.directory.read_only_reason().is_none() {
-            let change = Change::PutEphemeral {
-                space: SPACE.to_owned(),
-                key: key.to_vec(),
-                value: Some(record.delivery().0.to_be_bytes().to_vec()),
-                expires: record.expires,
-                only_new,
-            };
-            match self.directory.change(Actor::System("mail rules".to_owned()), change).await {
-                Ok(()) => return true,
-                Err(ChangeError::Refused(ChangeRefusedError::Exists)) => return false,
-                Err(error) => {
-                    tracing::debug!(target: "debug", %error, "cannot replicate a Sieve record")
-                }
-            }
-        }
-        self.store_locally(key, record, only_new)
-    }
-
-    fn store_locally(&self, key: &[u8], record: Record, only_new: bool) -> bool {
-        let now = self.now();
-        let mut local = self.local.lock();
-        if local.len() >= MAX_LOCAL_RECORDS {
-            local.retain(|_, known| known.expires > now);
-        }
-        let is_accepted = match local.get(key) {
-            Some(known) => !only_new || known.expires <= now,
-            None => local.len() < MAX_LOCAL_RECORDS,
-        };
-        if is_accepted {
-            local.insert(key.to_vec(), record);
-        }
-        is_accepted
+    /// Reads a record of an earlier release, which stays valid until it expires.
+    fn former_record(&self, key: &[u8]) -> Option<DeliveryId> {
+        let stored = self.directory.ephemeral(FORMER_SPACE, key)?;
+        Some(DeliveryId(u128::from_be_bytes(*stored.first_chunk()?)))
     }
 }
