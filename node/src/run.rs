@@ -295,7 +295,7 @@ fn answers(arguments: &RunArguments) -> Result<Option<Answers>> {
         Some(Path::new(&folder).join("answers")).filter(|path| path.exists())
     };
     let path = arguments.answers.clone().or_else(from_systemd);
-    path.map(|path| read_answers(&path)).transpose()
+    path.map(|path| read_answers(&path, None)).transpose()
 }
 
 /// Logs how to obtain the web UI if the binary was built without it.

@@ -6,6 +6,7 @@ use anyhow::{Context, Result};
 use posthouse_cli::say;
 use posthouse_datadir::{NodeConfig, Port};
 use posthouse_provisioning::{Answers, ClusterJoiner, PreflightChecker, SetupOutcome, apply};
+use posthouse_text::{Encoding, Guess};
 
 use crate::lazy_node::{LazyNode, SetupOpener};
 
@@ -24,10 +25,20 @@ pub(crate) fn system_hostname() -> String {
     nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default()
 }
 
-pub(crate) fn read_answers(path: &Path) -> Result<Answers> {
-    let text = std::fs::read_to_string(path)
-        .with_context(|| format!("the answers file {} cannot be read", path.display()))?;
-    Ok(Answers::from_toml(&text)?)
+/// Reads an answers file, and names its charset if that was guessed.
+pub(crate) fn read_answers(path: &Path, charset: Option<&'static Encoding>) -> Result<Answers> {
+    let unreadable = || format!("the answers file {} cannot be read", path.display());
+    let bytes = std::fs::read(path).with_context(unreadable)?;
+    let decoded = posthouse_text::decode(&bytes, charset, "");
+    let guessed = decoded.is_guessed.then_some(decoded.charset);
+    let answers = Answers::from_toml(&decoded.into_text().with_context(unreadable)?)?;
+    if let Some(charset) = guessed {
+        let guess = Guess::new(charset.name(), answers.names());
+        eprintln!(
+            "{guess}. If that is wrong, save it as UTF-8, or use `posthouse setup --charset`."
+        );
+    }
+    Ok(answers)
 }
 
 /// Sets up the node or joins a cluster, as the answers specify.

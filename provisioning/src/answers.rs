@@ -261,16 +261,23 @@ impl Answers {
             && let Some(path) = &directory.ca_file
         {
             directory.ca =
-                std::fs::read_to_string(path).map_err(|e| AnswersError::File(path.clone(), e))?;
+                posthouse_text::read_file(path).map_err(|e| AnswersError::File(path.clone(), e))?;
         }
         if let Some(join) = answers.directory.as_mut().and_then(|d| d.join.as_mut())
             && let Some(path) = &join.password_file
         {
-            let text =
-                std::fs::read_to_string(path).map_err(|e| AnswersError::File(path.clone(), e))?;
-            join.password = Password::new(text.lines().next().unwrap_or_default());
+            let text = posthouse_text::read_secret(path)
+                .map_err(|e| AnswersError::File(path.clone(), e))?;
+            join.password = Password::new(text.as_str());
         }
         Ok(answers)
+    }
+
+    /// Returns the names of the users and groups, by which a guessed charset can be checked.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let users = std::iter::once(&self.administrator).chain(&self.users);
+        let users = users.flat_map(|user| [&user.name, &user.display_name]);
+        users.chain(self.groups.iter().map(|group| &group.name)).map(String::as_str)
     }
 
     /// Returns the site of a new domain's first node, which defaults to `main`.

@@ -3,7 +3,7 @@
 
 mod directory;
 
-use std::io::{self, BufRead, Write};
+use std::io::{self, Write};
 
 use crate::{
     Answers, CheckOutcome, DirectoryJoinError, Password, PreflightCheck, UserAnswers,
@@ -32,11 +32,7 @@ impl Console for Terminal {
         let mut out = io::stdout();
         write!(out, "{question} ")?;
         out.flush()?;
-        let mut line = String::new();
-        if io::stdin().lock().read_line(&mut line)? == 0 {
-            return Ok(None);
-        }
-        Ok(Some(line.trim().to_owned()))
+        Ok(posthouse_text::read_stdin_line()?.map(|line| line.trim().to_owned()))
     }
 
     fn prompt_secret(&mut self, question: &str) -> io::Result<Option<String>> {

@@ -10,6 +10,7 @@ use posthouse_provisioning::{
     Answers, ApplyError, DirectoryAnswers, DirectoryJoinError, PreflightCheck, PreflightChecker,
     apply_with_progress, preview_directory, terminal,
 };
+use posthouse_text::Encoding;
 
 use crate::{
     join::DataDirJoiner,
@@ -30,6 +31,9 @@ pub(crate) struct SetupArguments {
     /// Read the answers from this file (TOML) instead of prompting for them.
     #[arg(long)]
     answers: Option<PathBuf>,
+    /// Character encoding of the answers file, such as windows-1252. Guessed by default.
+    #[arg(long, value_name = "NAME", value_parser = posthouse_text::charset, requires = "answers")]
+    charset: Option<&'static Encoding>,
     /// Validate the answers file and preview its directory, without changing anything.
     #[arg(long, requires = "answers")]
     dry_run: bool,
@@ -49,8 +53,9 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
         say!("{}", EXAMPLE.trim_end());
         return Ok(());
     }
+    let read = |file: &Path| read_answers(file, arguments.charset);
     if let Some(file) = arguments.answers.as_deref().filter(|_| arguments.dry_run) {
-        return dry_run(&read_answers(file)?).await;
+        return dry_run(&read(file)?).await;
     }
     let mut config = NodeConfig::load(data)?;
     if !config.host.is_empty() {
@@ -61,7 +66,7 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     // The steps that may need root privileges come before the switch to the owner of the data
     // directory.
     let ports = checker.take_port_checks();
-    let prepared = arguments.answers.as_deref().map(read_answers).transpose()?;
+    let prepared = arguments.answers.as_deref().map(read).transpose()?;
     switch_to_data_dir_owner(data)?;
     let layout = DataDirectory::create(data)?;
     checker.data.clone_from(&layout.data);

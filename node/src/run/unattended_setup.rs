@@ -107,7 +107,7 @@ async fn try_apply(
     lazy: &Arc<LazyNode>,
     stop: &CancellationToken,
 ) -> Result<bool> {
-    let answers = read_answers(path)?;
+    let answers = read_answers(path, None)?;
     if answers.directory.as_ref().is_some_and(|directory| directory.join.is_some()) {
         tokio::select! {
             () = stop.cancelled() => return Ok(false),

@@ -17,6 +17,7 @@ use std::{
 use anyhow::{Context, Result};
 use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
 use posthouse_provisioning::Answers;
+use posthouse_text::Guess;
 
 use super::{
     ESP, SERVER_BINARY, STATE_DIR, data_disk, encryption,
@@ -134,10 +135,15 @@ fn from_boot_partition() -> Option<AnswersSource> {
 
 /// Reads a file up to the size limit for answers files.
 fn read_limited(path: &Path) -> Option<String> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let file = fs::File::open(path).ok()?;
-    file.take(Answers::MAX_FILE_SIZE as u64 + 1).read_to_string(&mut text).ok()?;
-    Some(text.trim_start_matches('\u{feff}').to_owned())
+    // In UTF-16, a text over the limit must still exceed it after this cut.
+    file.take(2 * (Answers::MAX_FILE_SIZE as u64 + 2)).read_to_end(&mut bytes).ok()?;
+    let decoded = posthouse_text::decode(&bytes, None, "");
+    if decoded.is_guessed {
+        println!("{}: {}", path.display(), Guess::new(decoded.charset.name(), []));
+    }
+    Some(decoded.text.into_owned())
 }
 
 /// Extracts the answers from cloud-init user data: the whole text if its first line is

@@ -8,7 +8,7 @@ use hyper::Method;
 use posthouse_api_types::{AppearanceForm, AppearanceLink};
 use serde_json::Value;
 
-use super::{CliSession, units};
+use super::{CliSession, input_file::read_bytes, units};
 
 #[derive(Debug, Args)]
 pub struct AppearanceScope {
@@ -148,10 +148,7 @@ pub(super) async fn appearance(session: &CliSession, command: AppearanceCommand)
             session.print_success("The appearance was changed.", &session.put(&path, &form).await?)
         }
         AppearanceCommand::Logo { file, remove, whose } => {
-            let read = |file: &PathBuf| {
-                std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))
-            };
-            let picture = file.as_ref().map(read).transpose()?.unwrap_or_default();
+            let picture = file.as_deref().map(read_bytes).transpose()?.unwrap_or_default();
             if picture.is_empty() && !remove {
                 bail!("the logo file is empty");
             }

@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::{FailureList, FindingView};
 use posthouse_net::percent;
 use serde_json::Value;
 
-use super::{CliSession, output::sanitized, time::format_utc};
+use super::{CliSession, input_file::read_bytes, output::sanitized, time::format_utc};
 
 #[derive(Debug, Subcommand)]
 pub enum AuthCommand {
@@ -63,8 +63,7 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
         AuthCommand::SignIn(command) => super::sign_in::run(session, command).await,
         AuthCommand::Keytab => session.print_object(&session.get("keytab").await?),
         AuthCommand::PutKeytab { file } => {
-            let keytab =
-                std::fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+            let keytab = read_bytes(&file)?;
             let response = session
                 .client
                 .send(Method::PUT, "keytab", "application/octet-stream", keytab)

@@ -1,9 +1,9 @@
 //! `posthouse auth proxy` and `posthouse auth certificate`: proxy authorization and client
 //! certificates.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::{
     AuthorityInput, CertificateInput, CertificateView, ClientCertificates, ProxyInput, ProxyView,
@@ -12,7 +12,7 @@ use posthouse_api_types::{
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, format_utc, output::TableColumn};
+use super::{CliSession, format_utc, input_file::read_pem, output::TableColumn};
 
 const PROXIES: &[TableColumn<ProxyView>] = &[
     ("NAME", |proxy| json!(proxy.name)),
@@ -156,7 +156,7 @@ pub(super) async fn certificate(
         }
         ClientCertificateCommand::Add { name, file, label } => {
             let id = session.id("users", &name).await?;
-            let body = CertificateInput { certificate: read(&file)?, label };
+            let body = CertificateInput { certificate: read_pem(&file)?, label };
             session.post(&format!("users/{id}/certificates"), &body).await?;
             session.print_success("The client certificate was registered.", &Value::Null)
         }
@@ -171,7 +171,7 @@ pub(super) async fn certificate(
             session.print_rows(&json!(all), &all, None, CA_COLUMNS)
         }
         ClientCertificateCommand::Trust { file } => {
-            let body = AuthorityInput { certificate: read(&file)? };
+            let body = AuthorityInput { certificate: read_pem(&file)? };
             session.post("client-certificates/cas", &body).await?;
             session.print_success("The CA is now trusted.", &Value::Null)
         }
@@ -184,10 +184,6 @@ pub(super) async fn certificate(
             session.print_success("The CA is no longer trusted.", &Value::Null)
         }
     }
-}
-
-fn read(file: &Path) -> Result<String> {
-    std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
 }
 
 async fn authorities(session: &CliSession) -> Result<Vec<TrustedAuthorityView>> {

@@ -28,6 +28,7 @@ use super::{
     CliSession, Target,
     backup_target::{self, TargetSecret},
     format_utc,
+    input_file::read_secret,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into `posthouse backup`,
@@ -109,7 +110,7 @@ impl RepositoryArguments {
 }
 
 fn passphrase(file: Option<&Path>, new: bool) -> Result<Zeroizing<String>> {
-    file.map_or_else(|| prompt_passphrase(new), backup_target::read_first_line)
+    file.map_or_else(|| prompt_passphrase(new), read_secret)
 }
 
 impl BackupFileArguments {

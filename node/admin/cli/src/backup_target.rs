@@ -1,6 +1,6 @@
 //! Parses backup targets from paths and URLs.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -30,7 +30,7 @@ impl TargetSecret {
     /// given and the target needs no secret.
     pub(super) fn read_for(&self, location: &StorageLocation) -> Result<Zeroizing<String>> {
         match &self.secret_file {
-            Some(path) => read_first_line(path),
+            Some(path) => crate::input_file::read_secret(path),
             None if !location.needs_secret() => Ok(Zeroizing::default()),
             None => {
                 let is_interactive = std::io::IsTerminal::is_terminal(&std::io::stdin());
@@ -44,13 +44,6 @@ impl TargetSecret {
             }
         }
     }
-}
-
-/// Reads the first line of a file that contains a secret.
-pub(super) fn read_first_line(path: &Path) -> Result<Zeroizing<String>> {
-    let text = std::fs::read_to_string(path).map(Zeroizing::new);
-    let text = text.with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()))
 }
 
 /// Parses a backup target in the syntax that [`TARGET_HELP`] describes.

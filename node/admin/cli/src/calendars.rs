@@ -5,15 +5,21 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     CalendarImport, CalendarList, CalendarView, OthersCalendarView, PublicationInput,
     PublicationView,
 };
+use posthouse_text::{Encoding, Guess};
 use serde_json::json;
 
-use super::{CliSession, output::TableColumn, sharing::shared_with};
+use super::{
+    CliSession,
+    input_file::{CharsetArgument, confirm_guess, read_bytes},
+    output::TableColumn,
+    sharing::shared_with,
+};
 
 const OWN_COLUMNS: &[TableColumn<CalendarView>] = &[
     ("ID", |calendar| json!(calendar.id)),
@@ -73,6 +79,8 @@ Examples:
         which: CalendarSelector,
         /// The file to import.
         file: PathBuf,
+        #[command(flatten)]
+        encoding: CharsetArgument,
         /// Show the result without importing anything.
         #[arg(long)]
         dry_run: bool,
@@ -132,19 +140,29 @@ async fn import(
     session: &CliSession,
     which: &CalendarSelector,
     file: &Path,
+    charset: Option<&'static Encoding>,
     dry_run: bool,
 ) -> Result<()> {
-    let content = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let path = calendar_path(session, which).await?;
-    let path = format!("{path}/import?dry_run={dry_run}");
-    let report = session.upload_as::<CalendarImport>(&path, content).await?;
+    let content = read_bytes(file)?;
+    let query = charset.map(|charset| format!("&charset={}", charset.name())).unwrap_or_default();
+    let calendar = calendar_path(session, which).await?;
+    let path = |dry_run: bool| format!("{calendar}/import?dry_run={dry_run}{query}");
+    // Importing the file again would not correct a wrong guess, so it is checked in a preview.
+    let needs_preview = dry_run || posthouse_text::decode(&content, charset, "").is_guessed;
+    let mut report =
+        session.upload_as::<CalendarImport>(&path(needs_preview), content.clone()).await?;
+    let guess = report.body.guess.take().map(|it| Guess { charset: it.charset, names: it.names });
+    confirm_guess(session, guess, dry_run)?;
+    if needs_preview && !dry_run {
+        report = session.upload_as::<CalendarImport>(&path(false), content).await?;
+    }
     let note = if dry_run { "Nothing was imported. The result would be: " } else { "" };
     session.print_success(&format!("{note}{}", describe_import(&report)), &report.json)
 }
 
 /// Summarises the result of an import.
 fn describe_import(report: &CalendarImport) -> String {
-    let CalendarImport { new, changed, same, refused, reasons, left, warnings } = report;
+    let CalendarImport { new, changed, same, refused, reasons, left, warnings, guess: _ } = report;
     let mut lines =
         vec![format!("{new} new, {changed} changed, {same} unchanged, {refused} rejected.")];
     lines.extend(reasons.iter().map(|reason| {
@@ -181,8 +199,8 @@ pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> 
                 &gone,
             )
         }
-        CalendarCommand::Import { which, file, dry_run } => {
-            import(session, &which, &file, dry_run).await
+        CalendarCommand::Import { which, file, encoding, dry_run } => {
+            import(session, &which, &file, encoding.charset, dry_run).await
         }
         CalendarCommand::Export { which } => {
             let path = calendar_path(session, &which).await?;

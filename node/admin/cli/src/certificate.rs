@@ -17,7 +17,12 @@ use posthouse_api_types::{
 };
 use serde_json::{Value, json};
 
-use super::{CliSession, client::ApiResponse, relay};
+use super::{
+    CliSession,
+    client::ApiResponse,
+    input_file::{read_bytes, read_pem},
+    relay,
+};
 
 #[derive(Debug, Subcommand)]
 pub enum CertificateCommand {
@@ -123,14 +128,14 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
         }
         CertificateCommand::Set { certificate, key, second } => {
             let mut input = TlsInput {
-                certificate: read_file(&certificate)?,
-                key: read_file(&key)?.into(),
+                certificate: read_pem(&certificate)?,
+                key: read_pem(&key)?.into(),
                 second_certificate: None,
                 second_key: None,
             };
             if let Some([certificate, key]) = second.as_deref() {
-                input.second_certificate = Some(read_file(certificate)?);
-                input.second_key = Some(read_file(key)?.into());
+                input.second_certificate = Some(read_pem(certificate)?);
+                input.second_key = Some(read_pem(key)?.into());
             }
             print_installed(session, &session.put_as::<TlsView>("tls", &input).await?)
         }
@@ -230,18 +235,10 @@ fn print_installed(session: &CliSession, response: &ApiResponse<TlsView>) -> Res
 /// Reads a certificate or a PKCS #7 bundle, and converts it to PEM if it is in DER.
 fn read_as_pem(path: &Path) -> Result<String> {
     let bytes = read_bytes(path)?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = posthouse_text::decode(&bytes, None, "").text;
     if text.contains("-----BEGIN ") {
-        return Ok(text.trim_start_matches('\u{feff}').to_owned());
+        return Ok(text.into_owned());
     }
     let encoded = STANDARD.encode(&bytes);
     Ok(format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n"))
-}
-
-fn read_bytes(path: &Path) -> Result<Vec<u8>> {
-    std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))
-}
-
-fn read_file(path: &Path) -> Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
 }

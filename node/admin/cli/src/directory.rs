@@ -2,7 +2,7 @@
 
 use std::{io::IsTerminal, path::PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, JoinInput, JoinedView,
@@ -16,6 +16,7 @@ use uuid::Uuid;
 use super::{
     CliSession,
     client::ApiResponse,
+    input_file::read_pem,
     output::{TableColumn, sanitized},
     prompt::{PasswordArguments, confirm},
     source_preview::source_preview_lines,
@@ -427,8 +428,7 @@ impl DirectoryConnection {
     fn to_location(&self) -> Result<DirectoryLocation> {
         let ca = match &self.ca_file {
             None => String::new(),
-            Some(path) => std::fs::read_to_string(path)
-                .with_context(|| format!("cannot read {}", path.display()))?,
+            Some(path) => read_pem(path)?,
         };
         let flags = [
             (self.ldaps, TlsName::Ldaps),

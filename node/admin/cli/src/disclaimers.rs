@@ -1,13 +1,12 @@
 //! `posthouse disclaimer`: the disclaimer that is added to the mail of a domain's users.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
-use posthouse_import::charset;
 
-use super::{CliSession, output::sanitized};
+use super::{CliSession, input_file::read_unicode, output::sanitized};
 
 #[derive(Debug, Args)]
 pub struct DisclaimerTemplates {
@@ -28,21 +27,14 @@ pub struct DisclaimerTemplates {
 impl DisclaimerTemplates {
     /// Replaces the templates of `form` for which an option was given.
     fn apply(self, form: DisclaimerForm) -> Result<DisclaimerForm> {
-        let read = |file: Option<PathBuf>| file.as_deref().map(read_template).transpose();
+        // A wrongly guessed charset would appear in every message.
+        let read = |file: Option<PathBuf>| file.as_deref().map(read_unicode).transpose();
         Ok(DisclaimerForm {
             text: read(self.text_file)?.or(self.text).unwrap_or(form.text),
             html: read(self.html_file)?.or(self.html).unwrap_or(form.html),
             ..form
         })
     }
-}
-
-/// Reads a file in UTF-8 or UTF-16. A legacy charset is not guessed, because a wrong guess would
-/// appear in every message.
-fn read_template(file: &Path) -> Result<String> {
-    let name = file.display();
-    let bytes = std::fs::read(file).with_context(|| format!("cannot read {name}"))?;
-    charset::decode_unicode(&bytes).ok_or_else(|| anyhow!("{name} is not UTF-8: save it as UTF-8"))
 }
 
 #[derive(Debug, Subcommand)]

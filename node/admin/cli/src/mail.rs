@@ -1,7 +1,7 @@
 //! `posthouse message`, `dns`, `sender`, `script` and `rules`: message tracking, DNS checks, sender
 //! allow and block lists, Sieve scripts and users' mail rules.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::{
     CliSession,
+    input_file::{CharsetArgument, read_text, read_unicode},
     output::{TableColumn, sanitized},
     recoverable_items::parse_time,
     time::{days_ago, format_utc, parse_instant},
@@ -116,15 +117,6 @@ pub enum RulesCommand {
     },
 }
 
-fn read(file: &Path) -> Result<String> {
-    match file.as_os_str() == "-" {
-        true => Ok(std::io::read_to_string(std::io::stdin())?),
-        false => {
-            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
-        }
-    }
-}
-
 fn end_of_utc_day(text: &str) -> Result<i64> {
     let day = utc::parse_date(text).context("--until must be a date such as 2026-12-24")?;
     Ok(utc::unix_seconds(day) + 24 * 3600)
@@ -164,7 +156,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
             return session.print_success(&text, &view);
         }
         RulesCommand::Set { file, .. } => {
-            serde_json::from_str(&read(file)?).context("the file is not valid JSON")?
+            serde_json::from_str(&read_unicode(file)?).context("the file is not valid JSON")?
         }
         RulesCommand::Away { .. } if !by_hand.is_empty() => {
             bail!(
@@ -307,6 +299,8 @@ pub enum ScriptCommand {
     Set {
         /// The script file, or `-` for standard input.
         file: PathBuf,
+        #[command(flatten)]
+        encoding: CharsetArgument,
         /// Apply the script only to mail for this domain's users.
         #[arg(long)]
         domain: Option<String>,
@@ -329,8 +323,8 @@ pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Resu
             say!("{}", script.text.trim_end());
             Ok(())
         }
-        ScriptCommand::Set { file, domain } => {
-            let script = ScriptText { text: read(&file)? };
+        ScriptCommand::Set { file, encoding, domain } => {
+            let script = ScriptText { text: read_text(session, &file, encoding.charset)? };
             let set = session.put(&path(domain).await?, &script).await?;
             let what = if script.text.trim().is_empty() {
                 "The script was removed."

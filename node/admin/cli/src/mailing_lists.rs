@@ -77,9 +77,9 @@ pub enum MailingListCommand {
         /// Add the members in this CSV file.
         #[arg(long, value_name = "FILE")]
         import: Option<PathBuf>,
-        /// Character encoding of the file, such as windows-1252 or macintosh. Detected by default.
-        #[arg(long, value_name = "NAME", requires = "import")]
-        charset: Option<String>,
+        /// Character encoding of the file, such as windows-1252 or macintosh. Guessed by default.
+        #[arg(long, value_name = "NAME", value_parser = posthouse_text::charset, requires = "import")]
+        charset: Option<&'static posthouse_text::Encoding>,
         /// Show the result for each line of the file without importing anything.
         #[arg(long, requires = "import", conflicts_with_all = ["add", "remove"])]
         dry_run: bool,
@@ -167,8 +167,9 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
                 skip_invalid: skip_invalid.then_some(true),
             };
             if let Some(file) = import {
-                change.csv = import::read_table(session, &file, charset, dry_run).await?;
-                import::preview(session, &path, &change, dry_run).await?;
+                let table = crate::input_file::read_table(session, &file, charset, None).await?;
+                import::preview(session, &path, &table, skip_invalid, dry_run).await?;
+                change.csv = table.text;
             }
             if dry_run {
                 return Ok(());

@@ -76,9 +76,9 @@ pub struct AddUsersArguments {
     /// input. Without a header line, the columns are in this order.
     #[arg(long)]
     file: Option<PathBuf>,
-    /// Character encoding of the file, such as windows-1252. Detected by default.
-    #[arg(long, value_name = "NAME", requires = "file")]
-    charset: Option<String>,
+    /// Character encoding of the file, such as windows-1252. Guessed by default.
+    #[arg(long, value_name = "NAME", value_parser = posthouse_text::charset, requires = "file")]
+    charset: Option<&'static posthouse_text::Encoding>,
     /// Show the result for each line of the file without adding anybody.
     #[arg(long, requires = "file", conflicts_with_all = ["users", "domain", "found"])]
     dry_run: bool,

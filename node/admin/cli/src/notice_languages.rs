@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::NoticeLanguageView;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn};
+use super::{CliSession, input_file::read_bytes, output::TableColumn};
 
 const COLUMNS: &[TableColumn<NoticeLanguageView>] = &[
     ("LANGUAGE", |language| json!(language.language)),
@@ -68,8 +68,7 @@ pub(super) async fn notice_language(
             session.print_success(&serde_json::to_string_pretty(&texts)?, &texts)
         }
         NoticeLanguageCommand::Import { language, file } => {
-            let bytes =
-                std::fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+            let bytes = read_bytes(&file)?;
             let path = path(&language);
             let response =
                 session.client.send(Method::PUT, &path, "application/octet-stream", bytes).await?;

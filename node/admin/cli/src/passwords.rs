@@ -37,9 +37,7 @@ pub(super) fn read_password(source: &PasswordSource) -> Result<(Password, bool)>
         return Ok((Password::generate(), true));
     }
     let text = if source.password_stdin {
-        let mut line = String::new();
-        std::io::stdin().read_line(&mut line)?;
-        line.trim_end_matches(['\r', '\n']).to_owned()
+        crate::prompt::read_line()?.as_str().to_owned()
     } else {
         rpassword::prompt_password("Password (at least 10 characters): ").context(
             "cannot prompt for the password without a terminal: use --password-stdin or \

@@ -1,17 +1,26 @@
 //! Asks the administrator for confirmations and passwords.
 
-use std::{
-    io::{BufRead, IsTerminal},
-    path::PathBuf,
-};
+use std::{io::IsTerminal, path::PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use zeroize::Zeroizing;
 
+use crate::input_file::read_secret;
+
+/// Returns whether somebody can answer a question.
+pub(super) fn is_interactive(json: bool) -> bool {
+    !json && std::io::stdin().is_terminal()
+}
+
+/// Reads a line of standard input, which is empty at its end.
+pub(super) fn read_line() -> Result<Zeroizing<String>> {
+    Ok(posthouse_text::read_stdin_line().context("cannot read standard input")?.unwrap_or_default())
+}
+
 /// Asks a yes-or-no question. Returns an error if the session is not interactive.
 pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
-    if json || !std::io::stdin().is_terminal() {
+    if !is_interactive(json) {
         bail!("nothing was changed: add --yes to skip the confirmation");
     }
     ask(question)
@@ -19,17 +28,15 @@ pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
 
 /// Asks the administrator whether to continue. Returns an error if the session is not interactive.
 pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
-    if json || !std::io::stdin().is_terminal() {
+    if !is_interactive(json) {
         bail!("nothing was changed: add --yes to skip the confirmation, or --dry-run to preview");
     }
     ask("Continue?")
 }
 
-fn ask(question: &str) -> Result<bool> {
+pub(super) fn ask(question: &str) -> Result<bool> {
     eprint!("{question} [y/N] ");
-    let mut line = String::new();
-    std::io::stdin().read_line(&mut line)?;
-    Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+    Ok(matches!(read_line()?.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
 #[derive(Debug, Args)]
@@ -52,10 +59,7 @@ impl PasswordArguments {
     /// Reads the password of `user` from the file, the terminal or standard input.
     pub(super) fn read(&self, user: &str) -> Result<Zeroizing<String>> {
         if let Some(path) = &self.password_file {
-            let text = std::fs::read_to_string(path)
-                .with_context(|| format!("cannot read {}", path.display()));
-            let text = Zeroizing::new(text?);
-            return Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()));
+            return read_secret(path);
         }
         if !self.password_stdin && std::io::stdin().is_terminal() {
             let typed = rpassword::prompt_password(format!("Password for {user}: "));
@@ -63,9 +67,7 @@ impl PasswordArguments {
                 typed.context("supply the password on standard input or with --password-file")?,
             ));
         }
-        let mut line = Zeroizing::new(String::new());
-        std::io::stdin().lock().read_line(&mut line)?;
-        let line = Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned());
+        let line = read_line()?;
         if line.is_empty() {
             bail!("supply the password for {user} on standard input or with --password-file");
         }

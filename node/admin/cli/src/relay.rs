@@ -9,7 +9,7 @@ use posthouse_api_types::{
     RelayView,
 };
 
-use super::{CliSession, client::ApiResponse};
+use super::{CliSession, client::ApiResponse, input_file::read_pem};
 
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -62,8 +62,7 @@ impl SmtpServerArguments {
             None => None,
         };
         let ca = match &ca_file {
-            Some(file) => std::fs::read_to_string(file)
-                .with_context(|| format!("cannot read {}", file.display()))?,
+            Some(file) => read_pem(file)?,
             None => String::new(),
         };
         let tls = match tls {
@@ -206,9 +205,7 @@ async fn path(session: &CliSession, whose: &RelayScope) -> Result<String> {
 
 pub(super) fn password(user: &str, from_stdin: bool) -> Result<String> {
     if from_stdin {
-        let mut line = String::new();
-        std::io::stdin().read_line(&mut line)?;
-        return Ok(line.trim_end_matches(['\r', '\n']).to_owned());
+        return Ok(crate::prompt::read_line()?.as_str().to_owned());
     }
     rpassword::prompt_password(format!("Password for {user}: "))
         .context("cannot prompt for the password without a terminal: use --password-stdin")

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     CredentialsView, OidcLinkInput, OidcProviderInput, OidcProviderView, OidcSettings,
@@ -11,7 +11,10 @@ use posthouse_api_types::{
 use serde_json::json;
 use uuid::Uuid;
 
-use super::CliSession;
+use super::{
+    CliSession,
+    input_file::{read_pem, read_unicode},
+};
 
 const POLICY: &str = "two-factor-policy";
 
@@ -142,16 +145,12 @@ pub struct OidcOptions {
 
 impl OidcOptions {
     fn apply(self, old: OidcSettings) -> Result<OidcProviderInput> {
-        let read = |path: PathBuf| {
-            std::fs::read_to_string(&path)
-                .with_context(|| format!("cannot read {}", path.display()))
-        };
         let settings = OidcSettings {
             name: self.name.unwrap_or(old.name),
             enabled: self.enabled.unwrap_or(old.enabled),
             issuer: self.issuer.unwrap_or(old.issuer),
             client_id: self.client_id.unwrap_or(old.client_id),
-            ca: self.ca_file.map(read).transpose()?.unwrap_or(old.ca),
+            ca: self.ca_file.as_deref().map(read_pem).transpose()?.unwrap_or(old.ca),
             scopes: self.scopes.unwrap_or(old.scopes),
             subject_claim: self.subject_claim.unwrap_or(old.subject_claim),
             login_claim: self.login_claim.unwrap_or(old.login_claim),
@@ -159,7 +158,10 @@ impl OidcOptions {
             mail_audience: self.mail_audience.unwrap_or(old.mail_audience),
             mail_scope: self.mail_scope.unwrap_or(old.mail_scope),
         };
-        Ok(OidcProviderInput { settings, client_secret: self.secret_file.map(read).transpose()? })
+        Ok(OidcProviderInput {
+            settings,
+            client_secret: self.secret_file.as_deref().map(read_unicode).transpose()?,
+        })
     }
 }
 

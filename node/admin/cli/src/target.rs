@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_datadir::{client::AdminClient, remote::RemoteNode};
 
-use crate::backup_target::read_first_line;
+use crate::input_file::read_secret;
 
 const TOKEN_VARIABLE: &str = "POSTHOUSE_TOKEN";
 
@@ -57,7 +57,7 @@ impl Target {
     fn token(&self) -> Result<Option<String>> {
         let text = match &self.token_file {
             // The error omits the path, which is the token itself if the two were confused.
-            Some(file) => read_first_line(file).map_err(|error| {
+            Some(file) => read_secret(file).map_err(|error| {
                 anyhow::anyhow!("cannot read --token-file: {}", error.root_cause())
             })?,
             None => std::env::var(TOKEN_VARIABLE).unwrap_or_default().into(),

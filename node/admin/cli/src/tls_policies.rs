@@ -1,13 +1,13 @@
 //! `posthouse tls-policy`: required TLS for partner domains.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{TlsPolicyInput, TlsPolicyLevel, TlsPolicyView};
 use serde_json::json;
 
-use super::{CliSession, mail::percent_encode_all, output::TableColumn};
+use super::{CliSession, input_file::read_pem, mail::percent_encode_all, output::TableColumn};
 
 const COLUMNS: &[TableColumn<TlsPolicyView>] = &[
     ("DOMAIN", |view| json!(view.domain)),
@@ -56,10 +56,7 @@ pub(super) async fn tls_policy(session: &CliSession, command: TlsPolicyCommand) 
             session.print_rows(&policies.json, &policies.body, None, COLUMNS)
         }
         TlsPolicyCommand::Set { domain, verify, ca, subdomains, inbound } => {
-            let read = |path: PathBuf| {
-                fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
-            };
-            let ca = ca.map(read).transpose()?.unwrap_or_default();
+            let ca = ca.as_deref().map(read_pem).transpose()?.unwrap_or_default();
             let level = if verify { TlsPolicyLevel::Verify } else { TlsPolicyLevel::Encrypt };
             let input = TlsPolicyInput { level, ca, subdomains, inbound };
             let response = session.put(&path(&domain), &input).await?;

@@ -2,7 +2,7 @@
 
 use std::{
     fs::{File, OpenOptions},
-    io::{IsTerminal, Write},
+    io::Write,
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
@@ -11,16 +11,15 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_api_types::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, ImportSettings, MAX_BODY, RowState,
-    TABLE_TOO_LARGE, TableReading, TableText, UserTable,
+    TABLE_TOO_LARGE, TableText, UserTable,
 };
 use posthouse_import::spreadsheet::escape_formulas;
-use posthouse_net::percent;
 use serde_json::json;
 use uuid::Uuid;
 
 use super::{
     CliSession,
-    input_file::read_toml_file,
+    input_file::{CharsetArgument, confirm_guess, read_table, read_toml_file, table_guess},
     output::{TableColumn, sanitized},
     templates::require_template_id,
 };
@@ -61,12 +60,10 @@ pub struct ImportArguments {
     file: Option<PathBuf>,
     /// Import users from a directory instead. This TOML file describes the directory, with the same
     /// fields as for `posthouse source add`.
-    #[arg(long, value_name = "FILE", conflicts_with = "file")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["file", "charset"])]
     directory: Option<PathBuf>,
-    /// Character encoding of the file, such as windows-1252, windows-1250, macintosh or ibm850.
-    /// Detected by default.
-    #[arg(long, value_name = "NAME", conflicts_with = "directory")]
-    charset: Option<String>,
+    #[command(flatten)]
+    encoding: CharsetArgument,
     /// Show the result for each line without importing anything.
     #[arg(long)]
     dry_run: bool,
@@ -115,27 +112,39 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
         Some(name) => Some(require_template_id(session, name).await?),
         None => None,
     };
-    let texts = match (&arguments.directory, &arguments.file) {
+    let tables = match (&arguments.directory, &arguments.file) {
         (Some(file), _) => tables_from_directory(session, file, domain).await?,
         (None, Some(file)) => {
-            let charset = arguments.charset.clone();
-            vec![decode_table(session, read(file)?, domain, charset, arguments.dry_run).await?]
+            vec![read_table(session, file, arguments.encoding.charset, domain).await?]
         }
         (None, None) => Vec::new(),
     };
-    let mut passwords = arguments.passwords.as_deref().map(create_passwords_file).transpose()?;
+    let mut passwords = None;
     let mut rows = Vec::new();
-    for text in texts {
+    for table in tables {
+        // The node may close the connection before a much larger request has ended.
+        if table.text.len() > MAX_BODY {
+            bail!(TABLE_TOO_LARGE);
+        }
         let input = ImportInput {
-            text,
+            text: table.text.clone(),
             domain,
             template,
             make: Vec::new(),
-            generate_passwords: passwords.is_some(),
+            generate_passwords: arguments.passwords.is_some(),
             make_groups: Some(arguments.make_groups),
             update_existing: Some(arguments.update_existing),
         };
-        rows.extend(import_table(session, input, arguments.dry_run, &mut passwords).await?);
+        let planned = preview(session, &input).await?;
+        let names = planned.iter().flat_map(|row| [&row.name, &row.display_name]);
+        confirm_guess(session, table_guess(&table, names), arguments.dry_run)?;
+        if passwords.is_none() {
+            passwords = arguments.passwords.as_deref().map(create_passwords_file).transpose()?;
+        }
+        rows.extend(match arguments.dry_run {
+            true => planned,
+            false => import_table(session, input, planned, &mut passwords).await?,
+        });
     }
     if rows.is_empty() {
         bail!("nothing was imported: the input contains no users");
@@ -158,7 +167,7 @@ async fn tables_from_directory(
     session: &CliSession,
     file: &Path,
     domain: Option<Uuid>,
-) -> Result<Vec<String>> {
+) -> Result<Vec<TableText>> {
     let mut body = read_toml_file(file)?;
     if let (Some(domain), Some(fields)) = (domain, body.as_object_mut()) {
         fields.insert("domain".into(), json!(domain));
@@ -170,18 +179,14 @@ async fn tables_from_directory(
     if found.disabled > 0 {
         eprintln!("{} users are disabled in the directory and were skipped.", found.disabled);
     }
-    Ok(found.tables)
+    let table = |text| TableText { text, charset: "utf-8".to_owned(), guessed: false };
+    Ok(found.tables.into_iter().map(table).collect())
 }
 
-/// Imports one table, or only validates it in a dry run. Returns the result for each row.
-async fn import_table(
-    session: &CliSession,
-    mut input: ImportInput,
-    dry_run: bool,
-    passwords: &mut Option<File>,
-) -> Result<Vec<ImportRow>> {
-    let ImportReport { unknown_columns, notes, mut rows } =
-        session.post_as("users/import", &input).await?.body;
+/// Returns the result that each row would have.
+async fn preview(session: &CliSession, input: &ImportInput) -> Result<Vec<ImportRow>> {
+    let ImportReport { unknown_columns, notes, rows } =
+        session.post_as("users/import", input).await?.body;
     for column in unknown_columns {
         // JSON quotes the title and escapes its control characters.
         eprintln!("The column {} is unknown and was ignored.", json!(column));
@@ -189,9 +194,16 @@ async fn import_table(
     for note in notes {
         eprintln!("{}", sanitized(&note));
     }
-    if dry_run {
-        return Ok(rows);
-    }
+    Ok(rows)
+}
+
+/// Imports the previewed rows of one table. Returns the result for each row.
+async fn import_table(
+    session: &CliSession,
+    mut input: ImportInput,
+    mut rows: Vec<ImportRow>,
+    passwords: &mut Option<File>,
+) -> Result<Vec<ImportRow>> {
     let pending = rows.iter().filter(|row| matches!(row.state, RowState::New | RowState::Outdated));
     let lines: Vec<_> = pending.map(|row| row.line).collect();
     let (mut done, all) = (0, lines.len());
@@ -237,95 +249,4 @@ fn save_passwords(file: &mut File, rows: &mut [ImportRow]) -> Result<()> {
         }
     }
     Ok(file.sync_data()?)
-}
-
-pub(super) fn read(file: &Path) -> Result<Vec<u8>> {
-    if file.as_os_str() == "-" {
-        let mut bytes = Vec::new();
-        std::io::Read::read_to_end(&mut std::io::stdin(), &mut bytes)?;
-        return Ok(bytes);
-    }
-    std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))
-}
-
-/// Returns the candidate character encodings if the user must choose between them. In
-/// non-interactive use, a detected windows-1252 (the most common encoding) is accepted without
-/// confirmation.
-fn charset_candidates(found: &TableText, is_interactive: bool) -> &[TableReading] {
-    if is_interactive || found.charset != "windows-1252" { &found.doubt } else { &[] }
-}
-
-/// Has the node decode a file.
-pub(super) async fn decode(
-    session: &CliSession,
-    content: Vec<u8>,
-    domain: Option<Uuid>,
-    charset: Option<String>,
-) -> Result<TableText> {
-    let mut query = Vec::new();
-    let domain = domain.map(|id| id.to_string());
-    for (field, value) in [("charset", &charset), ("domain", &domain)] {
-        if let Some(value) = value {
-            query.push(format!("{field}={}", percent::encode(value)));
-        }
-    }
-    let path = format!("users/import/text?{}", query.join("&"));
-    // The node may close the connection before a much larger upload has ended.
-    if content.len() > MAX_BODY {
-        bail!(TABLE_TOO_LARGE);
-    }
-    Ok(session.upload_as::<TableText>(&path, content).await?.body)
-}
-
-/// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
-/// until `--charset` is given, except in a dry run.
-pub(super) async fn decode_table(
-    session: &CliSession,
-    content: Vec<u8>,
-    domain: Option<Uuid>,
-    charset: Option<String>,
-    dry_run: bool,
-) -> Result<String> {
-    let found = decode(session, content, domain, charset).await?;
-    let candidates = charset_candidates(&found, std::io::stderr().is_terminal());
-    if !candidates.is_empty() {
-        eprintln!(
-            "The character encoding of the file is ambiguous. Choose the option whose sample is \
-             correct:"
-        );
-        for TableReading { charset, sample } in candidates {
-            eprintln!("  --charset {charset}: {sample}");
-        }
-        if !dry_run {
-            bail!("nothing was imported: run the command again with --charset");
-        }
-    }
-    Ok(found.text)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn non_interactive_import_assumes_only_windows_1252() {
-        for (charset, is_answered, expected) in [
-            ("windows-1252", true, 2),
-            ("windows-1252", false, 0),
-            ("windows-1250", false, 2),
-            ("macintosh", false, 2),
-        ] {
-            let reading = || TableReading { charset: String::new(), sample: String::new() };
-            let found = TableText {
-                text: String::new(),
-                charset: charset.to_owned(),
-                doubt: vec![reading(), reading()],
-            };
-            assert_eq!(
-                charset_candidates(&found, is_answered).len(),
-                expected,
-                "{charset} {is_answered}"
-            );
-        }
-    }
 }

@@ -14,6 +14,7 @@ use super::{
     accounts::{ListArguments, SetArguments},
     cluster_status::format_size,
     format_utc,
+    input_file::read_bytes,
     leavers::{self, LeaverArguments},
     output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
@@ -332,7 +333,7 @@ async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>)
         session.delete(&path).await?;
         return session.print_success(&format!("The photo of {name} was removed."), &Value::Null);
     };
-    let photo = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let photo = read_bytes(file)?;
     session.client.send(Method::PUT, &path, "application/octet-stream", photo).await?;
     session.print_success(&format!("The photo of {name} was set."), &Value::Null)
 }

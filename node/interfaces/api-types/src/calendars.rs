@@ -128,4 +128,16 @@ pub struct CalendarImport {
     #[serde(default)]
     #[schema(required)]
     pub warnings: Vec<NotImported>,
+    /// Set if the charset was guessed. The parameter `charset` selects another.
+    #[serde(default)]
+    pub guess: Option<CharsetGuess>,
+}
+
+/// The guessed charset of a file.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CharsetGuess {
+    /// The web name of the charset, such as `windows-1252`.
+    pub charset: String,
+    /// The first 20 values that are not ASCII, which show whether the guess is right.
+    pub names: Vec<String>,
 }

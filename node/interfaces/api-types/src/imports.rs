@@ -134,15 +134,6 @@ pub struct ImportReport {
     pub rows: Vec<ImportRow>,
 }
 
-/// A sample of the table as decoded with one candidate charset.
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct TableReading {
-    /// The charset.
-    pub charset: String,
-    /// Some words whose decoding depends on the charset.
-    pub sample: String,
-}
-
 /// The text of a table.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct TableText {
@@ -150,9 +141,10 @@ pub struct TableText {
     pub text: String,
     /// The charset that was used.
     pub charset: String,
-    /// If several charsets are equally likely, this list has a sample for each, so that the
-    /// administrator can choose.
-    pub doubt: Vec<TableReading>,
+    /// Whether the charset was guessed. If so, check the names that are not ASCII in the preview.
+    #[serde(default)]
+    #[schema(required)]
+    pub guessed: bool,
 }
 
 /// Users as a table.

@@ -91,8 +91,8 @@ pub use api_tokens::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
 pub use audit::{AuditChange, AuditLine, AuditRevert};
 pub use calendars::{
-    CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, NotImported,
-    OthersCalendarView, PublicationInput, PublicationView,
+    CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, CharsetGuess,
+    NotImported, OthersCalendarView, PublicationInput, PublicationView,
 };
 pub use client_certificates::{
     AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
@@ -139,8 +139,7 @@ pub use groups::{
 pub use http_proxy::{HttpProxyInput, HttpProxyView};
 pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, ImportSettings, MigrationUserPreview,
-    MigrationUserRow, MigrationUserTable, RowKind, RowState, TABLE_TOO_LARGE, TableReading,
-    TableText, UserTable,
+    MigrationUserRow, MigrationUserTable, RowKind, RowState, TABLE_TOO_LARGE, TableText, UserTable,
 };
 pub use internet_calendars::{InternetCalendarInput, InternetCalendarView};
 pub use jobs::{BackgroundJob, BackgroundJobList, BackgroundJobState};

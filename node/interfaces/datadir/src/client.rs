@@ -244,8 +244,8 @@ fn parse_problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
 pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
     let mut trusted = Vec::new();
     for name in [tls::NODE_CERT.0, tls::CUSTOM.0, tls::SHARED.0] {
-        if let Ok(pem) = fs::read(folder.join(name)) {
-            trusted.extend(CertificateDer::pem_slice_iter(&pem).take(1).flatten());
+        if let Ok(pem) = posthouse_text::read_file(&folder.join(name)) {
+            trusted.extend(CertificateDer::pem_slice_iter(pem.as_bytes()).take(1).flatten());
         }
     }
     if trusted.is_empty() {

@@ -1,7 +1,6 @@
 //! `node.toml`, the per-node configuration. All other settings are replicated.
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -178,7 +177,7 @@ impl NodeConfig {
     /// Loads the configuration from a data directory, or the defaults if the file does not exist.
     pub fn load(data: &Path) -> Result<Self> {
         let path = data.join(Self::FILE);
-        match fs::read_to_string(&path) {
+        match posthouse_text::read_file(&path) {
             Ok(text) => {
                 toml::from_str(&text).with_context(|| format!("{} cannot be used", path.display()))
             }
@@ -268,9 +267,23 @@ mod tests {
     }
 
     #[test]
+    fn file_is_read_as_windows_editors_save_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let marked = "\u{feff}host = 'mail.example.test' # Büro\r\n";
+        for bytes in [
+            marked.as_bytes().to_vec(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            b"host = 'mail.example.test' # B\xfcro\r\n".to_vec(),
+        ] {
+            std::fs::write(folder.path().join(NodeConfig::FILE), bytes).unwrap();
+            assert_eq!(NodeConfig::load(folder.path()).unwrap().host, "mail.example.test");
+        }
+    }
+
+    #[test]
     fn unknown_key_is_rejected_by_name() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(NodeConfig::FILE), "hots = 'x'").unwrap();
+        std::fs::write(folder.path().join(NodeConfig::FILE), "hots = 'x'").unwrap();
         let error = format!("{:#}", NodeConfig::load(folder.path()).unwrap_err());
         assert!(error.contains("hots"), "{error}");
     }

@@ -70,7 +70,10 @@ fn parse_url(text: &str) -> Option<Authority> {
 /// An empty text would select the system's CAs, so a file without a certificate is an error.
 fn read_ca(path: &Path) -> Result<String> {
     let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let pem = String::from_utf8(bytes).ok().filter(|text| text.contains("BEGIN CERTIFICATE"));
+    let pem = posthouse_text::decode(&bytes, None, "")
+        .into_text()
+        .ok()
+        .filter(|text| text.contains("BEGIN CERTIFICATE"));
     pem.with_context(|| format!("{} contains no certificate in PEM format", path.display()))
 }
 

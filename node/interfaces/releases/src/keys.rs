@@ -34,7 +34,7 @@ impl PublicKey {
     }
 
     fn read(path: &Path) -> Option<Self> {
-        let text = fs::read_to_string(path).ok()?;
+        let text = posthouse_text::read_file(path).ok()?;
         let line = text.lines().rfind(|line| !line.starts_with('#'))?.trim();
         (STANDARD.decode(line).ok()?.len() == 32).then(|| Self(line.to_owned()))
     }

@@ -1,10 +1,7 @@
 //! Extracts the text of CSV, XML, HTML and other text files. Senders often declare them as
 //! `application/octet-stream` or with the type of the program that opens them.
 
-use std::borrow::Cow;
-
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8};
 use posthouse_mime::html;
 use quick_xml::{
     Reader,
@@ -12,12 +9,10 @@ use quick_xml::{
     events::{BytesStart, Event},
 };
 
-use crate::{MAX_TEXT_BYTES, Text};
+use crate::Text;
 
 /// The beginnings of files that consist of text but have no words: keys, signatures and PostScript.
 const MACHINE_READABLE: [&[u8]; 2] = [b"-----BEGIN ", b"%!"];
-/// The number of non-ASCII bytes from which the detector can distinguish code pages.
-const MIN_NON_ASCII_FOR_DETECTOR: usize = 10;
 /// The length from which a run of base64 characters is data. Encoders wrap at 64 or 76 characters.
 const MIN_BASE64_RUN: usize = 60;
 
@@ -36,7 +31,7 @@ pub(crate) fn is_text(start: &[u8]) -> bool {
 }
 
 pub(crate) fn extract(file: &[u8], text: &mut Text) {
-    let decoded = decode(file);
+    let decoded = posthouse_text::decode(file, declared_encoding(file), "").text;
     let content = decoded.trim_start();
     let start = content[..content.floor_char_boundary(1024)].to_ascii_lowercase();
     match content.starts_with('<') {
@@ -51,31 +46,12 @@ pub(crate) fn extract(file: &[u8], text: &mut Text) {
     }
 }
 
-/// Decodes a file by its byte order mark, as UTF-8, by its XML declaration or by a guess.
-fn decode(file: &[u8]) -> Cow<'_, str> {
-    let encoding = match std::str::from_utf8(file) {
-        Ok(_) => UTF_8,
-        Err(_) => declared_encoding(file).unwrap_or_else(|| guess_encoding(file)),
-    };
-    encoding.decode(file).0
-}
-
 fn declared_encoding(file: &[u8]) -> Option<&'static Encoding> {
     let declaration = file.strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
     let value = &declaration[memchr::memmem::find(declaration, b"encoding")?..];
     let label = value.split(|byte| matches!(byte, b'"' | b'\'')).nth(1)?;
-    // A declaration that can be read as ASCII is not in UTF-16, and the file is not valid UTF-8.
+    // A declaration that can be read as ASCII is not in UTF-16, and UTF-8 needs no declaration.
     Encoding::for_label(label).filter(|encoding| encoding.output_encoding() != UTF_8)
-}
-
-fn guess_encoding(file: &[u8]) -> &'static Encoding {
-    let sample = file.get(..MAX_TEXT_BYTES).unwrap_or(file);
-    if sample.iter().filter(|byte| !byte.is_ascii()).count() < MIN_NON_ASCII_FOR_DETECTOR {
-        return WINDOWS_1252;
-    }
-    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    detector.feed(sample, sample.len() == file.len());
-    detector.guess(None, Utf8Detection::Allow)
 }
 
 /// Extracts character data and attribute values, up to the end or the first syntax error.

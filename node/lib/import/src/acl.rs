@@ -91,7 +91,7 @@ pub(crate) fn parse_file(file: &[u8]) -> Vec<AclEntry> {
         let rights = rest.split(':').next().unwrap_or_default().trim();
         AclEntry::new(identifier, rights)
     };
-    let text = String::from_utf8_lossy(file);
+    let text = posthouse_text::decode(file, None, "").text;
     let lines = text.lines().map(str::trim);
     lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(entry).collect()
 }

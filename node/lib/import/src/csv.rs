@@ -1,6 +1,9 @@
 //! Parses and writes CSV as spreadsheet applications do: RFC 4180, but also with other separators.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, io::Read};
+
+use csv::{QuoteStyle, ReaderBuilder, StringRecord, Terminator, WriterBuilder};
+use posthouse_text::Encoding;
 
 use crate::spreadsheet::escape_formulas;
 
@@ -12,6 +15,33 @@ const MAX_FIELDS: usize = 512;
 const MAX_HEADER_SEARCH_ROWS: usize = 30;
 /// The field separators, most common first.
 pub const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
+
+/// The text of a file that contains a table.
+#[derive(Debug)]
+pub struct TableFile {
+    pub text: String,
+    /// The name of the charset, in lower case.
+    pub charset: String,
+    pub is_guessed: bool,
+}
+
+/// Decodes a table with [`posthouse_text::decode`]. The error message is meant for the person who
+/// supplied the file.
+pub fn decode(
+    file: &[u8],
+    declared: Option<&'static Encoding>,
+    domain: &str,
+) -> Result<TableFile, String> {
+    if file.starts_with(b"PK\x03\x04") || file.starts_with(b"\xd0\xcf\x11\xe0") {
+        return Err("the file is a spreadsheet workbook, not a text file: save it as CSV".into());
+    }
+    let decoded = posthouse_text::decode(file, declared, domain);
+    Ok(TableFile {
+        charset: decoded.charset.name().to_ascii_lowercase(),
+        is_guessed: decoded.is_guessed,
+        text: decoded.into_text().map_err(|error| error.to_string())?,
+    })
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
@@ -136,97 +166,102 @@ fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
     let length = first.len() + 1;
     let named = first.trim_matches(['"', ' ']).to_lowercase();
     let separator = named.strip_prefix("sep=").and_then(|rest| rest.chars().next());
+    let separator = separator.filter(char::is_ascii);
     if separator.is_some() {
         text = Cow::Owned(text.get(length..).unwrap_or_default().to_owned());
     }
     (text, separator)
 }
 
-/// Yields the non-empty rows of a normalised text, and ends after the first error.
-fn read_records(mut rest: &str, separator: char) -> impl Iterator<Item = Result<Record, String>> {
-    let mut line = 0;
+/// Yields the non-empty rows of a normalised text. The caller stops at the first error.
+fn read_records(text: &str, separator: char) -> impl Iterator<Item = Result<Record, String>> {
+    // The reader closes an open quotation mark at the end without an error. It then takes the
+    // appended zero, which no table contains, into that field.
+    let mut reader = ReaderBuilder::new()
+        .has_headers(false)
+        .flexible(true)
+        .delimiter(separator as u8)
+        .terminator(Terminator::Any(b'\n'))
+        .from_reader(text.as_bytes().chain(&b"\n\0"[..]));
+    let (mut record, mut line) = (StringRecord::new(), 0);
     std::iter::from_fn(move || {
-        while !rest.is_empty() {
-            line += 1;
-            // A table that was copied from Markdown can include the lines that enclose it.
-            let starts_with_fence = rest.starts_with("```");
-            let (fields, after) = match record(std::mem::take(&mut rest), separator) {
-                Ok(parsed) => parsed,
+        loop {
+            let start = reader.position().byte() as usize;
+            if let Err(error) = reader.read_record(&mut record) {
+                return Some(Err(error.to_string()));
+            }
+            let end = text.len().min(reader.position().byte() as usize);
+            let consumed = text.get(start..end)?;
+            let row = Some(consumed.trim_start_matches('\n')).filter(|row| !row.is_empty())?;
+            // The reader skips empty rows, but spreadsheets number them.
+            line += consumed.len() - row.len() + 1;
+            let fields = match cells(&record, row, separator) {
+                Ok(fields) => fields,
                 Err(problem) => return Some(Err(format!("line {line}: {problem}"))),
             };
-            rest = after;
-            let is_fence = starts_with_fence && fields.len() == 1;
+            // A table that was copied from Markdown can include the lines that enclose it.
+            let is_fence = row.starts_with("```") && fields.len() == 1;
             if !is_fence && fields.iter().any(|field| !field.is_empty()) {
                 return Some(Ok(Record { line, fields }));
             }
         }
-        None
     })
 }
 
-/// Returns the fields of the first record and the remaining text.
-fn record(text: &str, separator: char) -> Result<(Vec<String>, &str), String> {
-    let (mut fields, mut rest) = (Vec::new(), text);
-    loop {
-        let (field, after) = field(rest, separator)?;
-        fields.push(field.trim().to_owned());
-        if fields.len() > MAX_FIELDS {
-            return Err(format!("the line has more than {MAX_FIELDS} fields"));
-        }
-        match after.strip_prefix(separator) {
-            Some(more) => rest = more,
-            None => return Ok((fields, after.strip_prefix('\n').unwrap_or(after))),
-        }
+/// Returns the trimmed cells of a record. People type a space before an opening quotation mark, and
+/// office applications substitute typographic marks. The reader knows neither, so the fields
+/// between such marks are joined again.
+fn cells(record: &StringRecord, row: &str, separator: char) -> Result<Vec<String>, String> {
+    const NOT_CLOSED: &str = "a quotation mark is not closed";
+    if record.as_slice().contains('\0') {
+        return Err(NOT_CLOSED.into());
     }
-}
-
-/// Returns the first field and the remaining text, which is empty or starts with a separator or a
-/// line feed.
-fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
-    let ends = [separator, '\n'];
-    let start = text.trim_start_matches(|c: char| c.is_whitespace() && !ends.contains(&c));
-    let Some(mut rest) = start.strip_prefix('"') else {
-        if let Some(found) = typographically_quoted_field(start, ends) {
-            return Ok(found);
-        }
-        let (field, after) = start.split_at(start.find(ends).unwrap_or(start.len()));
-        return Ok((Cow::Borrowed(field), after));
-    };
-    let mut value = String::new();
-    loop {
-        let (inside, after) = rest.split_once('"').ok_or("a quotation mark is not closed")?;
-        value.push_str(inside);
-        match after.strip_prefix('"') {
-            Some(more) => rest = more,
-            None => {
-                let (tail, after) = after.split_at(after.find(ends).unwrap_or(after.len()));
-                value.push_str(tail);
-                return Ok((Cow::Owned(value), after));
-            }
-        }
-        value.push('"');
+    if record.len() > MAX_FIELDS {
+        return Err(format!("the line has more than {MAX_FIELDS} fields"));
     }
-}
-
-/// Parses a field that is entirely enclosed in typographic quotation marks, which office
-/// applications substitute for straight ones.
-fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
-    let inner = text.strip_prefix(['“', '„', '”'])?;
-    let line = inner.split('\n').next().unwrap_or_default();
-    line.match_indices(['”', '“']).find_map(|(at, mark)| {
-        let after = inner.get(at + mark.len()..)?;
-        let next = after.trim_start_matches(' ');
-        (next.is_empty() || next.starts_with(ends)).then(|| (Cow::Borrowed(&inner[..at]), next))
-    })
+    let fields: Vec<&str> = record.iter().collect();
+    let is_bare = |field: &str| !row.contains(&format!("\"{}\"", field.replace('"', "\"\"")));
+    let (mut cells, mut rest) = (Vec::new(), fields.as_slice());
+    while let Some(first) = rest.first() {
+        let is_spaced = !first.starts_with('"') && first.trim_start().starts_with('"');
+        let is_typographic = first.trim_start().starts_with(['“', '„', '”']);
+        let last = if is_spaced && is_bare(first) {
+            let mut marks = 0_usize;
+            let closes = |field: &&str| {
+                marks += field.matches('"').count();
+                marks.is_multiple_of(2)
+            };
+            Some(rest.iter().position(closes).ok_or(NOT_CLOSED)?)
+        } else if is_typographic && is_bare(first) {
+            rest.iter().position(|field| field.trim_end().ends_with(['”', '“']))
+        } else {
+            None
+        };
+        let (pieces, after) = rest.split_at(last.unwrap_or(0) + 1);
+        let cell = pieces.join(separator.to_string().as_str());
+        let inside = last.and_then(|_| {
+            cell.trim().strip_prefix(['"', '“', '„', '”'])?.strip_suffix(['"', '”', '“'])
+        });
+        cells.push(match inside {
+            Some(inside) => inside.trim().replace("\"\"", "\""),
+            None => cell.trim().to_owned(),
+        });
+        rest = after;
+    }
+    Ok(cells)
 }
 
 /// Formats one record, escaping fields that a spreadsheet would run as formulas. Reading the record
 /// back with [`Table`] yields the fields still escaped, trimmed and without carriage returns.
 pub fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
-    let quoted = fields
-        .into_iter()
-        .map(|field| format!("\"{}\"", escape_formulas(field).replace('"', "\"\"")));
-    quoted.collect::<Vec<_>>().join(";") + "\n"
+    let mut line = Vec::new();
+    WriterBuilder::new()
+        .delimiter(b';')
+        .quote_style(QuoteStyle::Always)
+        .from_writer(&mut line)
+        .write_record(fields.into_iter().map(escape_formulas))
+        .expect("one record is written to memory");
+    String::from_utf8(line).expect("the fields are text")
 }
 
 #[cfg(test)]
@@ -253,6 +288,7 @@ mod tests {
             (';', "sep=;\r\nName;FullName;Groups\ranna;Anna Berg;staff,sales\n\r\n"),
             (',', "Name,FullName,Groups\nanna,Anna Berg,\"staff,sales\"\n\n"),
             (',', "Name,FullName,Groups\nanna,“Anna Berg”,„staff,sales“\n"),
+            (',', "Name, FullName, Groups\nanna, \"Anna Berg\" , \"staff,sales\"\n"),
             ('\t', "\nName\tFullName\tGroups\nanna\t Anna Berg \tstaff,sales\n"),
             (',', "\"Name\",\"FullName\",\"Groups\"\n\"anna\",\"Anna Berg\",\"staff,sales\"\n"),
         ] {
@@ -272,7 +308,7 @@ mod tests {
 
     #[test]
     fn records_round_trip() {
-        let all = [["Name", "Full;Name"], ["anna", "Anna \"Ann\" Berg,\nBerlin"], ["", "x"]];
+        let all = [["Name", "Full;Name"], ["anna", "Anna \"Ann\" Berg,\nBerlin"], ["", "“x”"]];
         let text: String = all.iter().map(|fields| line(fields.iter().copied())).collect();
         assert_eq!(fields(&text, ';'), all);
     }
@@ -316,6 +352,7 @@ mod tests {
     fn invalid_csv_is_rejected_with_a_reason() {
         for (text, expected) in [
             ("a;b\n\"x;2\n", "line 2: a quotation mark is not closed"),
+            ("\n\na;b\n\nx; \"2\ny;3", "line 5: a quotation mark is not closed"),
             ("PK\0\0", "not a text file"),
             (&";".repeat(MAX_FIELDS + 1), "more than 512 fields"),
             (&"a\n".repeat(MAX_RECORDS + 2), "split it into several files"),
@@ -324,6 +361,7 @@ mod tests {
             assert!(error.contains(expected), "{error}");
         }
         assert_eq!(parse("", ';').unwrap(), []);
+        assert!(decode(b"PK\x03\x04\0\0", None, "").unwrap_err().contains("workbook"));
     }
 
     #[test]

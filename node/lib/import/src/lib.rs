@@ -5,7 +5,6 @@
 pub mod accounts;
 pub mod acl;
 pub mod calendar_head;
-pub mod charset;
 pub mod contact_csv;
 pub mod csv;
 pub mod dav;

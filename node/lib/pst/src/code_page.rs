@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::Encoding;
 use posthouse_exchange::mapi::PropertyName;
 use posthouse_mime::rtf::code_page;
@@ -76,9 +75,7 @@ impl CodePageGuess {
             if self.sample.is_empty() {
                 return encoding_rs::WINDOWS_1252;
             }
-            let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-            detector.feed(&self.sample, true);
-            detector.guess(None, Utf8Detection::Allow)
+            posthouse_text::guess(&self.sample, "")
         })
     }
 }

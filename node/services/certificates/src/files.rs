@@ -89,7 +89,9 @@ struct CertifiedKeyPem {
 
 impl CertifiedKeyPem {
     fn read(folder: &Path, (chain, key): (&str, &str)) -> Result<Self> {
-        Ok(Self { chain: fs::read(folder.join(chain))?, key: fs::read(folder.join(key))? })
+        let read =
+            |name: &str| posthouse_text::read_file(&folder.join(name)).map(String::into_bytes);
+        Ok(Self { chain: read(chain)?, key: read(key)? })
     }
 
     fn as_pem(&self) -> PemPair<'_> {
@@ -265,8 +267,11 @@ mod tests {
         let key = KeyPair::generate().unwrap();
         let created = CertificateParams::new(vec!["mail.example.test".into()]).unwrap();
         let created = created.self_signed(&key).unwrap();
-        fs::write(folder.path().join(CUSTOM.0), created.pem()).unwrap();
-        fs::write(folder.path().join(CUSTOM.1), key.serialize_pem()).unwrap();
+        // Windows tools save UTF-8 with a byte order mark, or UTF-16.
+        fs::write(folder.path().join(CUSTOM.0), format!("\u{feff}{}", created.pem())).unwrap();
+        let key = format!("\u{feff}{}", key.serialize_pem());
+        let key: Vec<u8> = key.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(folder.path().join(CUSTOM.1), key).unwrap();
         reload(folder.path(), "mail.example.test", &[], &tls).unwrap();
         assert_ne!(tls.end_point(), first);
     }

@@ -15,6 +15,7 @@ use posthouse_groupware::{
     feed::{self, Feed},
 };
 use posthouse_import::text_file;
+use posthouse_text::Encoding;
 
 use crate::{FeedError, InternetCalendars, feed_url::FeedUrl, subscription::Validators};
 
@@ -52,10 +53,9 @@ impl InternetCalendars {
             etag: validator(&response, header::ETAG),
             last_modified: validator(&response, header::LAST_MODIFIED),
         };
-        // The top-level domain hints at the charset of a file that is not in UTF-8.
-        let tld = url.host().rsplit('.').next().unwrap_or_default().to_owned();
+        let host = url.host().to_owned();
         let parsed = self.calendar.compute(false, move |service| {
-            Ok::<_, CalendarError>(parse(response.body(), &tld, &service.zones, service.now()))
+            Ok::<_, CalendarError>(parse(&response, &host, &service.zones, service.now()))
         });
         let feed = parsed.await.map_err(|_| FeedError::NotStored)??;
         Ok(Some(Download { feed, validators }))
@@ -128,8 +128,22 @@ fn validator(response: &Response<Bytes>, name: HeaderName) -> Option<String> {
     (value.len() <= MAX_VALIDATOR_LENGTH).then(|| value.to_owned())
 }
 
-fn parse(file: &[u8], tld: &str, zones: &TimeZones, now: i64) -> Result<Feed, FeedError> {
-    let text = text_file::text(file, tld).map_err(|_| FeedError::NotCalendar)?;
+/// Returns the charset in Content-Type. Web servers add a default there without looking at the
+/// file, so it does not apply to valid UTF-8.
+fn declared_charset(response: &Response<Bytes>) -> Option<&'static Encoding> {
+    let content_type = response.headers().get(header::CONTENT_TYPE)?.to_str().ok()?.to_lowercase();
+    let name = content_type.split_once("charset=")?.1.split(';').next()?.trim_matches(['"', ' ']);
+    posthouse_text::charset(name).ok().filter(|_| str::from_utf8(response.body()).is_err())
+}
+
+fn parse(
+    response: &Response<Bytes>,
+    host: &str,
+    zones: &TimeZones,
+    now: i64,
+) -> Result<Feed, FeedError> {
+    let file = text_file::read(response.body(), declared_charset(response), host);
+    let text = file.map_err(|_| FeedError::NotCalendar)?.text;
     let feed = feed::read(text.as_bytes(), zones, now).map_err(|error| match error {
         InvalidObjectError::Truncated(_) => FeedError::Incomplete,
         InvalidObjectError::TooLarge | InvalidObjectError::TooManyLines => FeedError::TooLarge,

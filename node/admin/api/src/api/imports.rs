@@ -15,7 +15,7 @@ mod migration_users;
 mod other_formats;
 mod settings;
 mod table;
-mod text;
+pub(super) mod text;
 mod user_rows;
 
 use std::sync::Arc;
@@ -135,7 +135,7 @@ async fn import_list_rows(
 /// Parses arbitrary bytes as each kind of table, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
-    if let Ok(found) = posthouse_import::charset::decode(bytes, None, "test") {
+    if let Ok(found) = posthouse_import::csv::decode(bytes, None, "test") {
         let _ = read_table(&found.text);
         let _ = member_table::MemberTable::parse(&found.text);
         let _ = login_table::LoginTable::parse(&found.text);

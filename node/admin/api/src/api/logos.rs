@@ -33,7 +33,8 @@ fn media_type(image: &[u8]) -> Option<&'static str> {
     if image.starts_with(super::photos::JPEG_MAGIC) {
         return Some("image/jpeg");
     }
-    let text = std::str::from_utf8(image).ok()?.trim_start_matches('\u{feff}').trim();
+    let decoded = posthouse_text::decode(image, None, "").into_text().ok()?;
+    let text = decoded.trim();
     (text.starts_with('<') && text.contains("<svg") && !text.contains("<html"))
         .then_some("image/svg+xml")
 }

@@ -6,7 +6,6 @@ use axum::{Json, body::Bytes, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::NoticeLanguageView;
 use posthouse_directory::{Change, NoticeTranslation};
-use posthouse_import::charset;
 use posthouse_mta::notices::{BUILT_IN_LANGUAGES, Catalogue, Text, parse_translation};
 
 use super::{appearance, relay::apply_audited};
@@ -57,8 +56,8 @@ async fn put_notice_texts(
     file: Bytes,
 ) -> Result<Json<NoticeLanguageView>, Problem> {
     let language = language_tag(&language)?;
-    let json = charset::decode_unicode(&file)
-        .ok_or_else(|| Problem::invalid("file", "the file is not UTF-8: save it as UTF-8"))?;
+    let json = posthouse_text::decode_unicode(&file)
+        .map_err(|error| Problem::invalid("file", error.to_string()))?;
     let translation = parse_translation(&json).map_err(|error| Problem::invalid("file", error))?;
     let text = format!("uploaded the notice texts of the language {language}");
     apply_audited(&context, caller, Change::put(language.clone(), &translation), text).await?;

@@ -184,8 +184,21 @@ async fn import_result_is_independent_of_the_charset() {
         let path = own(&mut anna, kind).await;
         let windows: Vec<u8> = file.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
         let wide = format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for (bytes, wanted) in [(windows, [1, 0, 0, 0, 0]), (wide, [0, 0, 1, 0, 0])] {
-            let response = anna.send_file("POST", &format!("/api/v1/{path}/import"), &bytes).await;
+        let mac = windows.iter().map(|byte| match byte {
+            0xf6 => 0x9a,
+            0xfc => 0x9f,
+            ascii => *ascii,
+        });
+        let mac: Vec<u8> = mac.collect();
+        let guess = json!({"charset": "windows-1252", "names": ["Jörg Müller"]});
+        for (bytes, query, wanted, guess) in [
+            (windows, "", [1, 0, 0, 0, 0], guess),
+            (wide, "", [0, 0, 1, 0, 0], json!(null)),
+            (mac, "?charset=macintosh", [0, 0, 1, 0, 0], json!(null)),
+        ] {
+            let url = format!("/api/v1/{path}/import{query}");
+            let response = anna.send_file("POST", &url, &bytes).await;
+            assert_eq!(response.json()["guess"], guess);
             assert_eq!(counts(&response.json()), wanted, "{}", response.text());
         }
         assert!(

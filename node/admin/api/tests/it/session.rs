@@ -224,13 +224,16 @@ async fn table_is_decoded_from_legacy_charsets() {
     node.user("admin", Rights::Full, node.domain).await;
     let mut admin = node.login("admin").await;
     let path = "/api/v1/users/import/text";
-    let mac = admin.send_file("POST", path, b"Name;FullName\rj;J\x9frgen M\x9fller\r").await.json();
-    assert_eq!((&mac["charset"], &mac["doubt"]), (&json!("macintosh"), &json!([])));
-    assert!(mac["text"].as_str().unwrap().contains("Jürgen Müller"), "{mac}");
+    let guess = admin.send_file("POST", path, b"Name;FullName\rj;J\xfcrgen M\xfcller\r").await;
+    let text = "Name;FullName\rj;Jürgen Müller\r";
+    assert_eq!(guess.json(), json!({"text": text, "charset": "windows-1252", "guessed": true}));
+    let mac = format!("{path}?charset=macintosh");
+    let mac = admin.send_file("POST", &mac, b"Name;FullName\rj;J\x9frgen M\x9fller\r").await;
+    assert_eq!(mac.json(), json!({"text": text, "charset": "macintosh", "guessed": false}));
     let said = format!("{path}?charset=windows-1250");
     let said = admin.send_file("POST", &said, b"Name;FullName\np;Pe\xe8ar\n").await.json();
     assert_eq!(said["text"], "Name;FullName\np;Pečar\n");
-    let refused = admin.send_file("POST", &format!("{path}?charset=klingon"), b"Name").await;
+    let refused = admin.send_file("POST", &format!("{path}?charset=ibm850"), b"Name").await;
     assert_eq!(refused.json()["field"], "charset");
 }
 

@@ -119,8 +119,7 @@ pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Res
 }
 
 fn read_saved_volumes(file: &Path) -> Result<Vec<VolumeSeal>> {
-    let saved = fs::read(file).map_err(anyhow::Error::from);
-    let saved = saved.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    let saved = serde_json::from_str::<Vec<VolumeSeal>>(&crate::input_file::read_unicode(file)?);
     saved.with_context(|| {
         format!(
             "{} does not contain the output of `posthouse archive volumes --json`",

@@ -1,18 +1,15 @@
-//! Reads and previews a table of mailing list members.
-
-use std::path::Path;
+//! Previews a table of mailing list members.
 
 use anyhow::{Result, bail};
 use posthouse_api_types::{
-    ListMemberChange, ListMemberTable, MemberImportPreview, MemberImportRow, MemberImportState,
+    ListMemberTable, MemberImportPreview, MemberImportRow, MemberImportState, TableText,
 };
-use posthouse_import::charset::decode_unicode;
 use serde_json::json;
 
 use crate::{
     CliSession,
+    input_file::{confirm_guess, table_guess},
     output::{TableColumn, sanitized},
-    user_import,
 };
 
 const ROWS: &[TableColumn<MemberImportRow>] = &[
@@ -24,31 +21,18 @@ const ROWS: &[TableColumn<MemberImportRow>] = &[
     ("PROBLEM", |row| json!(row.problem)),
 ];
 
-pub(super) async fn read_table(
-    session: &CliSession,
-    file: &Path,
-    charset: Option<String>,
-    dry_run: bool,
-) -> Result<String> {
-    let content = user_import::read(file)?;
-    // The export of a full list is larger than the files that the server decodes.
-    match decode_unicode(&content).filter(|text| charset.is_none() && !text.contains('\0')) {
-        Some(text) => Ok(text),
-        None => user_import::decode_table(session, content, None, charset, dry_run).await,
-    }
-}
-
 /// Prints all lines in a dry run, and otherwise those that need attention. Fails if the server would
 /// refuse the table.
 pub(super) async fn preview(
     session: &CliSession,
     members_path: &str,
-    change: &ListMemberChange,
+    table: &TableText,
+    skip_invalid: bool,
     dry_run: bool,
 ) -> Result<()> {
-    let table = ListMemberTable { csv: change.csv.clone() };
+    let input = ListMemberTable { csv: table.text.clone() };
     let path = format!("{members_path}/preview");
-    let preview = session.post_as::<MemberImportPreview>(&path, &table).await?;
+    let preview = session.post_as::<MemberImportPreview>(&path, &input).await?;
     let count = |state| preview.rows.iter().filter(|row| row.state == state).count();
     for column in &preview.unknown_columns {
         eprintln!("The column {} is unknown.", json!(column));
@@ -66,8 +50,9 @@ pub(super) async fn preview(
     if let opted_out @ 1.. = count(MemberImportState::OptedOut) {
         eprintln!("Addresses that are skipped because they have opted out: {opted_out}");
     }
-    if count(MemberImportState::Bad) > 0 && change.skip_invalid.is_none() {
+    if count(MemberImportState::Bad) > 0 && !skip_invalid {
         bail!("nothing was imported: correct the invalid lines, or use --skip-invalid");
     }
-    Ok(())
+    let names = preview.rows.iter().flat_map(|row| [&row.address, &row.name]);
+    confirm_guess(session, table_guess(table, names), dry_run)
 }

@@ -4,10 +4,14 @@ use std::path::Path;
 
 use anyhow::{Result, bail};
 use posthouse_api_types::{MigrationUserPreview, MigrationUserRow, MigrationUserTable};
-use posthouse_import::charset::decode_unicode;
+use posthouse_text::Encoding;
 use serde_json::json;
 
-use crate::{CliSession, output::TableColumn, user_import};
+use crate::{
+    CliSession,
+    input_file::{confirm_guess, read_table, table_guess},
+    output::TableColumn,
+};
 
 const ROWS: &[TableColumn<MigrationUserRow>] = &[
     ("LINE", |row| json!(row.line)),
@@ -21,33 +25,17 @@ fn remark(row: &MigrationUserRow) -> &str {
     if row.problem.is_empty() { &row.warning } else { &row.problem }
 }
 
-async fn read(session: &CliSession, file: &Path, charset: Option<String>) -> Result<String> {
-    let content = user_import::read(file)?;
-    if let Some(text) = decode_unicode(&content).filter(|_| charset.is_none()) {
-        return Ok(text);
-    }
-    let found = user_import::decode(session, content, None, charset).await?;
-    // The samples are not shown, because they may be passwords.
-    let candidates: Vec<_> = found.doubt.iter().map(|one| one.charset.as_str()).collect();
-    if !candidates.is_empty() {
-        bail!(
-            "the character encoding of the file is ambiguous: add --charset {}",
-            candidates.join(" or ")
-        );
-    }
-    Ok(found.text)
-}
-
 /// Prints all lines in a dry run, and otherwise those that need attention.
 pub(super) async fn import(
     session: &CliSession,
     migration_path: &str,
     file: &Path,
-    charset: Option<String>,
+    charset: Option<&'static Encoding>,
     dry_run: bool,
 ) -> Result<()> {
     let path = format!("{migration_path}/people/import");
-    let table = MigrationUserTable { text: read(session, file, charset).await?, dry_run: true };
+    let decoded = read_table(session, file, charset, None).await?;
+    let table = MigrationUserTable { text: decoded.text.clone(), dry_run: true };
     let preview = session.post_as::<MigrationUserPreview>(&path, &table).await?;
     for column in &preview.unknown_columns {
         eprintln!("The column {} is unknown and was ignored.", json!(column));
@@ -59,6 +47,8 @@ pub(super) async fn import(
             eprintln!("Line {}: {}", row.line, remark(row));
         }
     }
+    let names = preview.rows.iter().flat_map(|row| [&row.address, &row.login]);
+    confirm_guess(session, table_guess(&decoded, names), dry_run)?;
     if preview.rows.iter().any(|row| !row.problem.is_empty()) {
         bail!("no users were added: correct the invalid lines");
     }

@@ -37,7 +37,7 @@ pub(super) async fn read_text_head(
     // In UTF-16, both bytes of the line ending must be kept.
     let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
     // A decoding error is reported when the whole file is read.
-    Ok(crate::text_file::text(head, "").unwrap_or_else(|_| String::from_utf8_lossy(head).into()))
+    Ok(crate::text_file::read(head, None, "").map(|file| file.text).unwrap_or_default())
 }
 
 /// Returns whether a CSV file is the export of an address book. An unreadable file counts as one,

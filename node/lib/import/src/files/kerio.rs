@@ -60,7 +60,7 @@ pub(super) fn parse_acl(file: &[u8]) -> Option<Vec<AclEntry>> {
         let is_rights = rights.chars().all(|right| "lrswipkxtecda".contains(right));
         is_rights.then(|| AclEntry::new(identifier, rights))
     };
-    let text = String::from_utf8_lossy(file);
+    let text = posthouse_text::decode(file, None, "").text;
     text.split(['\r', '\n']).filter_map(|line| line.strip_prefix('A')).map(entry).collect()
 }
 

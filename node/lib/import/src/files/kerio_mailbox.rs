@@ -8,7 +8,6 @@ use super::{FileSource, kerio, kerio_object, to_source_error};
 use crate::{
     FolderRole, ImportProblem, KerioRoute, SourceError, SourceFolder,
     acl::{self, AclEntry},
-    charset,
     kerio_route::StoreFolder,
     settings::{KerioFilters, MailboxSettings},
 };
@@ -112,20 +111,19 @@ impl FileSource {
 
     pub(super) async fn kerio_settings(&self) -> Result<Option<MailboxSettings>, SourceError> {
         let Some(path) = &self.kerio.filters else { return Ok(None) };
-        let tld = self.user.rsplit('.').next().unwrap_or_default();
         let text = match self.storage.read(path, MAX_FILTERS_SIZE).await.map_err(to_source_error) {
-            Ok(bytes) => charset::decode(&bytes, None, tld)
-                .map_err(|_| "the file is not a text file".to_owned()),
+            Ok(bytes) => posthouse_text::decode(&bytes, None, &self.user)
+                .into_text()
+                .map_err(|error| error.to_string()),
             Err(SourceError::FolderUnreadable(reason)) => Err(reason),
             Err(other) => return Err(other),
         };
         let mut settings = MailboxSettings::default();
         match text {
-            Ok(decoded) => {
+            Ok(script) => {
                 let named = self.kerio.mail_folders().filter(|folder| !folder.path.is_empty());
                 settings.mail_folders = named.cloned().collect();
-                settings.kerio_filters =
-                    Some(KerioFilters { script: decoded.text, owner: self.user.clone() });
+                settings.kerio_filters = Some(KerioFilters { script, owner: self.user.clone() });
             }
             Err(reason) => settings.problems.push(ImportProblem::new(
                 display_path(path),

@@ -33,7 +33,7 @@ fn is_rules_file(entry: &StorageEntry) -> bool {
 
 /// Returns whether a script does more than the default delivery.
 fn has_rules(script: &str) -> bool {
-    let mut lines = script.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim);
+    let mut lines = script.split(['\r', '\n']).map(str::trim);
     lines.any(|line| {
         let is_require = line.starts_with("require") && line.matches(';').count() <= 1;
         !(line.is_empty() || line.starts_with('#') || is_require || line == "keep;")
@@ -50,7 +50,7 @@ pub(super) async fn rules_notes(
     for entry in entries.iter().filter(|entry| is_rules_file(entry)) {
         let path = join(directory, &entry.name);
         match storage.read_range(&path, 0, RULES_HEAD_SIZE).await.map_err(to_source_error) {
-            Ok(head) if !has_rules(&String::from_utf8_lossy(&head)) => {}
+            Ok(head) if !has_rules(&posthouse_text::decode(&head, None, "").text) => {}
             Ok(_) | Err(SourceError::FolderUnreadable(_)) => notes.push(ImportProblem::new(
                 display_path(&path),
                 "The mail rules in this file were not migrated. Create them again for the user",

@@ -256,13 +256,13 @@ fn convert(
     tld: &str,
     notes: &mut Vec<ImportProblem>,
 ) -> Result<Bytes, String> {
-    let text = |bytes: &[u8]| match text_file::text(bytes, tld) {
-        Ok(text) => Ok(Bytes::from(text)),
-        Err(error) => Err([Some(&*error.reason), error.remedy]
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
-            .join(". ")),
+    let text = |bytes: &[u8], notes: &mut Vec<ImportProblem>| -> Result<Bytes, String> {
+        let file = text_file::read(bytes, None, tld).map_err(|error| match error.remedy {
+            Some(remedy) => format!("{}. {remedy}", error.reason),
+            None => error.reason,
+        })?;
+        notes.extend(file.guess.map(|it| ImportProblem::new(display_path(path), it.to_string())));
+        Ok(file.text.into())
     };
     match format_kind {
         FileFormat::Message => read_message(bytes),
@@ -272,15 +272,15 @@ fn convert(
                 "the file changed while it was being read. The next run imports the message";
             if key.starts_with(&content_hash(&message)) { Ok(message) } else { Err(changed.into()) }
         }
-        FileFormat::KerioObject => text(
-            &kerio_object::convert(&bytes, notes)
-                .ok_or("the file contains no event, task or contact")?,
-        ),
+        FileFormat::KerioObject => {
+            let object = kerio_object::convert(&bytes, notes);
+            text(&object.ok_or("the file contains no event, task or contact")?, notes)
+        }
         FileFormat::KerioNote => match kerio::extract_object(&bytes) {
-            Some(object) => text(object.as_bytes()),
+            Some(object) => text(object.as_bytes(), notes),
             None => kerio_note::convert(&bytes, path).map(Bytes::from),
         },
-        FileFormat::Object => text(&bytes),
+        FileFormat::Object => text(&bytes, notes),
     }
 }
 

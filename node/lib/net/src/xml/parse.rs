@@ -176,21 +176,12 @@ impl TreeBuilder {
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark.
 fn decode(body: &[u8]) -> Result<Cow<'_, str>, XmlError> {
-    let units = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, odd) = rest.as_chunks();
-        let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
-        let text = String::from_utf16(&units).ok().filter(|_| odd.is_empty());
-        text.map(Cow::Owned).ok_or(XmlError::Malformed("The document is not valid UTF-16."))
-    };
-    let text = match body {
-        [0xfe, 0xff, rest @ ..] => return units(rest, u16::from_be_bytes),
-        [0xff, 0xfe, rest @ ..] => return units(rest, u16::from_le_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] => rest,
-        _ => body,
-    };
+    let decoded = posthouse_text::decode(body, Some(posthouse_text::UTF_8), "");
     // A document in any other declared encoding fails here, unless it is pure ASCII.
-    let text = std::str::from_utf8(text);
-    text.map(Cow::Borrowed).map_err(|_| XmlError::Malformed("Only UTF-8 is accepted."))
+    match decoded.is_malformed {
+        true => Err(XmlError::Malformed("The document is not valid UTF-8 or UTF-16.")),
+        false => Ok(decoded.text),
+    }
 }
 
 fn lenient_element(start: &BytesStart<'_>) -> Element {
@@ -287,7 +278,7 @@ mod tests {
             wide.extend(plain.encode_utf16().flat_map(unit));
             assert_eq!(Element::parse(&wide), Ok(expected.clone()));
             wide.push(0);
-            assert_eq!(reason(&wide), "The document is not valid UTF-16.");
+            assert_eq!(reason(&wide), "The document is not valid UTF-8 or UTF-16.");
         }
     }
 
@@ -313,7 +304,7 @@ mod tests {
         ] {
             assert_eq!(reason(body.as_bytes()), expected, "{body}");
         }
-        assert_eq!(reason(b"<a>\xfc</a>"), "Only UTF-8 is accepted.");
+        assert_eq!(reason(b"<a>\xfc</a>"), "The document is not valid UTF-8 or UTF-16.");
     }
 
     #[test]

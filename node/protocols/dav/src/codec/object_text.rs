@@ -1,6 +1,6 @@
 //! Converts uploaded iCalendar and vCard data to the form in which it is stored and served.
 
-use posthouse_import::{charset, text_file};
+use posthouse_import::text_file;
 
 /// Returns whether data can be served as it is. `label` is the charset that the client declared.
 ///
@@ -15,19 +15,15 @@ pub fn is_utf8(data: &[u8], label: Option<&str>) -> bool {
 /// Converts data to UTF-8 in the same way as an imported file, and removes folds that split a
 /// character (RFC 5545 §3.1). Returns `None` if the conversion would damage the text.
 pub fn to_utf8(data: &[u8], label: Option<&str>) -> Option<String> {
-    let declared = label.and_then(|label| charset::decode(data, Some(label), "").ok());
-    // The data is known not to be UTF-8, so that label says nothing about its charset.
-    let declared = declared.filter(|declared| declared.charset != "utf-8");
-    let text = text_file::text(declared.as_ref().map_or(data, |one| one.text.as_bytes()), "");
-    text.ok().filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))
+    let declared = label.and_then(|label| posthouse_text::charset(label).ok());
+    let text = text_file::read(data, declared, "").ok()?.text;
+    (!text.contains(char::REPLACEMENT_CHARACTER)).then_some(text)
 }
 
-/// Converts a stored object to UTF-8. Unlike an upload, it cannot be rejected, so Windows-1252 is
-/// assumed if its charset is ambiguous.
+/// Converts a stored object to UTF-8. Unlike an upload, it cannot be rejected.
 pub fn to_utf8_lossy(data: &[u8]) -> String {
-    let text = text_file::text(data, "").ok();
-    text.or_else(|| to_utf8(data, Some("windows-1252")))
-        .unwrap_or_else(|| String::from_utf8_lossy(data).into_owned())
+    text_file::read(data, None, "")
+        .map_or_else(|_| String::from_utf8_lossy(data).into_owned(), |file| file.text)
 }
 
 /// Removes the METHOD of an iCalendar object, which a stored object must not have (RFC 4791 §4.1).

@@ -55,7 +55,6 @@ async fn legacy_charsets_are_converted() {
         ("; charset=shift_jis", b"\x95\x5c", "表"),
         ("; charset=iso-2022-jp", b"\x1b$BI=\x1b(B", "表"),
         ("", b"J\xfcrgen M\xfcller", "Jürgen Müller"),
-        ("; charset=utf-8", b"M\xfcller", "Müller"),
         ("; charset=unknown", b"M\xfcller", "Müller"),
     ])
     .await;
@@ -78,7 +77,7 @@ async fn utf16_and_vcard_charset_parameters_are_converted() {
     let expected = card("a", "FN:Dvořák");
     for body in [
         format!("\u{feff}{expected}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        expected.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        format!("\u{feff}{expected}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
         with_bytes(&card("a", "FN;CHARSET=ISO-8859-2:#"), b"Dvo\xf8\xe1k"),
     ] {
         let stored = anna.send_bytes("PUT", &format!("{book}a.vcf"), &[], &body).await;
@@ -105,11 +104,13 @@ async fn text_that_cannot_be_decoded_is_rejected() {
         (anna.path("calendar/a.ics"), event("a", "SUMMARY:#"), "valid-calendar-data"),
         (anna.card_path("contacts/a.vcf"), card("a", "FN:#"), "valid-address-data"),
     ] {
-        let headers = [("content-type", "text/plain; charset=shift_jis")];
-        let refused =
-            anna.send_bytes("PUT", &path, &headers, &with_bytes(&template, b"\x95")).await;
-        assert!(refused.status == 403 && refused.has_element(condition), "{refused:?}");
-        assert_eq!(anna.get(&path).await.status, 404);
+        for content_type in ["text/plain; charset=shift_jis", "text/plain; charset=utf-8"] {
+            let (headers, body) =
+                ([("content-type", content_type)], with_bytes(&template, b"\x95"));
+            let refused = anna.send_bytes("PUT", &path, &headers, &body).await;
+            assert!(refused.status == 403 && refused.has_element(condition), "{refused:?}");
+            assert_eq!(anna.get(&path).await.status, 404);
+        }
     }
 }
 

@@ -44,6 +44,12 @@ pub fn passphrase_problem(passphrase: &str) -> Option<String> {
     })
 }
 
+/// Returns the passphrase as earlier releases read it from a file with a byte order mark. Backups that
+/// were made from such a file have this form in their key, and must open with the plain words.
+pub(crate) fn with_byte_order_mark(passphrase: &str) -> Zeroizing<String> {
+    Zeroizing::new(["\u{feff}", passphrase].concat())
+}
+
 /// Derives the key from the passphrase. This makes three passes over 64 MiB and must not run on an
 /// async worker thread.
 pub(crate) fn derive_key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, BackupError> {
@@ -136,8 +142,11 @@ pub(super) struct Decryptor {
 }
 
 impl Decryptor {
-    /// Checks the file header and derives the key. This function blocks.
-    pub(super) fn new(passphrase: &str, header: &[u8; HEADER_LEN]) -> Result<Self, BackupError> {
+    /// Checks the file header and derives the key.
+    pub(super) async fn new(
+        passphrase: &str,
+        header: &[u8; HEADER_LEN],
+    ) -> Result<Self, BackupError> {
         let (start, salt) = header.split_at(MAGIC_LEN);
         let known =
             [Compression::None, Compression::Zstd].into_iter().find(|form| start == magic(*form));
@@ -146,7 +155,9 @@ impl Decryptor {
             None if start.starts_with(MAGIC_PREFIX) => return Err(BackupError::NewerFormat),
             None => return Err(BackupError::NotABackup),
         };
-        Ok(Self { key: derive_key(passphrase, salt)?, compression, number: 0 })
+        let (passphrase, salt) = (Zeroizing::new(passphrase.to_owned()), salt.to_vec());
+        let key = blocking(move || derive_key(&passphrase, &salt)).await?;
+        Ok(Self { key, compression, number: 0 })
     }
 
     /// Parses a four-byte prefix into the length of the next chunk and its last-chunk flag.
@@ -172,11 +183,5 @@ impl Decryptor {
             Ok(compression.decode(chunk, CHUNK_SIZE))
         })
         .await
-    }
-
-    /// Returns whether no chunk has been decrypted yet, in which case a failure indicates a wrong
-    /// passphrase.
-    pub(super) fn is_first_chunk(&self) -> bool {
-        self.number == 0
     }
 }

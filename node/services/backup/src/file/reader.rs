@@ -4,7 +4,7 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::{
-    encryption::{Decryptor, HEADER_LEN},
+    encryption::{Decryptor, HEADER_LEN, with_byte_order_mark},
     record::{BackupRecord, MAX_RECORD},
 };
 use crate::BackupError;
@@ -28,6 +28,19 @@ fn map_read_error(error: std::io::Error) -> BackupError {
     }
 }
 
+/// Reads the encrypted chunk at `offset`, and whether it is the last one.
+async fn read_encrypted(
+    input: &mut (impl AsyncRead + Unpin),
+    offset: u64,
+) -> Result<(Vec<u8>, bool), BackupError> {
+    let mut head = [0; 4];
+    input.read_exact(&mut head).await.map_err(map_read_error)?;
+    let (length, last) = Decryptor::parse_length(head).ok_or(BackupError::Damaged(offset))?;
+    let mut chunk = vec![0; length];
+    input.read_exact(&mut chunk).await.map_err(map_read_error)?;
+    Ok((chunk, last))
+}
+
 impl<R: AsyncRead + Unpin + Send> BackupReader<R> {
     pub(super) async fn new(mut input: R, passphrase: &str) -> Result<Self, BackupError> {
         let mut header = [0; HEADER_LEN];
@@ -35,17 +48,16 @@ impl<R: AsyncRead + Unpin + Send> BackupReader<R> {
             BackupError::Truncated => BackupError::NotABackup,
             other => other,
         })?;
-        let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
-        let decryptor = tokio::task::spawn_blocking(move || Decryptor::new(&passphrase, &header));
-        let decryptor =
-            decryptor.await.map_err(|error| BackupError::Storage(error.to_string()))??;
-        Ok(Self {
-            input,
-            decryptor,
-            content: BytesMut::new(),
-            offset: HEADER_LEN as u64,
-            ended: false,
-        })
+        let mut decryptor = Decryptor::new(passphrase, &header).await?;
+        let (chunk, ended) = read_encrypted(&mut input, HEADER_LEN as u64).await?;
+        let offset = (HEADER_LEN + 4 + chunk.len()) as u64;
+        let mut content = decryptor.decrypt(chunk.clone(), ended).await?;
+        if content.is_none() {
+            decryptor = Decryptor::new(&with_byte_order_mark(passphrase), &header).await?;
+            content = decryptor.decrypt(chunk, ended).await?;
+        }
+        let content = BytesMut::from(content.ok_or(BackupError::WrongPassphrase)?.as_slice());
+        Ok(Self { input, decryptor, content, offset, ended })
     }
 
     /// Returns the error for invalid data at the current offset.
@@ -78,17 +90,10 @@ impl<R: AsyncRead + Unpin + Send> BackupReader<R> {
     }
 
     async fn read_chunk(&mut self) -> Result<(), BackupError> {
-        let mut head = [0; 4];
-        self.input.read_exact(&mut head).await.map_err(map_read_error)?;
-        let (length, last) = Decryptor::parse_length(head).ok_or(self.damage_error())?;
-        let mut chunk = vec![0; length];
-        self.input.read_exact(&mut chunk).await.map_err(map_read_error)?;
-        let is_first = self.decryptor.is_first_chunk();
-        match self.decryptor.decrypt(chunk, last).await? {
-            Some(content) => self.content.extend_from_slice(&content),
-            None if is_first => return Err(BackupError::WrongPassphrase),
-            None => return Err(self.damage_error()),
-        }
+        let (chunk, last) = read_encrypted(&mut self.input, self.offset).await?;
+        let length = chunk.len();
+        let content = self.decryptor.decrypt(chunk, last).await?.ok_or(self.damage_error())?;
+        self.content.extend_from_slice(&content);
         self.offset += 4 + length as u64;
         self.ended = last;
         Ok(())

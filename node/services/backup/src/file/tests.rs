@@ -38,6 +38,14 @@ async fn create_domain(parts: &NodeState) -> [MailboxId; 2] {
 }
 
 async fn backup(parts: &NodeState, folder: &Path) -> (Vec<u8>, BackupTotals) {
+    backup_with(parts, folder, PASSPHRASE).await
+}
+
+async fn backup_with(
+    parts: &NodeState,
+    folder: &Path,
+    passphrase: &str,
+) -> (Vec<u8>, BackupTotals) {
     let (out, mut chunks) = mpsc::channel::<Result<Bytes, String>>(2);
     let collect = async {
         let mut all = Vec::new();
@@ -48,7 +56,7 @@ async fn backup(parts: &NodeState, folder: &Path) -> (Vec<u8>, BackupTotals) {
     };
     let (all, made) = tokio::join!(
         collect,
-        write_backup(parts, test_header(parts, parts.env.clock.now()), PASSPHRASE, folder, out)
+        write_backup(parts, test_header(parts, parts.env.clock.now()), passphrase, folder, out)
     );
     (all, made.unwrap())
 }
@@ -245,6 +253,19 @@ async fn mailbox_snapshot_is_consistent_under_concurrent_moves() {
     let found = messages(&new, anna).await;
     assert_eq!(found.len(), 40, "none twice, none missing");
     assert!(found.iter().all(|one| one.0 == found[0].0), "all were moved at once: {found:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn passphrase_that_began_with_a_byte_order_mark_opens_without_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_node, parts) = open_node(folder.path(), 1, 1).await;
+    let [_, anna] = create_domain(&parts).await;
+    append(&parts, anna, "INBOX", "large", 3 << 20).await;
+    let marked = format!("\u{feff}{PASSPHRASE}");
+    let (file, contents) = backup_with(&parts, folder.path(), &marked).await;
+    let mut restore = FullRestore::open(file.as_slice(), PASSPHRASE).await.unwrap();
+    restore.read_directory(|_| Ok(())).await.unwrap();
+    assert_eq!(restore.restore_mailboxes(None, &|_| {}).await, Ok(contents));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -128,8 +128,12 @@ impl WrappedKey {
         else {
             return Ok(None);
         };
-        let key = derive_wrapping_key(passphrase, salt).await?.open(sealed).map(Zeroizing::new);
-        Ok(key.and_then(|key| RepositoryKey::from_bytes(&key)))
+        for form in [passphrase, encryption::with_byte_order_mark(passphrase).as_str()] {
+            if let Some(key) = derive_wrapping_key(form, salt).await?.open(sealed) {
+                return Ok(RepositoryKey::from_bytes(&Zeroizing::new(key)));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -154,5 +158,18 @@ impl FileKey {
         let length = self.0.open_in_place(nonce, Aad::empty(), &mut plain).ok()?.len();
         plain.truncate(length);
         Some(plain)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn passphrase_that_began_with_a_byte_order_mark_unwraps_without_it() {
+        let key = RepositoryKey::from_bytes(&[7; 32]).unwrap();
+        let wrapped = key.wrap("\u{feff}twelve characters", 1).await.unwrap();
+        let unwrapped = wrapped.unwrap_key("twelve characters").await.unwrap().unwrap();
+        assert_eq!(unwrapped.bytes(), key.bytes());
     }
 }

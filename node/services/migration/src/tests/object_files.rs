@@ -148,7 +148,8 @@ async fn outlook_csv_is_imported_once_and_unread_columns_are_reported() {
         let site = TestNode::new().await;
         let (imported, report) = migrate_file(&site, name, file).await;
         let named: Vec<_> = report.remarks.iter().map(|remark| &*remark.what).collect();
-        assert_eq!((imported, named), (1, vec!["Hobby"]), "{name}");
+        // The remark about the file names its guessed charset.
+        assert_eq!((imported, named), (1, vec![name, "Hobby"]), "{name}");
         let stored = contents(&site, FolderUse::Contacts).await;
         for line in [
             "FN:Jörg Müller",

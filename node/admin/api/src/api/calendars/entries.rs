@@ -3,11 +3,15 @@
 use std::collections::HashSet;
 
 use posthouse_groupware::FileWarning;
-use posthouse_import::calendar_head::CalendarHead;
+use posthouse_import::{
+    calendar_head::CalendarHead,
+    text_file::{self, TextFile},
+};
 use posthouse_migration::entries::{
     ObjectFileError, ObjectResult, ParsedFile, ParsedObject, parse_calendar, parse_contacts,
 };
 use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
+use posthouse_text::{Encoding, Guess};
 
 use super::naming::{kind_label, kind_of};
 use crate::Problem;
@@ -15,14 +19,15 @@ use crate::Problem;
 /// The maximum number of events, tasks, notes or contacts in one file.
 pub(super) const MAX_ENTRIES: usize = 20_000;
 
-/// Parses a file for import into `folder`, which is slow for a large file. `tld` is a hint for
-/// detecting the charset.
+/// Parses a file for import into `folder`, which is slow for a large file. The address `owner` is
+/// a hint for guessing the charset.
 pub(super) fn parse_entries(
     folder: &ObjectFolder,
     file: &[u8],
-    tld: &str,
-) -> Result<ParsedFile, Problem> {
-    let text = posthouse_import::text_file::text(file, tld).map_err(|error| {
+    charset: Option<&'static Encoding>,
+    owner: &str,
+) -> Result<(ParsedFile, Option<Guess>), Problem> {
+    let TextFile { text, guess } = text_file::read(file, charset, owner).map_err(|error| {
         let problem = Problem::invalid("file", error.reason);
         match error.remedy {
             Some(remedy) => problem.remedy(remedy),
@@ -49,7 +54,7 @@ pub(super) fn parse_entries(
         Err((entry.label, "another entry in the file has the same UID".to_owned()))
     };
     parsed.objects = parsed.objects.into_iter().map(check).collect();
-    Ok(parsed)
+    Ok((parsed, guess))
 }
 
 fn parse_error(error: ObjectFileError) -> Problem {

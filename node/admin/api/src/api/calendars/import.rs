@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{CalendarImport, NotImported};
+use posthouse_api_types::{CalendarImport, CharsetGuess, NotImported};
 use posthouse_calendar::{
     CalendarError, CalendarService, CollectionView, ImportedObject, property,
 };
@@ -47,6 +47,9 @@ pub(crate) struct CalendarImportParams {
     /// Returns the result that the import would have, and stores nothing.
     #[serde(default)]
     dry_run: bool,
+    /// The charset by its web name, such as `windows-1252` or `macintosh`. It is guessed if
+    /// omitted. A byte order mark takes precedence.
+    charset: Option<String>,
 }
 
 fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
@@ -188,14 +191,17 @@ async fn import(
     }
     let target_folder = folder.clone();
     let address = context.directory.address_of(&home.owner).unwrap_or_default();
-    let tld = address.rsplit('.').next().unwrap_or_default().to_owned();
+    let charset = crate::api::imports::text::declared_charset(params.charset.as_deref())?;
     let permit = PARSE_PERMITS.acquire().await;
-    let read =
-        tokio::task::spawn_blocking(move || parse_entries(&target_folder, &file, &tld)).await;
+    let read = tokio::task::spawn_blocking(move || {
+        parse_entries(&target_folder, &file, charset, &address)
+    })
+    .await;
     drop(permit);
-    let parsed = read.map_err(|error| Problem::internal(&error.to_string()))??;
+    let (parsed, guess) = read.map_err(|error| Problem::internal(&error.to_string()))??;
     let warnings = list_warnings(parsed.warnings);
-    let mut report = CalendarImport { warnings, ..CalendarImport::default() };
+    let guess = guess.map(|guess| CharsetGuess { charset: guess.charset, names: guess.names });
+    let mut report = CalendarImport { warnings, guess, ..CalendarImport::default() };
     let mut entries = Vec::new();
     for object in parsed.objects {
         match object {

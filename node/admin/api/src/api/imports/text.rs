@@ -10,8 +10,9 @@ use axum::{
 };
 use posthouse_accounts::users;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{TABLE_TOO_LARGE, TableReading, TableText};
-use posthouse_import::charset;
+use posthouse_api_types::{TABLE_TOO_LARGE, TableText};
+use posthouse_import::csv;
+use posthouse_text::Encoding;
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -22,15 +23,20 @@ use crate::{Caller, HttpContext, Problem, problem::Params};
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct DecodeParams {
-    /// The charset by its web name, such as `windows-1252` or `macintosh`, or `ibm850`. It is
-    /// detected if omitted.
+    /// The charset by its web name, such as `windows-1252` or `macintosh`. It is guessed if
+    /// omitted. A byte order mark takes precedence.
     charset: Option<String>,
     /// The users' domain, which is a hint at their language. The default is the primary domain.
     domain: Option<Uuid>,
 }
 
-/// Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
-/// nothing.
+/// Returns the charset that the parameter `charset` names.
+pub(crate) fn declared_charset(name: Option<&str>) -> Result<Option<&'static Encoding>, Problem> {
+    let charset = name.map(posthouse_text::charset).transpose();
+    charset.map_err(|error| Problem::invalid("charset", error.to_string()))
+}
+
+/// Decodes a file from UTF-8, UTF-16 or a code page. This operation changes nothing.
 #[operation(POST "/users/import/text", ChangeAccounts, without_quorum, tag = "users",
     request_body(content_type = "application/octet-stream", content = Vec<u8>))]
 async fn table_text(
@@ -48,17 +54,7 @@ async fn table_text(
     let domain = users::domain_of(&context.admin(&caller), params.domain)?;
     let domain = context.directory.domains().into_iter().find(|one| one.id == domain);
     let name = domain.map(|domain| domain.name.clone()).unwrap_or_default();
-    let tld = name.rsplit('.').next().unwrap_or_default();
-    let field = if params.charset.is_some() { "charset" } else { "text" };
-    let found = charset::decode(&file, params.charset.as_deref(), tld)
-        .map_err(|problem| Problem::invalid(field, problem))?;
-    let reading = |one: &charset::DecodedText| TableReading {
-        charset: one.charset.clone(),
-        sample: one.sample(),
-    };
-    let doubt = match found.alternatives.is_empty() {
-        true => Vec::new(),
-        false => std::iter::once(&found).chain(&found.alternatives).map(reading).collect(),
-    };
-    Ok(Json(TableText { text: found.text, charset: found.charset, doubt }))
+    let found = csv::decode(&file, declared_charset(params.charset.as_deref())?, &name)
+        .map_err(|problem| Problem::invalid("text", problem))?;
+    Ok(Json(TableText { text: found.text, charset: found.charset, guessed: found.is_guessed }))
 }
