@@ -7,6 +7,8 @@ use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::RelayRecipient;
+
 pub(crate) const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// Identifies a mailbox, which holds all folders of one owner. It is the id of the owning account,
@@ -259,18 +261,6 @@ impl FolderDelivery {
     pub fn without_flags(recipient: LocalRecipient, folder: FolderUse) -> Self {
         Self { recipient, destination: DeliveryFolder::SpecialUse(folder), flags: Flags::default() }
     }
-}
-
-/// A recipient outside this store, for whom the message is spooled.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RelayRecipient {
-    /// The envelope address.
-    pub address: String,
-    /// The DSN parameter ORCPT (RFC 3461 §4.2), if given.
-    pub original: Option<String>,
-    /// The DSN parameter NOTIFY (RFC 3461 §4.1) as a bit mask: 1 is SUCCESS, 2 is FAILURE and 4 is
-    /// DELAY. 0 means NEVER, and the default is 6.
-    pub notify: u8,
 }
 
 /// The envelope of a spooled message.

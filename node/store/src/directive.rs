@@ -1,19 +1,15 @@
 //! Work that the queue does with a spooled message, other than delivering it.
 //!
 //! A directive is stored as a spool recipient, so it is written by the same command as the message
-//! and is scheduled, retried and backed up with it. Only this file knows that encoding, and the
-//! state machine never decodes it. See `docs/decisions/0053-directives-in-the-spool.md`.
+//! and is scheduled, retried and backed up with it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CallError, CallResult, MailboxId, RelayRecipient, SpoolEntry, SpoolOutcome, StoreClient,
+    CallError, CallResult, MailboxId, RecipientKind, RelayRecipient, SpoolEntry, SpoolOutcome, StoreClient,
     StoreError,
 };
 
-/// The bit of [`RelayRecipient::notify`] that marks a directive or the address of a journal report.
-/// Requires level 50.
-const FLAG_DIRECTIVE: u8 = 0x08;
 
 /// Directives are stored as JSON, so their names must not change.
 #[derive(Debug, Serialize, Deserialize)]
@@ -28,9 +24,9 @@ pub enum Directive {
     /// Spools the message, which is a journal report, for a new journal address.
     Readdress(String),
     /// Applies the mail flow rules and journaling to a message that the server has generated, and
-    /// spools it for the recipients that remain. Requires level 54.
+    /// spools it for the recipients that remain.
     Screen { origin: MailOrigin, recipients: Vec<RelayRecipient> },
-    /// Returns the message to `author`, or else to the postmaster. Requires level 54.
+    /// Returns the message to `author`, or else to the postmaster.
     Reject { author: Option<MailboxId>, recipients: Vec<RejectedRecipient> },
 }
 
@@ -68,59 +64,19 @@ pub enum MailOriginKind {
     ExternalPost,
 }
 
-impl Directive {
-    /// Returns the directive that `recipient` stores, or `None` if it is an address.
-    pub fn decode(recipient: &RelayRecipient) -> Option<serde_json::Result<Self>> {
-        recipient.original.as_deref().filter(|_| is_persistent(recipient)).map(serde_json::from_str)
-    }
-
-    /// The name in queue listings. It is not an address, so no recipient can have it.
-    const fn label(&self) -> &'static str {
-        match self {
-            Self::Copy(_) => "(copy)",
-            Self::Hold { .. } => "(quarantine)",
-            Self::Journal { .. } | Self::Readdress(_) => "(journal)",
-            Self::Screen { .. } => "(rules)",
-            Self::Reject { .. } => "(rejected)",
-        }
-    }
-}
-
-impl From<Directive> for RelayRecipient {
-    fn from(directive: Directive) -> Self {
-        let original = Some(serde_json::to_string(&directive).unwrap_or_default());
-        Self { address: directive.label().to_owned(), original, notify: FLAG_DIRECTIVE }
-    }
-}
-
-/// Returns the spool recipient for a journal report, which is a real address.
-pub fn journal_recipient(address: String) -> RelayRecipient {
-    RelayRecipient { address, original: None, notify: FLAG_DIRECTIVE }
-}
-
-/// Returns whether this is the recipient of a journal report.
-pub fn is_journal_report(recipient: &RelayRecipient) -> bool {
-    is_persistent(recipient) && recipient.original.is_none()
-}
-
-/// Returns whether the recipient stays in the queue until it succeeds.
-pub fn is_persistent(recipient: &RelayRecipient) -> bool {
-    recipient.notify & FLAG_DIRECTIVE != 0
-}
-
 /// Returns the addresses for which a spool recipient stands.
 pub fn addresses(recipient: &RelayRecipient) -> Vec<String> {
-    match Directive::decode(recipient) {
-        None => vec![recipient.address.clone()],
-        Some(Ok(Directive::Screen { recipients, .. } | Directive::Hold { recipients, .. })) => {
-            recipients.iter().flat_map(addresses).collect()
-        }
-        Some(_) => Vec::new(),
+    match recipient.kind() {
+        RecipientKind::Directive(Ok(
+            Directive::Screen { recipients, .. } | Directive::Hold { recipients, .. },
+        )) => recipients.iter().flat_map(addresses).collect(),
+        RecipientKind::Directive(_) => Vec::new(),
+        _ => vec![recipient.address.clone()],
     }
 }
 
 fn is_pending_journal(recipient: &RelayRecipient) -> bool {
-    matches!(Directive::decode(recipient), Some(Ok(Directive::Journal { .. })))
+    matches!(recipient.kind(), RecipientKind::Directive(Ok(Directive::Journal { .. })))
 }
 
 impl StoreClient<'_> {

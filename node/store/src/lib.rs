@@ -34,6 +34,7 @@ mod prepare;
 mod quarantine;
 mod read;
 mod recoverable_items;
+mod relay_recipient;
 mod request;
 mod response;
 mod rows;
@@ -73,6 +74,7 @@ pub use posthouse_mime::{
 };
 pub use quarantine::*;
 pub use recoverable_items::*;
+pub use relay_recipient::*;
 pub use request::*;
 pub use response::*;
 pub use shared_mailbox_audit::SharedMailboxAuditEntry;

@@ -216,11 +216,7 @@ impl OutgoingMessage {
     /// Creates a message from a local user or a room that requests a DSN only on failure. The id
     /// must be unique.
     pub fn new(id: u128, from: &str, to: &[String], message: Vec<u8>) -> Self {
-        let recipients = to.iter().map(|address| RelayRecipient {
-            address: address.clone(),
-            original: None,
-            notify: 2,
-        });
+        let recipients = to.iter().map(|address| RelayRecipient::new(address.clone(), None, 2));
         let envelope = Envelope {
             sender: from.to_owned(),
             envelope_id: None,

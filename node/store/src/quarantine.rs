@@ -33,7 +33,7 @@ pub enum HoldReason {
 /// The destination of a held message when it is released.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldTarget {
-    /// The mailbox that holds the message. `notify` is as in [`RelayRecipient`].
+    /// The mailbox that holds the message. `notify` is as in [`RelayRecipient::notify`].
     Mailbox { delivered_to: Option<String>, notify: u8 },
     /// An address without a local mailbox. The mailbox only stores the message, and its owner
     /// never sees it.

@@ -354,7 +354,7 @@ pub(crate) fn local(mailbox: MailboxId) -> LocalRecipient {
 }
 
 pub(crate) fn relay(address: &str) -> RelayRecipient {
-    RelayRecipient { address: address.into(), original: None, notify: 6 }
+    RelayRecipient::new(address.into(), None, 6)
 }
 
 pub(crate) fn deliver(

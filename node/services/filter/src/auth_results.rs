@@ -61,7 +61,8 @@ pub fn strip_internal(message: &[u8]) -> Option<Vec<u8>> {
     strip_fields(restored.as_deref().unwrap_or(message), is_internal).or(restored)
 }
 
-fn is_internal(field: &Field<'_>) -> bool {
+/// Returns whether only this server may write the field.
+pub fn is_internal(field: &Field<'_>) -> bool {
     field
         .name
         .get(..INTERNAL_PREFIX.len())

@@ -20,9 +20,6 @@ use posthouse_mime::{
 use crate::template;
 pub use exchange_attributes::reject_exchange_attributes;
 
-/// The internal header field that tells the queue to add the disclaimer when it sends the message to
-/// an external recipient. Its value is the id of the submitting account.
-pub(crate) const PENDING_FIELD: &str = "X-Posthouse-Disclaimer";
 
 /// The reason why a message does not get its domain's disclaimer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

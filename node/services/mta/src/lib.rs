@@ -19,7 +19,6 @@ pub mod notices;
 mod partner_tls;
 pub mod queue;
 mod rate_limit;
-mod spool_flags;
 mod srs_key;
 mod template;
 pub mod tracking;

@@ -2,12 +2,10 @@
 
 use posthouse_directory::{AccountFilter, AccountId, DeliveryTarget, Directory, Rights};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{
+use posthouse_store::{QueuedMailbox, 
     CallError, CallResult, LocalRecipient, MailboxId, NewDelivery, Quota, Refusal, RelayRecipient,
     Stores,
 };
-
-use crate::spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX};
 
 /// Maximum number of accounts scanned to find the administrators for postmaster and other role
 /// addresses.
@@ -97,8 +95,8 @@ pub(crate) async fn deliver_notice(
         // The recipient is named by id, because a user without an address is notified too.
         let domain = address.rsplit('@').next().unwrap_or_default();
         let address = format!("{}@{domain}", mailbox.0.simple());
-        let notify = FLAG_MAILBOX | FLAG_ACCOUNT_ID | FLAG_LEAVER_RESOLVED;
-        let relay = vec![RelayRecipient { address, original: None, notify }];
+        let to = QueuedMailbox { delivered_to: None, policy_applied: true, by_id: true };
+        let relay = vec![RelayRecipient::mailbox(address, to, 0)];
         let spooled = NewDelivery { local: Vec::new(), relay, ..notice.clone() };
         stores.in_store(stores.store_of(mailbox)).deliver_once(spooled).await?;
     }

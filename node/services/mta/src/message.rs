@@ -1,9 +1,9 @@
 //! Message processing in transit: header fields, trace fields, submission checks and fix-ups, DSNs
 //! and MDNs.
 
-pub(crate) mod collection_fields;
 mod dedup;
 mod dsn;
+mod instruction;
 mod long_lines;
 mod mdn;
 mod notification;
@@ -14,6 +14,7 @@ mod trace;
 
 pub use dedup::{dedup_key, log_id};
 pub use dsn::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn};
+pub(crate) use instruction::Instruction;
 pub use long_lines::{has_long_line, wrap_long_lines};
 pub(crate) use long_lines::{is_composite, quoted_printable};
 pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
@@ -25,9 +26,6 @@ pub(crate) use trace::{with_private_mark, with_sensitivity};
 /// Maximum size of a header in bytes.
 pub const MAX_HEADER: usize = 512 * 1024;
 
-/// Marks mail that an unauthenticated device sends to external recipients, so that it gets a DKIM
-/// signature.
-pub(crate) const DEVICE_FIELD: &str = "X-Posthouse-Sender: device\r\n";
 
 /// The header field that is added to redirected mail to detect loops.
 pub(crate) const LOOP_FIELD: &str = "X-Loop";

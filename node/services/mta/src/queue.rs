@@ -368,7 +368,7 @@ mod tests {
     /// Returns an entry without delivery attempts.
     pub(super) fn entry(id: u64, to: &[&str]) -> SpoolEntry {
         let recipient = |address: &&str| SpoolRecipient {
-            recipient: RelayRecipient { address: (*address).into(), original: None, notify: 6 },
+            recipient: RelayRecipient::new((*address).into(), None, 6),
             attempts: 0,
             last_error: None,
             delay_reported: false,

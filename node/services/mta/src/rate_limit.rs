@@ -329,7 +329,7 @@ impl OutboundLimiter {
         let to = own.as_ref().unwrap_or(&postmaster);
         let (host, at) = (&self.host, self.env.clock.now());
         let message = Notification { host, id, at, from: &postmaster, to, subject, text }.build();
-        let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
+        let recipient = |address| RelayRecipient::new(address, None, 0);
         let new = NewDelivery {
             delivery: DeliveryId(id),
             envelope: Envelope {

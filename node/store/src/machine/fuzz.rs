@@ -307,7 +307,7 @@ fn append(mailbox: MailboxId, folder: &str, texts: &[&str]) -> Request {
 }
 
 fn relay(address: &str) -> RelayRecipient {
-    RelayRecipient { address: address.into(), original: None, notify: 6 }
+    RelayRecipient::new(address.into(), None, 6)
 }
 
 fn deliver_to_folder() -> Request {

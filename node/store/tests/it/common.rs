@@ -138,11 +138,7 @@ impl Op {
                         address: format!("w{writer}@example.test"),
                     })
                     .to_vec(),
-                relay: vec![RelayRecipient {
-                    address: "far@example.net".into(),
-                    original: None,
-                    notify: 6,
-                }],
+                relay: vec![RelayRecipient::new("far@example.net".into(), None, 6)],
                 message,
             },
             Action::Flag(uid) => Request::SetFlags {

@@ -415,7 +415,7 @@ async fn the_queue_is_searched_and_changed_in_batches() {
             eight_bit: false,
             utf8: false,
         };
-        let to = RelayRecipient { address: "bob@far.test".to_owned(), original: None, notify: 6 };
+        let to = RelayRecipient::new("bob@far.test".to_owned(), None, 6);
         let message = Message(format!("Subject: {subject}\r\n\r\nhello\r\n").into());
         let request = Request::Deliver { envelope, local: Vec::new(), relay: vec![to], message };
         node.context.stores.request(request).await.unwrap();
@@ -462,11 +462,7 @@ async fn the_queue_is_listed_retried_and_emptied() {
             utf8: false,
         },
         local: Vec::new(),
-        relay: vec![RelayRecipient {
-            address: "bob@elsewhere.test".to_owned(),
-            original: None,
-            notify: 6,
-        }],
+        relay: vec![RelayRecipient::new("bob@elsewhere.test".to_owned(), None, 6)],
         message: Message("Subject: hello\r\n\r\nhello\r\n".into()),
     };
     node.context.stores.request(request).await.unwrap();

@@ -142,7 +142,7 @@ impl Site {
                 utf8: false,
             },
             local: Vec::new(),
-            relay: vec![RelayRecipient { address: to.into(), original: None, notify: 0 }],
+            relay: vec![RelayRecipient::new(to.into(), None, 0)],
             message: Message(message.to_owned().into()),
         };
         self.server.stores.request_in(GroupId(1), request).await.unwrap();
@@ -414,8 +414,8 @@ async fn post_that_the_client_or_the_queue_repeats_reaches_each_member_once() {
 
     // Two entries with one delivery id are what the queue sees after a crash: the first attempt
     // has distributed the post, but has not removed it from the spool.
-    let to = RelayRecipient { address: LIST.into(), original: None, notify: 0 };
-    let unused = RelayRecipient { address: "anna@example.test".into(), ..to.clone() };
+    let to = RelayRecipient::new(LIST.into(), None, 0);
+    let unused = RelayRecipient::new("anna@example.test".into(), None, 0);
     let relay = [vec![to.clone()], vec![unused; Request::SPOOL_BATCH - 1], vec![to]].concat();
     let (sender, envelope_id) = (PAL.to_owned(), None);
     let request = Request::SpoolBatches {

@@ -240,7 +240,7 @@ pub async fn enqueue_message(
         },
         local: Vec::new(),
         message: Message(text.into()),
-        relay: vec![RelayRecipient { address, original: None, notify: 6 }],
+        relay: vec![RelayRecipient::new(address, None, 6)],
     };
     let call = Call { id: RequestId(Environment::real().random.u128()), at, request };
     match stores.call_in(GroupId(1), call).await.unwrap() {

@@ -18,7 +18,7 @@ use posthouse_store::{DeliveryId, Message};
 use self::provider_trace::{Arrival, arrival};
 use super::{Accepted, Mta, mail::InboundMail, restrictions::SenderKind};
 use crate::{
-    message::{MAX_HEADER, ReceivedField, collection_fields, log_id, with_trace},
+    message::{MAX_HEADER, ReceivedField, Instruction, log_id, with_trace},
     transaction::{Peer, Recipient, Transaction},
 };
 
@@ -231,7 +231,10 @@ impl Mta {
             at: self.env.clock.now(),
         };
         let sender = mail.transaction.sender().map(ToString::to_string).unwrap_or_default();
-        let fields = collection_fields::format(collected.is_old, collected.provider_addresses);
+        let late = collected.is_old.then_some(Instruction::CollectedLate);
+        let addresses = collected.provider_addresses.iter().cloned();
+        let addresses = addresses.map(|(user, address)| Instruction::CollectedFor { user, address });
+        let fields: String = late.into_iter().chain(addresses).map(|one| one.line()).collect();
         let message = [fields.as_bytes(), &mail.transaction.message].concat();
         Ok(with_trace(&sender, mail.plan.delivered_to.as_deref(), &trace, &message))
     }

@@ -11,7 +11,7 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::reports;
 use posthouse_mailbox::team::SentMessage;
 use posthouse_smtp_proto::{BodyType, Reply};
-use posthouse_store::{
+use posthouse_store::{NOTIFY_SUCCESS, QueuedMailbox, RecipientKind, 
     CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
     Message, NewDelivery, Quota, Refusal, RelayRecipient, StoreError, Stores, SubmissionChange,
 };
@@ -28,7 +28,6 @@ use crate::{
     directive::Directive,
     folder_selector::FolderSelector,
     mailboxes::{create_mailboxes, mailbox_quota, parse_remote},
-    spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
     transaction::Transaction,
 };
 
@@ -367,7 +366,8 @@ impl Mta {
         }
         let (_, domain) = recipient.address.rsplit_once('@')?;
         let address = format!("{}@{domain}", mailbox.0.simple());
-        Some(RelayRecipient { address, notify: recipient.notify | FLAG_ACCOUNT_ID, ..recipient })
+        let RecipientKind::Mailbox(to) = recipient.kind() else { return None };
+        Some(RelayRecipient::mailbox(address, QueuedMailbox { by_id: true, ..to }, recipient.notify()))
     }
 
     /// Converts a mailbox into a spool recipient.
@@ -378,18 +378,17 @@ impl Mta {
     ) -> Option<RelayRecipient> {
         let account = self.directory.account(AccountId(mailbox.0))?;
         let own = self.directory.address_of(&account);
-        let named = if own.is_none() { FLAG_ACCOUNT_ID } else { 0 };
+        let to = QueuedMailbox {
+delivered_to: rcpt.delivered_to.as_deref(),
+policy_applied: self.directory.is_delivery_final(account.id),
+by_id: own.is_none(),
+};
         let address = own.or_else(|| {
             let domain = self.directory.domains().into_iter().find(|d| d.id == account.domain)?;
             Some(format!("{}@{}", account.id.0.simple(), domain.name))
         });
         let address = address.filter(|address| parse_remote(address).is_some())?;
-        let settled =
-            if self.directory.is_delivery_final(account.id) { FLAG_LEAVER_RESOLVED } else { 0 };
-        let notify = (rcpt.notify & !NOTIFY_SUCCESS) | FLAG_MAILBOX | settled | named;
-        let original =
-            rcpt.delivered_to.as_ref().map(|delivered_to| format!("rfc822;{delivered_to}"));
-        Some(RelayRecipient { address, original, notify })
+        Some(RelayRecipient::mailbox(address, to, rcpt.notify & !NOTIFY_SUCCESS))
     }
 
     /// Moves full mailboxes to the spool, so that one member's quota does not block mail to a

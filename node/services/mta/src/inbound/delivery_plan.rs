@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashSet};
 
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_SUCCESS, 
     CallResult, FolderDelivery, LocalRecipient, MailboxId, NewDelivery, RelayRecipient, StoreClient,
 };
 
-use crate::{spool_flags::NOTIFY_SUCCESS, transaction::Transaction};
+use crate::transaction::Transaction;
 
 /// Maximum number of mailboxes and remote addresses of one message after groups and aliases are
 /// expanded.
@@ -65,13 +65,12 @@ impl DeliveryPlan {
             if plan.len() > MAX_TARGETS {
                 return plan;
             }
-            let relay = |address: String| RelayRecipient {
-                original: recipient.original.clone().or_else(|| {
+            let relay = |address: String| {
+                let original = recipient.original.clone().or_else(|| {
                     let given = recipient.address.to_string();
                     (given != address && given.is_ascii()).then(|| format!("rfc822;{given}"))
-                }),
-                address,
-                notify: recipient.notify,
+                });
+                RelayRecipient::new(address, original, recipient.notify)
             };
             let alone = recipient.targets.len() == 1;
             for target in &recipient.targets {

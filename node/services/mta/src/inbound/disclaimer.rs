@@ -6,7 +6,7 @@ use posthouse_directory::AccountId;
 use posthouse_smtp_proto::Reply;
 
 use super::{Mta, mail::InboundMail, mailing_lists::List};
-use crate::disclaimer::{self, PENDING_FIELD, SelectedDisclaimer, SkipReason};
+use crate::{disclaimer::{self, SelectedDisclaimer, SkipReason}, message::Instruction};
 
 /// What happened to the disclaimer of a message, for message tracking.
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +53,7 @@ impl Mta {
         let is_pending = is_anonymous || (external_only && mail.plan.len() > mail.external.len());
         let add = move || match rendered.add_to(&message) {
             Ok(_) if is_pending => {
-                let field = format!("{PENDING_FIELD}: {}\r\n", user.0);
-                ([field.as_bytes(), &message].concat(), Some(DisclaimerOutcome::Pending))
+                (Instruction::AddDisclaimer(user).prepend_to(&message), Some(DisclaimerOutcome::Pending))
             }
             Ok(changed) => (changed, Some(DisclaimerOutcome::Added)),
             Err(reason) => (message, skipped(reason)),

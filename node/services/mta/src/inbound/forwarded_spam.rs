@@ -8,7 +8,7 @@ use posthouse_directory::{DeliveryTarget, Directory, key};
 use posthouse_filter::verdict_header::StoredVerdict;
 use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_SUCCESS, 
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
     RelayRecipient, Stores,
 };
@@ -22,7 +22,6 @@ use super::{
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::postmaster_account,
-    spool_flags::NOTIFY_SUCCESS,
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -59,10 +58,7 @@ impl SpamForwards {
             reason: reason.clone(),
             envelope: envelope.clone(),
             // A success DSN would confirm the address to a spammer.
-            target: HoldTarget::Remote(RelayRecipient {
-                notify: to.notify & !NOTIFY_SUCCESS,
-                ..to
-            }),
+            target: HoldTarget::Remote(RelayRecipient::new(to.address.clone(), to.original().map(str::to_owned), to.notify() & !NOTIFY_SUCCESS)),
         });
         QuarantineHold {
             delivery: derive_id(delivery, "hold forwards"),

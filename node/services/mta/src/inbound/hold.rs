@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use posthouse_directory::Directory;
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_SUCCESS, 
     CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
     Refusal, Stores,
 };
@@ -19,7 +19,6 @@ use super::{
 };
 use crate::{
     mailboxes::{create_mailboxes, postmaster_account},
-    spool_flags::NOTIFY_SUCCESS,
     transaction::AuthenticatedUser,
 };
 

@@ -22,17 +22,17 @@ use posthouse_directory::{
     UnreadableDocument,
 };
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_FAILURE, 
     CallError, DeliveryId, Envelope, Message, RelayRecipient, StoreError, Stores,
 };
 
 pub use list::List;
-pub(crate) use rewrite::{LIST_FIELD, without_fields};
+pub(crate) use rewrite::without_fields;
 pub use tokens::{ListAction, ListRequest};
 
 use self::{
     incoming::{Decision, Incoming, Origin},
-    notices::{DailyLimit, NOTIFY_FAILURE},
+    notices::DailyLimit,
 };
 use super::{
     Mta, Quarantine, QuarantineError, commit::STORE_TIMEOUT, hold::derive_id, mail::InboundMail,
@@ -146,7 +146,7 @@ impl MailingLists {
         let trigger = trigger.derive(&format!("{} {:?} {}", to.group.0, to.function, to.detail));
         let mail = Incoming::new(envelope, &recipient.address, message);
         // Collected mail, for example, requests no bounce.
-        let wants_bounce = recipient.notify & NOTIFY_FAILURE != 0 && !envelope.sender.is_empty();
+        let wants_bounce = recipient.notify() & NOTIFY_FAILURE != 0 && !envelope.sender.is_empty();
         let result = match to.function {
             ListFunction::Folder => {
                 let filed = self.file(to.group, trigger, envelope, message).await;

@@ -30,7 +30,7 @@ pub use preview::HeldPreview;
 
 use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
 use crate::{
-    directive::{Directive, is_persistent},
+    directive::Directive,
     journal::Journaling,
     message::log_id,
     tracking::{DiscardReason, EventKind, TrackingEvent},
@@ -180,7 +180,7 @@ impl Quarantine {
         let directory = &self.0.directory;
         let only = match (&held.record.target, directory.account(AccountId(held.mailbox.0))) {
             (HoldTarget::Recipients(all), _) => {
-                let addressed = all.iter().filter(|to| !is_persistent(to));
+                let addressed = all.iter().filter(|to| !to.is_persistent());
                 return addressed.map(|to| to.address.clone()).collect();
             }
             (HoldTarget::Remote(to), _) => to.address.clone(),
@@ -247,7 +247,7 @@ impl Quarantine {
                     address: to.address.clone(),
                     targets: Vec::new(),
                 };
-                let addressed = new.relay.iter().filter(|to| !is_persistent(to));
+                let addressed = new.relay.iter().filter(|to| !to.is_persistent());
                 Provenance {
                     recipients: addressed.map(recipient).collect(),
                     ..Provenance::default()

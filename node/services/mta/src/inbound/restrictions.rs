@@ -8,10 +8,10 @@ use posthouse_directory::{
 };
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
+use posthouse_store::{NOTIFY_SUCCESS};
 
 use super::Mta;
 use crate::{
-    spool_flags::NOTIFY_SUCCESS,
     transaction::{AuthenticatedUser, Recipient, Transaction},
 };
 

@@ -8,14 +8,13 @@ use std::{
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_mime::{Field, Header};
 use posthouse_smtp_proto::Rejection;
-use posthouse_store::{DeliveryId, MailboxId};
+use posthouse_store::{NOTIFY_SUCCESS, DeliveryId, MailboxId};
 
 use super::{Mta, delivery_plan::DeliveryPlan, mail::InboundMail, recipient::is_room};
 use crate::{
     message::dedup_key,
     queue::is_remote,
     rate_limit::fingerprint,
-    spool_flags::NOTIFY_SUCCESS,
     transaction::{Recipient, Transaction},
 };
 

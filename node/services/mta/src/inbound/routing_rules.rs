@@ -13,6 +13,7 @@ use posthouse_filter::{
 };
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::directive::{MailOrigin, MailOriginKind};
+use posthouse_store::{NOTIFY_SUCCESS};
 
 use super::{
     Mta, delivery_plan::DeliveryPlan, filter::attachment_policy::unpack, mail::InboundMail,
@@ -20,7 +21,6 @@ use super::{
 use crate::{
     mail_flow::{is_in_scope, rule_recipient, screened, targets_of, tested_addresses},
     mailboxes::postmaster_account,
-    spool_flags::NOTIFY_SUCCESS,
     transaction::Recipient,
 };
 

@@ -9,10 +9,7 @@ use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, SharedMailboxAuditEntry};
 
 use super::Mta;
-use crate::{
-    spool_flags::{FLAG_MAILBOX, FLAG_SENT_COPY},
-    transaction::AuthenticatedUser,
-};
+use crate::transaction::AuthenticatedUser;
 
 impl Mta {
     /// Returns whether the user may send as `address` or on behalf of its owner.
@@ -66,8 +63,7 @@ impl Mta {
         // This address appears in the queue and in message tracking. The prefix keeps it distinct
         // from the author's own address, which may also be a recipient.
         let address = format!("Sent/{}", self.directory.address_of(author)?);
-        let original = Some(author.id.0.to_string());
-        Some(RelayRecipient { address, original, notify: FLAG_MAILBOX | FLAG_SENT_COPY })
+        Some(RelayRecipient::sent_copy(address, MailboxId(author.id.0)))
     }
 
     /// Returns the shared mailbox from which a message is sent, and the member who sends it.

@@ -6,7 +6,7 @@ use posthouse_smtp_proto::{Rejection, Reply};
 use super::{Mta, mail::InboundMail};
 use crate::{
     message::{
-        DEVICE_FIELD, ReceivedField, complete_submission, has_long_line, log_id, with_trace,
+        Instruction, ReceivedField, complete_submission, has_long_line, log_id, with_trace,
         wrap_long_lines,
     },
     transaction::Peer,
@@ -21,7 +21,7 @@ impl Mta {
         }
         if mail.user.is_none() && !mail.external.is_empty() && self.may_relay(mail.peer.address) {
             mail.transaction.message =
-                [DEVICE_FIELD.as_bytes(), &mail.transaction.message].concat();
+                Instruction::FromDevice.prepend_to(&mail.transaction.message);
         }
         let InboundMail { peer, user, ref transaction, .. } = *mail;
         let id = log_id(mail.delivery);

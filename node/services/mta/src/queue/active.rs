@@ -29,9 +29,7 @@ use super::{
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 use crate::{
-    directive::is_persistent,
     message::log_id,
-    spool_flags::FLAG_MAILBOX,
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -346,7 +344,7 @@ impl<'a> ActiveEntry<'a> {
                     ..TrackingEvent::default()
                 };
                 // Mail that the server generates or redirects is expanded only by the queue.
-                if kind == EventKind::Delivered && state.recipient.notify & FLAG_MAILBOX == 0 {
+                if kind == EventKind::Delivered && !state.recipient.is_mailbox() {
                     tracker.track_groups(&self.context.directory, &mut event);
                 }
                 tracker.record(match outcome {
@@ -363,7 +361,7 @@ impl<'a> ActiveEntry<'a> {
 /// such a report back.
 fn defer_persistent<'a>(results: &RecipientOutcomes<'a>) -> RecipientOutcomes<'a> {
     let defer = |(state, outcome): (&'a SpoolRecipient, DeliveryOutcome)| match outcome {
-        DeliveryOutcome::Failed(failure) if is_persistent(&state.recipient) => {
+        DeliveryOutcome::Failed(failure) if state.recipient.is_persistent() => {
             (state, DeliveryOutcome::Deferred(failure))
         }
         other => (state, other),

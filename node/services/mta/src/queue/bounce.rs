@@ -4,18 +4,13 @@
 use std::time::Duration;
 
 use posthouse_cluster::{Timestamp, env::Random};
-use posthouse_store::{SpoolEntry, SpoolOutcome, SpoolRecipient};
+use posthouse_store::{NOTIFY_SUCCESS, NOTIFY_FAILURE, NOTIFY_DELAY, SpoolEntry, SpoolOutcome, SpoolRecipient};
 
 use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
 use crate::{
-    directive::is_persistent,
     message::{DsnAction, DsnRecipient},
 };
 
-/// The NOTIFY bits (RFC 3461 §4.1).
-const SUCCESS: u8 = 1;
-const FAILURE: u8 = 2;
-const DELAY: u8 = 4;
 
 /// The message ages at which a delay warning is sent and at which the message expires.
 #[derive(Clone, Copy, Debug)]
@@ -101,11 +96,11 @@ impl EntryUpdate {
     ) {
         let tried = outcome.total_retry_time(state.attempts, lifetime.retry);
         let (age, expired) = lifetime.check_expiry(entry.accepted, now, tried);
-        let notify = state.recipient.notify;
+        let notify = state.recipient.notify();
         let address = &state.recipient.address;
         let recorded = match outcome {
             DeliveryOutcome::Delivered(_) => {
-                if notify & SUCCESS != 0 {
+                if notify & NOTIFY_SUCCESS != 0 {
                     self.add_dsn(
                         state,
                         DsnAction::Delivered,
@@ -115,7 +110,7 @@ impl EntryUpdate {
                 SpoolOutcome::Done
             }
             DeliveryOutcome::Sent { host, supports_dsn } => {
-                if notify & SUCCESS != 0 && !supports_dsn {
+                if notify & NOTIFY_SUCCESS != 0 && !supports_dsn {
                     let text = format!("accepted by {host}");
                     self.add_dsn(state, DsnAction::Relayed, &DeliveryFailure::local("2.1.9", text));
                 }
@@ -128,7 +123,7 @@ impl EntryUpdate {
             DeliveryOutcome::Discarded(..) | DeliveryOutcome::Executed => SpoolOutcome::Done,
             DeliveryOutcome::NotAttempted => return,
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure)
-                if expired && !is_persistent(&state.recipient) =>
+                if expired && !state.recipient.is_persistent() =>
             {
                 let text = format!(
                     "message expired after {} hours in the queue: {}",
@@ -144,7 +139,7 @@ impl EntryUpdate {
             }
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
                 let late = is_delay_warning_due(state, age, lifetime);
-                if late && notify & DELAY != 0 {
+                if late && notify & NOTIFY_DELAY != 0 {
                     self.add_dsn(state, DsnAction::Delayed, failure);
                 }
                 let attempts = state.attempts.saturating_add(1);
@@ -165,7 +160,7 @@ impl EntryUpdate {
     }
 
     fn bounce(&mut self, state: &SpoolRecipient, failure: &DeliveryFailure) {
-        if state.recipient.notify & FAILURE != 0 {
+        if state.recipient.notify() & NOTIFY_FAILURE != 0 {
             self.add_dsn(state, DsnAction::Failed, failure);
         } else {
             self.unreported.push(dsn_recipient(state, DsnAction::Failed, failure));
@@ -184,7 +179,7 @@ fn dsn_recipient(
 ) -> DsnRecipient {
     DsnRecipient {
         address: state.recipient.address.clone(),
-        original: state.recipient.original.clone(),
+        original: state.recipient.original().map(str::to_owned),
         action,
         status: failure.status.clone(),
         remote: failure.remote.clone(),
@@ -219,7 +214,7 @@ mod tests {
         sender: &str,
         delay_reported: bool,
     ) -> EntryUpdate {
-        let recipient = RelayRecipient { address: "a@x.test".into(), original: None, notify };
+        let recipient = RelayRecipient::new("a@x.test".into(), None, notify);
         let state = SpoolRecipient { recipient, attempts, last_error: None, delay_reported };
         let entry = SpoolEntry {
             id: SpoolId(1),

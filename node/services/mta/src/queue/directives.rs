@@ -3,7 +3,7 @@
 
 use posthouse_filter::verdict::DecidedBy;
 use posthouse_mime::Header;
-use posthouse_store::{
+use posthouse_store::{RecipientKind, 
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NewDelivery,
     QuarantineHold, RelayRecipient,
 };
@@ -17,7 +17,7 @@ use super::{
     srs_key,
 };
 use crate::{
-    directive::{Directive, is_journal_report, is_persistent, journal_recipient},
+    directive::Directive,
     inbound::hold::{derive_id, request_hold},
     journal::{JournalReport, Journaling, first_field},
     mail_flow::rule_recipient,
@@ -32,12 +32,15 @@ impl QueueContext {
         &self,
         recipient: &RelayRecipient,
     ) -> Option<serde_json::Result<Directive>> {
-        if !is_journal_report(recipient) {
-            return Directive::decode(recipient);
+        match recipient.kind() {
+            RecipientKind::Directive(directive) => Some(directive),
+            RecipientKind::JournalReport => {
+                let Journaling { address, .. } = Journaling::load(&self.directory).ok()?;
+                (!address.is_empty() && address != recipient.address)
+                    .then_some(Ok(Directive::Readdress(address)))
+            }
+            RecipientKind::Address | RecipientKind::Mailbox(_) | RecipientKind::SentCopy(_) => None,
         }
-        let Journaling { address, .. } = Journaling::load(&self.directory).ok()?;
-        (!address.is_empty() && address != recipient.address)
-            .then_some(Ok(Directive::Readdress(address)))
     }
 }
 
@@ -53,7 +56,7 @@ impl ActiveEntry<'_> {
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
             Directive::Journal { to, recipients } => self.journal(to, recipients, message).await,
             Directive::Readdress(to) => {
-                self.spool(self.derived_id("journal"), journal_recipient(to), message).await
+                self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), message).await
             }
             Directive::Screen { origin, recipients } => {
                 self.screen(origin, recipients, message).await
@@ -99,7 +102,7 @@ impl ActiveEntry<'_> {
         for address in addresses {
             let address = rule_recipient(&self.context.directory, &address);
             let id = derive_id(log_id, &format!("copy {message_id} {address}"));
-            let to = RelayRecipient { address, original: None, notify: 0 };
+            let to = RelayRecipient::new(address, None, 0);
             self.spool(id, to, message.clone()).await?;
         }
         Ok(())
@@ -124,7 +127,7 @@ impl ActiveEntry<'_> {
             message: &message.0,
         };
         let report = Message(report.build().into());
-        self.spool(self.derived_id("journal"), journal_recipient(to), report).await
+        self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), report).await
     }
 
     async fn hold(
@@ -137,7 +140,7 @@ impl ActiveEntry<'_> {
         let custodian = postmaster_account(&context.directory)
             .ok_or("there is no postmaster mailbox that could store the held message")?;
         let decided_by = DecidedBy::Rule(rule.clone());
-        let addressed = recipients.iter().filter(|to| !is_persistent(to));
+        let addressed = recipients.iter().filter(|to| !to.is_persistent());
         let event = TrackingEvent {
             what: EventKind::Held,
             to: addressed.map(|to| to.address.clone()).collect(),

@@ -8,7 +8,7 @@ use posthouse_mime::Header;
 use posthouse_store::Message;
 
 use super::active::{ActiveEntry, LoadError};
-use crate::disclaimer::{self, PENDING_FIELD};
+use crate::{disclaimer, message::Instruction};
 
 impl ActiveEntry<'_> {
     /// Returns the message as the recipients in `domain` receive it.
@@ -29,7 +29,8 @@ impl ActiveEntry<'_> {
 
 /// Returns the user who submitted the message, if its disclaimer is pending.
 fn submitting_user(message: &[u8]) -> Option<AccountId> {
-    let header = Header::parse(message);
-    let field = header.all(PENDING_FIELD).next()?;
-    header.text(&field).trim().parse().ok().map(AccountId)
+    Instruction::all(&Header::parse(message)).into_iter().find_map(|one| match one {
+        Instruction::AddDisclaimer(user) => Some(user),
+        _ => None,
+    })
 }

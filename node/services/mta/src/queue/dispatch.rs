@@ -17,7 +17,7 @@ use super::{
     sieve::srs_key,
     transaction::DomainDelivery,
 };
-use crate::{directive::Directive, mailboxes::is_local, message::srs, spool_flags::FLAG_MAILBOX};
+use crate::{directive::Directive, mailboxes::is_local, message::srs};
 
 /// Recipients of one entry that are delivered together.
 enum RecipientGroup<'a> {
@@ -125,7 +125,7 @@ pub(crate) fn is_remote(directory: &Directory, recipient: &RelayRecipient) -> bo
 pub(super) fn is_split_routed(directory: &Directory, recipient: &RelayRecipient) -> bool {
     let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
     let domain = host.and_then(|host| directory.domain_by_name(host));
-    recipient.notify & FLAG_MAILBOX == 0
+    !recipient.is_mailbox()
         && domain.is_some_and(|domain| directory.is_split_domain(domain.id))
         && {
             let found = directory.resolve(&recipient.address);

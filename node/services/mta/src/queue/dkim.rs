@@ -9,6 +9,7 @@ use posthouse_filter::dkim::{DkimKeys, DomainSigner};
 use posthouse_mime::{Header, parse_addresses};
 
 use super::{QueueContext, dkim_publication::is_declared_published};
+use crate::message::Instruction;
 
 /// How long the result of checking a key's DNS records is cached.
 const SIGNER_CACHE_TTL: Duration = Duration::from_secs(600);
@@ -23,7 +24,8 @@ pub(super) struct SignerCache(Mutex<SignersByDomain>);
 /// Returns whether a local user, device or calendar originated the message. No other sender can
 /// produce these header fields.
 pub(crate) fn is_locally_submitted(header: &Header<'_>) -> bool {
-    header.all("X-Posthouse-Sender").next().is_some()
+    let is_local = |one: &Instruction| matches!(one, Instruction::FromDevice | Instruction::FromCalendar);
+    Instruction::all(header).iter().any(is_local)
         || header.all("Received").next().is_some_and(|field| {
             let text = header.text(&field);
             let with = text.split("(Posthouse) with ").nth(1).unwrap_or_default();

@@ -23,8 +23,8 @@ use super::{
 };
 use crate::{
     List, ListError, MailingLists,
-    inbound::mailing_lists::{LIST_FIELD, Trigger, tokens::Keys, without_fields},
-    spool_flags::FLAG_MAILBOX,
+    inbound::mailing_lists::{Trigger, tokens::Keys, without_fields},
+    message::Instruction,
     tracking::DiscardReason,
 };
 
@@ -66,8 +66,7 @@ impl ListPost {
     /// Returns the envelope sender and the message for one recipient. The signature covers the
     /// member's own link (RFC 8058 §4). This function is CPU-intensive.
     pub(super) fn copy_for(&self, to: &RelayRecipient, message: &[u8]) -> (String, Vec<u8>) {
-        let original = to.original.as_deref().and_then(|one| one.strip_prefix("rfc822;"));
-        let member = original.unwrap_or(&to.address);
+        let member = to.original_address().unwrap_or(&to.address);
         let (sender, fields) = self.service.personalise(&self.keys, &self.list, member);
         let rest = without_fields(message, |field| field.is("List-Unsubscribe"));
         let copy = [fields.as_bytes(), &rest].concat();
@@ -105,7 +104,7 @@ impl QueueContext {
         recipient: &RelayRecipient,
         message: &Message,
     ) -> Option<DeliveryOutcome> {
-        let address = Some(&recipient.address).filter(|_| recipient.notify & FLAG_MAILBOX == 0)?;
+        let address = Some(&recipient.address).filter(|_| !recipient.is_mailbox())?;
         let to = self.directory.list_address(address)?;
         let Some(service) = &self.lists.service else {
             let failure = DeliveryFailure::local("4.3.5", "mailing lists are not available");
@@ -148,7 +147,7 @@ impl QueueContext {
     }
 
     /// Returns the post if the list distributed the stored `message`. A member's redirect of a post
-    /// has the internal field too, but another envelope sender.
+    /// has the instruction too, but another envelope sender.
     pub(super) async fn list_post(
         &self,
         sender: &str,
@@ -157,9 +156,7 @@ impl QueueContext {
     ) -> Result<Option<Arc<ListPost>>, DeliveryOutcome> {
         let to = self.directory.list_address(sender);
         let Some((service, to)) = self.lists.service.clone().zip(to) else { return Ok(None) };
-        let header = Header::parse(message);
-        let id = header.all(LIST_FIELD).next().map(|field| header.text(&field));
-        if id.is_none_or(|id| id.trim() != to.group.0.to_string()) {
+        if !Instruction::ListPost(to.group).is_in(&Header::parse(message)) {
             return Ok(None);
         }
         let list = service.list(to.group).map_err(|error| outcome(&error))?;

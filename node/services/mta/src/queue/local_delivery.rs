@@ -16,7 +16,7 @@ use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{
+use posthouse_store::{QueuedMailbox, RecipientKind, 
     CallError, DeliveryId, MailboxId, Message, NewDelivery, RelayRecipient, SpoolEntry,
     SpoolRecipient, StoreError,
 };
@@ -31,7 +31,6 @@ use super::{
 use crate::{
     mailboxes::parse_remote,
     message::with_delivered_to,
-    spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY},
     unpack::unpack,
 };
 
@@ -161,11 +160,12 @@ impl QueueContext {
         itip: &ItipContent,
     ) -> Result<LocalRoute<'a>, DeliveryOutcome> {
         let SpooledMessage { store, delivery, entry, message, .. } = spooled;
-        if state.recipient.notify & FLAG_SENT_COPY != 0 {
-            return Err(self.save_sent_copy((delivery, entry), &state.recipient, message).await);
+        let mut recipient = state.recipient.clone();
+        if let RecipientKind::SentCopy(mailbox) = state.recipient.kind() {
+            let copy = (mailbox, recipient.address);
+            return Err(self.save_sent_copy((delivery, entry), copy, message).await);
         }
-        let address = self.current_address(entry, &state.recipient.address);
-        let recipient = RelayRecipient { address, ..state.recipient.clone() };
+        recipient.address = self.current_address(entry, &recipient.address);
         if let Some(outcome) = self.deliver_to_list((store, entry), &recipient, message).await {
             return Err(outcome);
         }
@@ -329,19 +329,15 @@ impl QueueContext {
             note: None,
         };
         for target in resolution.targets {
-            // With `FLAG_MAILBOX`, local delivery was chosen at acceptance, so the mail is not
-            // redirected to the old server of a migration.
-            let target = if recipient.notify & FLAG_MAILBOX == 0 {
-                self.redirect_if_unmigrated(target)
-            } else {
-                target
-            };
+            // If local delivery was chosen at acceptance, the mail is not redirected to the old
+            // server of a migration.
+            let target =
+                if recipient.is_mailbox() { target } else { self.redirect_if_unmigrated(target) };
             match target {
                 DeliveryTarget::Mailbox(account) => route.mailboxes.push(MailboxId(account.0)),
                 DeliveryTarget::Remote(address) if parse_remote(&address).is_some() => {
-                    let notify =
-                        recipient.notify & !(FLAG_MAILBOX | FLAG_LEAVER_RESOLVED | FLAG_ACCOUNT_ID);
-                    route.relay.push(RelayRecipient { address, notify, ..recipient.clone() });
+                    let original = recipient.original().map(str::to_owned);
+                    route.relay.push(RelayRecipient::new(address, original, recipient.notify()));
                 }
                 DeliveryTarget::Remote(_) => {}
             }
@@ -368,15 +364,12 @@ impl QueueContext {
     /// at acceptance.
     fn resolve(&self, entry: &SpoolEntry, recipient: &RelayRecipient) -> Resolution {
         let address = &self.current_address(entry, &recipient.address);
-        if recipient.notify & FLAG_MAILBOX == 0 {
-            return self.directory.resolve(address);
+        match recipient.kind() {
+            RecipientKind::Mailbox(QueuedMailbox { policy_applied, by_id, .. }) => {
+                self.directory.resolve_user(address, QueuedRecipientFlags { policy_applied, by_id })
+            }
+            _ => self.directory.resolve(address),
         }
-        let is = |bit| recipient.notify & bit != 0;
-        let waiting = QueuedRecipientFlags {
-            policy_applied: is(FLAG_LEAVER_RESOLVED),
-            by_id: is(FLAG_ACCOUNT_ID),
-        };
-        self.directory.resolve_user(address, waiting)
     }
 
     /// Returns the delivery id for a message forwarded by a local address. It differs from the
@@ -432,12 +425,11 @@ fn calendar_notes<'a>(outcomes: impl Iterator<Item = &'a DeliveryOutcome>) -> Op
         .then(|| format!("into the mailbox. {}", notes.join(" For other recipients: ")))
 }
 
-/// Returns the address for the `Delivered-To` field, if the mailbox should get one. If aliases were
-/// expanded at acceptance, the address is stored as the original recipient.
+/// Returns the address for the `Delivered-To` field, if the mailbox should get one.
 fn delivered_to_address(recipient: &RelayRecipient) -> Option<String> {
-    match recipient.notify & FLAG_MAILBOX {
-        0 => Some(recipient.address.clone()),
-        _ => recipient.original.as_ref()?.strip_prefix("rfc822;").map(str::to_owned),
+    match recipient.kind() {
+        RecipientKind::Mailbox(mailbox) => mailbox.delivered_to.map(str::to_owned),
+        _ => Some(recipient.address.clone()),
     }
 }
 

@@ -9,7 +9,7 @@ use std::{collections::HashSet, net::Ipv4Addr, sync::Arc};
 use posthouse_directory::{AccountId, DeliveryTarget, Directory, QueuedRecipientFlags};
 use posthouse_filter::rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput};
 use posthouse_mime::Header;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_FAILURE, QueuedMailbox, RecipientKind, 
     Message, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind, RejectedRecipient},
 };
@@ -25,7 +25,6 @@ use crate::{
         belongs_to, is_in_scope, rule_recipient, target_address, targets_of, tested_addresses,
     },
     mailboxes::postmaster_account,
-    spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_FAILURE},
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -60,10 +59,10 @@ impl Destination {
         let kept = self.targets.iter().filter(is_kept);
         let kept = kept.filter_map(|target| target_address(directory, target));
         let added = rules().map(|rule| rule_recipient(directory, &rule.address));
-        let notify = self.recipient.notify & NOTIFY_FAILURE;
+        let notify = self.recipient.notify() & NOTIFY_FAILURE;
         let replacement = |address: String| Self {
             targets: targets_of(directory, &address),
-            recipient: RelayRecipient { address, original: None, notify },
+            recipient: RelayRecipient::new(address, None, notify),
             given: self.given.clone(),
             scopes: self.scopes.clone(),
             rules: Vec::new(),
@@ -163,22 +162,19 @@ impl QueueContext {
     fn destination(&self, origin: &MailOrigin, recipient: RelayRecipient) -> Destination {
         let directory = &self.directory;
         let address = &recipient.address;
-        let has = |flag: u8| recipient.notify & flag != 0;
         let is_booking = origin.kind == MailOriginKind::Scheduling
             && self.itip.room_for_address(address).is_some();
-        let mut targets = if is_booking {
-            Vec::new()
-        } else if has(FLAG_MAILBOX) {
-            let policy_applied = has(FLAG_LEAVER_RESOLVED);
-            let flags = QueuedRecipientFlags { policy_applied, by_id: has(FLAG_ACCOUNT_ID) };
-            directory.resolve_user(address, flags).targets
-        } else {
-            targets_of(directory, address)
+        let mut targets = match recipient.kind() {
+            _ if is_booking => Vec::new(),
+            RecipientKind::Mailbox(QueuedMailbox { policy_applied, by_id, .. }) => {
+                directory.resolve_user(address, QueuedRecipientFlags { policy_applied, by_id }).targets
+            }
+            _ => targets_of(directory, address),
         };
         if targets.is_empty() {
             targets.push(DeliveryTarget::Remote(address.clone()));
         }
-        let original = recipient.original.as_deref().and_then(|one| one.strip_prefix("rfc822;"));
+        let original = recipient.original_address();
         let given = origin.via.as_deref().or(original).unwrap_or(address).to_owned();
         let mut scopes = SCOPES.to_vec();
         scopes.retain(|scope| targets.iter().any(|one| is_in_scope(directory, one, *scope)));

@@ -4,7 +4,7 @@
 use posthouse_directory::AccountId;
 use posthouse_store::{
     CallError, DeliveryFolder, DeliveryId, Flags, FolderDelivery, FolderUse, LocalRecipient,
-    MailboxId, Message, NewDelivery, Refusal, RelayRecipient, SpoolEntry,
+    MailboxId, Message, NewDelivery, Refusal, SpoolEntry,
 };
 
 use super::{
@@ -20,18 +20,16 @@ impl QueueContext {
     pub(super) async fn save_sent_copy(
         &self,
         (delivery, entry): (DeliveryId, &SpoolEntry),
-        copy: &RelayRecipient,
+        (mailbox, address): (Option<MailboxId>, String),
         message: &Message,
     ) -> DeliveryOutcome {
-        let author = copy.original.as_ref().and_then(|id| id.parse().ok()).map(AccountId);
-        let Some(author) = author.filter(|id| self.directory.account(*id).is_some()) else {
+        let Some(mailbox) = mailbox.filter(|id| self.directory.account(AccountId(id.0)).is_some()) else {
             return DeliveryOutcome::Failed(DeliveryFailure::local(
                 "5.1.1",
                 "the mailbox does not exist",
             ));
         };
-        let mailbox = MailboxId(author.0);
-        let recipient = LocalRecipient { mailbox, address: copy.address.clone() };
+        let recipient = LocalRecipient { mailbox, address };
         let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
         let new = NewDelivery {
             delivery: derive_id(&format!("{:032x} sent", delivery.0)),

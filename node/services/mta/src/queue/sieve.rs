@@ -33,7 +33,7 @@ use self::{
 };
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
-    message::collection_fields,
+    message::Instruction,
     notices::Text,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -101,7 +101,7 @@ impl QueueContext {
             // Scripts see the subject as it was sent, so that a subject tag breaks no rule.
             let untagged = posthouse_filter::subject_tag::restore(&message.0);
             let header = Header::parse(&message.0);
-            let provider_addresses = collection_fields::addresses_of(&header, owner);
+            let provider_addresses = provider_addresses(&header, owner);
             let mail = SieveInput {
                 message: untagged.as_deref().unwrap_or(&message.0),
                 sender: &envelope.sender,
@@ -115,7 +115,7 @@ impl QueueContext {
                 reply_id,
                 is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
-                is_old: collection_fields::is_old(&header),
+                is_old: Instruction::CollectedLate.is_in(&header),
                 provider_addresses: &provider_addresses,
             };
             environment.run_scripts(&texts, &mail)
@@ -228,4 +228,13 @@ impl IncomingMessage<'_> {
         // The upper half is kept, so that the log id stays the same.
         DeliveryId((self.delivery.0 & !LOW) | (whole.0 & LOW))
     }
+}
+
+/// Returns a user's addresses at the provider from which the message was collected.
+fn provider_addresses(header: &Header<'_>, owner: AccountId) -> Vec<String> {
+    let own = Instruction::all(header).into_iter().filter_map(|one| match one {
+        Instruction::CollectedFor { user, address } if user == owner => Some(address),
+        _ => None,
+    });
+    own.collect()
 }

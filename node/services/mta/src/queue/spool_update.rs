@@ -159,7 +159,7 @@ impl ActiveEntry<'_> {
     ) -> (Vec<LocalRecipient>, Vec<RelayRecipient>) {
         let to = |address: &str| {
             let address = parse_remote(address).map(|_| address.to_owned());
-            address.map(|address| RelayRecipient { address, original: None, notify: 0 })
+            address.map(|address| RelayRecipient::new(address, None, 0))
         };
         let resolution = self.context.directory.resolve(sender);
         let (mut local, mut relay) = (Vec::new(), Vec::new());

@@ -25,7 +25,7 @@ fn outgoing_message() -> Request {
             utf8: false,
         },
         local: Vec::new(),
-        relay: vec![RelayRecipient { address: "ben@far.test".into(), original: None, notify: 6 }],
+        relay: vec![RelayRecipient::new("ben@far.test".into(), None, 6)],
         message: Message(b"Subject: Offer\r\n\r\nHello\r\n".to_vec().into()),
     }
 }

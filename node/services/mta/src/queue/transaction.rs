@@ -368,9 +368,9 @@ impl ClientTransaction<'_> {
         let recipient = &self.job.states.get(at)?.recipient;
         let mut line = format!("RCPT TO:<{}>", recipient.address);
         if self.client.extensions.dsn {
-            line.push_str(&notify_parameter(recipient.notify));
+            line.push_str(&notify_parameter(recipient.notify()));
             if let Some((kind, original)) =
-                recipient.original.as_ref().and_then(|o| o.split_once(';'))
+                recipient.original().and_then(|o| o.split_once(';'))
             {
                 line.push_str(&format!(" ORCPT={kind};{}", encode_xtext(original)));
             }

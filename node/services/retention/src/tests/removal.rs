@@ -103,7 +103,7 @@ async fn removal_waits_for_a_copy_in_the_queue() {
     let mut incident = Incident::new().await;
     let anna = incident.site.user("anna").await;
     let recipient =
-        RelayRecipient { address: "anna@example.test".into(), original: None, notify: 0 };
+        RelayRecipient::new("anna@example.test".into(), None, 0);
     let new = NewDelivery {
         delivery: PHISHING,
         envelope: Envelope {

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::key;
-use posthouse_store::{SpoolEntry, SpoolId, directive::is_journal_report};
+use posthouse_store::{RecipientKind, SpoolEntry, SpoolId};
 
 use crate::{HttpContext, api::queue::sending};
 
@@ -35,7 +35,7 @@ impl QueueBacklog {
 
     fn record_journal_error(&self, store: GroupId, entries: &[SpoolEntry]) {
         let recipients = entries.iter().flat_map(|entry| &entry.recipients);
-        let mut reports = recipients.filter(|state| is_journal_report(&state.recipient));
+        let mut reports = recipients.filter(|state| matches!(state.recipient.kind(), RecipientKind::JournalReport));
         self.journal_errors
             .lock()
             .insert(store, reports.find_map(|state| state.last_error.clone()));
@@ -109,8 +109,8 @@ mod tests {
     #[test]
     fn only_a_failed_journal_report_raises_the_journal_finding() {
         let backlog = QueueBacklog::default();
-        let report = posthouse_store::directive::journal_recipient("a@archive.test".into());
-        let other = RelayRecipient { notify: 0, ..report.clone() };
+        let report = RelayRecipient::journal_report("a@archive.test".into());
+        let other = RelayRecipient::new(report.address.clone(), None, 0);
         for (recipient, error, is_raised) in [
             (&report, None, false),
             (&report, Some("550 no"), true),

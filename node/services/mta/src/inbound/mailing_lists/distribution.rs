@@ -5,7 +5,7 @@ use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
 use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus};
 use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{
+use posthouse_store::{NOTIFY_FAILURE, 
     DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
     NewDelivery, RelayRecipient,
     directive::{MailOrigin, MailOriginKind},
@@ -13,7 +13,7 @@ use posthouse_store::{
 use tokio::{runtime::Handle, time::Instant};
 
 use super::{
-    List, ListError, MailingLists, Result, Trigger, incoming::Incoming, notices::NOTIFY_FAILURE,
+    List, ListError, MailingLists, Result, Trigger, incoming::Incoming,
     rewrite, unavailable,
 };
 use crate::{
@@ -197,6 +197,6 @@ impl Mta {
             },
         };
         let original = (address != member && member.is_ascii()).then(|| format!("rfc822;{member}"));
-        Some(RelayRecipient { address, original, notify: NOTIFY_FAILURE })
+        Some(RelayRecipient::new(address, original, NOTIFY_FAILURE))
     }
 }

@@ -8,15 +8,12 @@ use posthouse_store::{DeliveryId, Envelope, Message};
 
 use super::{
     List,
-    rewrite::{LIST_FIELD, LOOP_FIELD, SENDER_FIELD},
+    rewrite::LOOP_FIELD,
 };
 use crate::{
-    folder_selector::FolderSelector, message::collection_fields, queue::dkim::is_locally_submitted,
+    folder_selector::FolderSelector, message::Instruction, queue::dkim::is_locally_submitted,
 };
 
-/// The internal field of a held post. Its value is the id of the list and the delivery id of the
-/// post. A message with this field reaches the spool only by a release from the quarantine.
-const APPROVED_FIELD: &str = "X-Posthouse-List-Approved";
 
 /// What happens to a post. Each text completes a sentence after "because".
 #[derive(Debug, PartialEq, Eq)]
@@ -128,12 +125,12 @@ impl<'a> Incoming<'a> {
 
     /// Returns whether the calendar service wrote the message for a local user.
     pub(super) fn is_from_calendar(&self) -> bool {
-        self.values(SENDER_FIELD).iter().any(|one| one == "calendar")
+        Instruction::FromCalendar.is_in(&self.header())
     }
 
     /// Returns whether the message was collected after it had waited at a provider for long.
     pub(super) fn is_old(&self) -> bool {
-        collection_fields::is_old(&self.header())
+        Instruction::CollectedLate.is_in(&self.header())
     }
 
     /// Returns the author if a person wrote the message, so that it may be a command and get a reply.
@@ -163,15 +160,16 @@ impl<'a> Incoming<'a> {
 
     /// Returns the message as it is held for moderation.
     pub(super) fn for_approval(&self, list: &List, delivery: DeliveryId) -> Message {
-        let field = format!("{APPROVED_FIELD}: {} {:x}\r\n", list.id.0, delivery.0);
-        Message([field.as_bytes(), &self.message.0].concat().into())
+        let approval = Instruction::ListApproval { list: list.id, post: delivery };
+        Message(approval.prepend_to(&self.message.0).into())
     }
 
     /// Returns the delivery id of the post if a moderator of this list has approved it.
     pub(super) fn approval(&self, list: &List) -> Option<DeliveryId> {
-        let value = self.values(APPROVED_FIELD).into_iter().next()?;
-        let delivery = value.strip_prefix(&format!("{} ", list.id.0))?;
-        u128::from_str_radix(delivery, 16).ok().map(DeliveryId)
+        Instruction::all(&self.header()).into_iter().find_map(|one| match one {
+            Instruction::ListApproval { list: id, post } if id == list.id => Some(post),
+            _ => None,
+        })
     }
 
     pub(super) fn decide(&self, list: &List) -> Decision {
@@ -221,7 +219,7 @@ impl<'a> Incoming<'a> {
         let sender = list.directory.list_address(&self.envelope.sender);
         let outer = sender.and_then(|sender| List::load(&list.directory, sender.group).ok());
         outer.is_some_and(|outer| {
-            self.values(LIST_FIELD).contains(&outer.id.0.to_string())
+            Instruction::ListPost(outer.id).is_in(&self.header())
                 && outer.domain == list.domain
                 && outer.options.non_member_posts != PostingRule::Allowed
                 && outer.status(&list.address) == Some(MemberStatus::Subscribed)

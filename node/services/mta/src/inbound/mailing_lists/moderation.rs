@@ -58,7 +58,7 @@ impl MailingLists {
             release,
             reason: HoldReason::Moderation(list.id.0),
             envelope: mail.envelope.clone(),
-            target: HoldTarget::Remote(RelayRecipient { address, original: None, notify: 0 }),
+            target: HoldTarget::Remote(RelayRecipient::new(address, None, 0)),
         };
         let hold = QuarantineHold {
             delivery: trigger.derive("hold").delivery,

@@ -18,8 +18,6 @@ use crate::{
     notices::Text,
 };
 
-/// The FAILURE bit of NOTIFY (RFC 3461 §4.1).
-pub(super) const NOTIFY_FAILURE: u8 = 2;
 pub(super) const DAY: Duration = Duration::from_secs(24 * 3600);
 const COUNTER_SPACE: &str = "list counter";
 
@@ -250,6 +248,6 @@ impl MailingLists {
 
 /// A DSN would disclose the moderators' addresses, so none is requested.
 fn without_dsn(to: &[String]) -> Vec<RelayRecipient> {
-    let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
+    let recipient = |address| RelayRecipient::new(address, None, 0);
     to.iter().cloned().map(recipient).collect()
 }

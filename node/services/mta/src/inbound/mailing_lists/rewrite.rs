@@ -13,14 +13,10 @@ use posthouse_mime::{
 use posthouse_store::DeliveryId;
 
 use super::{List, incoming::Incoming};
-use crate::disclaimer::RenderedDisclaimer;
+use crate::{disclaimer::RenderedDisclaimer, message::Instruction};
 
-/// The internal field that marks a distributed post. Its value is the id of the list.
-pub(crate) const LIST_FIELD: &str = "X-Posthouse-List";
 /// The field that names each list through which a message has passed.
 pub(super) const LOOP_FIELD: &str = "X-Loop";
-/// The internal field that marks mail from a local calendar or device.
-pub(super) const SENDER_FIELD: &str = "X-Posthouse-Sender";
 /// The fields that must not reach the members, in addition to `List-*` and the internal fields.
 const REMOVED: [&str; 7] = [
     "Return-Path",
@@ -80,7 +76,7 @@ pub(super) fn with_list_header(
             has_prefix(field, "Content-") || ANONYMOUS.iter().any(|name| field.is(name));
         REMOVED.iter().chain(fields.iter().map(|(name, _)| name)).any(|name| field.is(name))
             || has_prefix(field, "List-")
-            || has_prefix(field, "X-Posthouse-")
+            || auth_results::is_internal(field)
             || (list.options.hide_sender && !is_anonymous)
     });
     if !mail.values(EXTERNAL_FIELD).is_empty() {
@@ -88,7 +84,7 @@ pub(super) fn with_list_header(
     }
     // The members' calendars accept an invitation only if its origin is known.
     if mail.is_from_calendar() && !list.options.hide_sender && !replaces_from {
-        fields.push((SENDER_FIELD, "calendar".to_owned()));
+        fields.push(Instruction::FromCalendar.field());
     }
     let all = list_fields(list).into_iter().chain(fields);
     let added = all.fold(MimeWriter::new(), |writer, (name, value)| writer.field(name, &value));
@@ -105,7 +101,7 @@ fn list_fields(list: &List) -> Vec<(&'static str, String)> {
     };
     let mut fields = vec![
         ("Return-Path", format!("<{}>", list.service_address("bounces"))),
-        (LIST_FIELD, list.id.0.to_string()),
+        Instruction::ListPost(list.id).field(),
         (LOOP_FIELD, list.address.clone()),
         ("Precedence", "list".to_owned()),
         ("List-Id", format_mailbox(&list.name, &list.address.replacen('@', ".", 1))),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_store::{HeldMessage, HoldTarget, NewDelivery, OutgoingMessage, RelayRecipient};
+use posthouse_store::{NOTIFY_FAILURE, HeldMessage, HoldTarget, NewDelivery, OutgoingMessage, RelayRecipient};
 
 use super::{Quarantine, Result};
 use crate::{
@@ -11,7 +11,6 @@ use crate::{
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
     queue::is_redirected,
-    spool_flags::NOTIFY_FAILURE,
 };
 
 impl Quarantine {
@@ -45,7 +44,7 @@ impl Quarantine {
             recipients: &recipients,
         });
         let relay =
-            vec![RelayRecipient { address: envelope.sender.clone(), original: None, notify: 0 }];
+            vec![RelayRecipient::new(envelope.sender.clone(), None, 0)];
         let OutgoingMessage { envelope, message, .. } =
             OutgoingMessage::new(delivery.0, "", &[], dsn);
         let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
@@ -56,14 +55,9 @@ impl Quarantine {
 
 /// Returns the recipients to report, under the addresses that the sender has used.
 fn failures(recipients: &[RelayRecipient]) -> Vec<DsnRecipient> {
-    let reported = recipients.iter().filter(|to| to.notify & NOTIFY_FAILURE != 0);
+    let reported = recipients.iter().filter(|to| to.notify() & NOTIFY_FAILURE != 0);
     let addresses: BTreeSet<&str> = reported
-        .map(|to| {
-            to.original
-                .as_deref()
-                .and_then(|given| given.strip_prefix("rfc822;"))
-                .unwrap_or(&to.address)
-        })
+        .map(|to| to.original_address().unwrap_or(&to.address))
         .collect();
     let failure = |address: &str| DsnRecipient {
         address: address.to_owned(),

@@ -2,14 +2,13 @@
 
 use posthouse_directory::key;
 use posthouse_filter::rules::is_external;
-use posthouse_store::RelayRecipient;
+use posthouse_store::{NOTIFY_SUCCESS, RelayRecipient};
 
 use super::SpooledMessage;
 use crate::{
     folder_selector::FolderSelector,
     inbound::forwarded_spam::SpamForwards,
     queue::{QueueContext, retry::DeliveryFailure},
-    spool_flags::{FLAG_MAILBOX, NOTIFY_SUCCESS},
 };
 
 impl QueueContext {
@@ -24,7 +23,7 @@ impl QueueContext {
         let directory = &self.directory;
         let domain = recipient.address.rsplit('@').next().unwrap_or_default();
         // Other recipients come from scripts and lists, which apply their own rules to junk mail.
-        let was_mailbox = recipient.notify & (FLAG_MAILBOX | NOTIFY_SUCCESS) != 0;
+        let was_mailbox = recipient.is_mailbox() || recipient.notify() & NOTIFY_SUCCESS != 0;
         let must_hold = was_mailbox
             && relay.iter().any(|to| is_external(directory, &to.address))
             && directory.flag(key::QUARANTINE_FORWARDED_SPAM)

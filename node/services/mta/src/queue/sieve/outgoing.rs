@@ -11,7 +11,7 @@ use posthouse_store::{
 use super::IncomingMessage;
 use crate::{
     mail_flow::screened,
-    message::{DEVICE_FIELD, LOOP_FIELD, Notification, strip_delivery_fields},
+    message::{Instruction, LOOP_FIELD, Notification, strip_delivery_fields},
     notices::{Catalogue, Text},
     queue::{QueueContext, delivery_id::derive_id},
 };
@@ -80,7 +80,8 @@ impl QueueContext {
             eight_bit: !message.is_ascii(),
             utf8: !to.is_ascii(),
         };
-        let message = [b"Return-Path: <>\r\n", DEVICE_FIELD.as_bytes(), message].concat();
+        let head = format!("Return-Path: <>\r\n{}", Instruction::FromDevice.line());
+        let message = [head.as_bytes(), message].concat();
         let author = Some(incoming.mailbox);
         let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author, via: None };
         self.enqueue(incoming, (&format!("answer {to}"), origin), envelope, to, message).await
@@ -94,7 +95,7 @@ impl QueueContext {
         to: &str,
         message: Vec<u8>,
     ) -> Result<(), String> {
-        let to = RelayRecipient { address: to.to_owned(), original: None, notify: 2 };
+        let to = RelayRecipient::new(to.to_owned(), None, 2);
         let new = NewDelivery {
             delivery: incoming.derive_id(action),
             envelope,
