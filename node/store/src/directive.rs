@@ -6,10 +6,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CallError, CallResult, MailboxId, RecipientKind, RelayRecipient, SpoolEntry, SpoolOutcome, StoreClient,
-    StoreError,
+    CallError, CallResult, MailboxId, RecipientKind, RelayRecipient, SpoolEntry, SpoolOutcome,
+    StoreClient, StoreError,
 };
-
 
 /// Directives are stored as JSON, so their names must not change.
 #[derive(Debug, Serialize, Deserialize)]

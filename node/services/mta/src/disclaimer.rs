@@ -20,7 +20,6 @@ use posthouse_mime::{
 use crate::template;
 pub use exchange_attributes::reject_exchange_attributes;
 
-
 /// The reason why a message does not get its domain's disclaimer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SkipReason {

@@ -2,9 +2,9 @@
 
 use posthouse_directory::{AccountFilter, AccountId, DeliveryTarget, Directory, Rights};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{QueuedMailbox, 
-    CallError, CallResult, LocalRecipient, MailboxId, NewDelivery, Quota, Refusal, RelayRecipient,
-    Stores,
+use posthouse_store::{
+    CallError, CallResult, LocalRecipient, MailboxId, NewDelivery, QueuedMailbox, Quota, Refusal,
+    RelayRecipient, Stores,
 };
 
 /// Maximum number of accounts scanned to find the administrators for postmaster and other role

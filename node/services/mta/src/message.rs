@@ -26,7 +26,6 @@ pub(crate) use trace::{with_private_mark, with_sensitivity};
 /// Maximum size of a header in bytes.
 pub const MAX_HEADER: usize = 512 * 1024;
 
-
 /// The header field that is added to redirected mail to detect loops.
 pub(crate) const LOOP_FIELD: &str = "X-Loop";
 

@@ -19,6 +19,7 @@ mod generated_mail;
 mod greylisting;
 mod hostile;
 mod imip;
+mod instructions;
 mod journaling;
 mod leavers;
 mod legacy_tls;

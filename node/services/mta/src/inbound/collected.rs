@@ -18,7 +18,7 @@ use posthouse_store::{DeliveryId, Message};
 use self::provider_trace::{Arrival, arrival};
 use super::{Accepted, Mta, mail::InboundMail, restrictions::SenderKind};
 use crate::{
-    message::{MAX_HEADER, ReceivedField, Instruction, log_id, with_trace},
+    message::{Instruction, MAX_HEADER, ReceivedField, log_id, with_trace},
     transaction::{Peer, Recipient, Transaction},
 };
 
@@ -233,7 +233,8 @@ impl Mta {
         let sender = mail.transaction.sender().map(ToString::to_string).unwrap_or_default();
         let late = collected.is_old.then_some(Instruction::CollectedLate);
         let addresses = collected.provider_addresses.iter().cloned();
-        let addresses = addresses.map(|(user, address)| Instruction::CollectedFor { user, address });
+        let addresses =
+            addresses.map(|(user, address)| Instruction::CollectedFor { user, address });
         let fields: String = late.into_iter().chain(addresses).map(|one| one.line()).collect();
         let message = [fields.as_bytes(), &mail.transaction.message].concat();
         Ok(with_trace(&sender, mail.plan.delivered_to.as_deref(), &trace, &message))

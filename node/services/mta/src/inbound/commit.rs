@@ -11,9 +11,10 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::reports;
 use posthouse_mailbox::team::SentMessage;
 use posthouse_smtp_proto::{BodyType, Reply};
-use posthouse_store::{NOTIFY_SUCCESS, QueuedMailbox, RecipientKind, 
+use posthouse_store::{
     CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
-    Message, NewDelivery, Quota, Refusal, RelayRecipient, StoreError, Stores, SubmissionChange,
+    Message, NOTIFY_SUCCESS, NewDelivery, QueuedMailbox, Quota, RecipientKind, Refusal,
+    RelayRecipient, StoreError, Stores, SubmissionChange,
 };
 
 use super::{
@@ -367,7 +368,11 @@ impl Mta {
         let (_, domain) = recipient.address.rsplit_once('@')?;
         let address = format!("{}@{domain}", mailbox.0.simple());
         let RecipientKind::Mailbox(to) = recipient.kind() else { return None };
-        Some(RelayRecipient::mailbox(address, QueuedMailbox { by_id: true, ..to }, recipient.notify()))
+        Some(RelayRecipient::mailbox(
+            address,
+            QueuedMailbox { by_id: true, ..to },
+            recipient.notify(),
+        ))
     }
 
     /// Converts a mailbox into a spool recipient.
@@ -379,10 +384,10 @@ impl Mta {
         let account = self.directory.account(AccountId(mailbox.0))?;
         let own = self.directory.address_of(&account);
         let to = QueuedMailbox {
-delivered_to: rcpt.delivered_to.as_deref(),
-policy_applied: self.directory.is_delivery_final(account.id),
-by_id: own.is_none(),
-};
+            delivered_to: rcpt.delivered_to.as_deref(),
+            policy_applied: self.directory.is_delivery_final(account.id),
+            by_id: own.is_none(),
+        };
         let address = own.or_else(|| {
             let domain = self.directory.domains().into_iter().find(|d| d.id == account.domain)?;
             Some(format!("{}@{}", account.id.0.simple(), domain.name))

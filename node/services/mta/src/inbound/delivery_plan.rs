@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{NOTIFY_SUCCESS, 
-    CallResult, FolderDelivery, LocalRecipient, MailboxId, NewDelivery, RelayRecipient, StoreClient,
+use posthouse_store::{
+    CallResult, FolderDelivery, LocalRecipient, MailboxId, NOTIFY_SUCCESS, NewDelivery,
+    RelayRecipient, StoreClient,
 };
 
 use crate::transaction::Transaction;

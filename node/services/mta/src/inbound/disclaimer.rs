@@ -6,7 +6,10 @@ use posthouse_directory::AccountId;
 use posthouse_smtp_proto::Reply;
 
 use super::{Mta, mail::InboundMail, mailing_lists::List};
-use crate::{disclaimer::{self, SelectedDisclaimer, SkipReason}, message::Instruction};
+use crate::{
+    disclaimer::{self, SelectedDisclaimer, SkipReason},
+    message::Instruction,
+};
 
 /// What happened to the disclaimer of a message, for message tracking.
 #[derive(Clone, Copy, Debug)]
@@ -52,9 +55,10 @@ impl Mta {
         // One command stores one message for all recipients, so two versions cannot be stored.
         let is_pending = is_anonymous || (external_only && mail.plan.len() > mail.external.len());
         let add = move || match rendered.add_to(&message) {
-            Ok(_) if is_pending => {
-                (Instruction::AddDisclaimer(user).prepend_to(&message), Some(DisclaimerOutcome::Pending))
-            }
+            Ok(_) if is_pending => (
+                Instruction::AddDisclaimer(user).prepend_to(&message),
+                Some(DisclaimerOutcome::Pending),
+            ),
             Ok(changed) => (changed, Some(DisclaimerOutcome::Added)),
             Err(reason) => (message, skipped(reason)),
         };

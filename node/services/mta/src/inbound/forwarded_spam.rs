@@ -8,9 +8,9 @@ use posthouse_directory::{DeliveryTarget, Directory, key};
 use posthouse_filter::verdict_header::StoredVerdict;
 use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{NOTIFY_SUCCESS, 
-    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
-    RelayRecipient, Stores,
+use posthouse_store::{
+    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NOTIFY_SUCCESS,
+    QuarantineHold, RelayRecipient, Stores,
 };
 
 use super::{
@@ -58,7 +58,11 @@ impl SpamForwards {
             reason: reason.clone(),
             envelope: envelope.clone(),
             // A success DSN would confirm the address to a spammer.
-            target: HoldTarget::Remote(RelayRecipient::new(to.address.clone(), to.original().map(str::to_owned), to.notify() & !NOTIFY_SUCCESS)),
+            target: HoldTarget::Remote(RelayRecipient::new(
+                to.address.clone(),
+                to.original().map(str::to_owned),
+                to.notify() & !NOTIFY_SUCCESS,
+            )),
         });
         QuarantineHold {
             delivery: derive_id(delivery, "hold forwards"),

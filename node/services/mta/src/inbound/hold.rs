@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use posthouse_directory::Directory;
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{NOTIFY_SUCCESS, 
-    CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
-    Refusal, Stores,
+use posthouse_store::{
+    CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NOTIFY_SUCCESS,
+    QuarantineHold, Refusal, Stores,
 };
 
 use super::{

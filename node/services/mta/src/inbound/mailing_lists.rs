@@ -22,8 +22,8 @@ use posthouse_directory::{
     UnreadableDocument,
 };
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{NOTIFY_FAILURE, 
-    CallError, DeliveryId, Envelope, Message, RelayRecipient, StoreError, Stores,
+use posthouse_store::{
+    CallError, DeliveryId, Envelope, Message, NOTIFY_FAILURE, RelayRecipient, StoreError, Stores,
 };
 
 pub use list::List;

@@ -8,12 +8,10 @@ use posthouse_directory::{
 };
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
-use posthouse_store::{NOTIFY_SUCCESS};
+use posthouse_store::NOTIFY_SUCCESS;
 
 use super::Mta;
-use crate::{
-    transaction::{AuthenticatedUser, Recipient, Transaction},
-};
+use crate::transaction::{AuthenticatedUser, Recipient, Transaction};
 
 /// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

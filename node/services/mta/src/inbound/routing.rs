@@ -8,7 +8,7 @@ use std::{
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_mime::{Field, Header};
 use posthouse_smtp_proto::Rejection;
-use posthouse_store::{NOTIFY_SUCCESS, DeliveryId, MailboxId};
+use posthouse_store::{DeliveryId, MailboxId, NOTIFY_SUCCESS};
 
 use super::{Mta, delivery_plan::DeliveryPlan, mail::InboundMail, recipient::is_room};
 use crate::{

@@ -12,8 +12,8 @@ use posthouse_filter::{
     verdict::FilterAction,
 };
 use posthouse_smtp_proto::{Rejection, Reply};
+use posthouse_store::NOTIFY_SUCCESS;
 use posthouse_store::directive::{MailOrigin, MailOriginKind};
-use posthouse_store::{NOTIFY_SUCCESS};
 
 use super::{
     Mta, delivery_plan::DeliveryPlan, filter::attachment_policy::unpack, mail::InboundMail,

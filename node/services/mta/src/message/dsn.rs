@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
+use posthouse_filter::auth_results::strip_internal;
 use posthouse_mime::{
     Header,
     compose::{MimeWriter, TransferEncoding},
@@ -145,7 +146,9 @@ fn status_part(spec: &DsnSpec<'_>) -> Vec<u8> {
 
 /// Builds the part that returns the original message or its header, unencoded (RFC 6522 §3).
 fn returned_part(spec: &DsnSpec<'_>, worst: DsnAction) -> Vec<u8> {
-    let original = strip_delivery_fields(spec.original);
+    let stored = strip_delivery_fields(spec.original);
+    let stripped = strip_internal(stored);
+    let original = stripped.as_deref().unwrap_or(stored);
     let full = worst == DsnAction::Failed
         && match spec.returned {
             ReturnedContent::Header => false,

@@ -74,7 +74,9 @@ impl Instruction {
             Self::FromCalendar => (SENDER, "calendar".to_owned()),
             Self::AddDisclaimer(user) => (DISCLAIMER, user.0.to_string()),
             Self::ListPost(list) => (LIST, list.0.to_string()),
-            Self::ListApproval { list, post } => (LIST_APPROVED, format!("{} {:x}", list.0, post.0)),
+            Self::ListApproval { list, post } => {
+                (LIST_APPROVED, format!("{} {:x}", list.0, post.0))
+            }
             Self::CollectedLate => (COLLECTED_LATE, "yes".to_owned()),
             Self::CollectedFor { user, address } => {
                 (COLLECTED_FOR, format!("{} {address}", user.0))
@@ -86,7 +88,11 @@ impl Instruction {
     /// which could begin another field.
     pub(crate) fn line(&self) -> String {
         let (name, value) = self.field();
-        if value.contains(char::is_control) { String::new() } else { format!("{name}: {value}\r\n") }
+        if value.contains(char::is_control) {
+            String::new()
+        } else {
+            format!("{name}: {value}\r\n")
+        }
     }
 
     pub(crate) fn prepend_to(&self, message: &[u8]) -> Vec<u8> {

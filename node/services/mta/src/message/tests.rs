@@ -206,6 +206,20 @@ fn dsn_is_well_formed_for_any_remote_reply() {
 }
 
 #[test]
+fn dsn_returns_no_internal_field() {
+    let original = b"Return-Path: <a@x.test>\r\nX-Posthouse-Collected-For: 7 ben@isp.test\r\n\
+        X-Posthouse-Rating: junk, 7.0;\r\n\tby rule:secret\r\nX-Posthouse-Private: event\r\n\
+        Subject: [SPAM] s\r\nX-Posthouse-Original-Subject: s\r\n\r\ntext\r\n";
+    for return_full in [false, true] {
+        let text = String::from_utf8(dsn("b@y.test", "550 no", original, return_full)).unwrap();
+        for hidden in ["X-Posthouse", "ben@isp.test", "rule:secret", "[SPAM]"] {
+            assert!(!text.contains(hidden), "{hidden:?} in {text}");
+        }
+        assert!(text.contains("\r\n\r\nSubject: s\r\n") && privacy::is_private(text.as_bytes()));
+    }
+}
+
+#[test]
 fn parsers_survive_mutated_headers() {
     let mut random = StdRng::seed_from_u64(5322);
     let seeds = [

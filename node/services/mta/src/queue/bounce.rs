@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use posthouse_cluster::{Timestamp, env::Random};
-use posthouse_store::{NOTIFY_SUCCESS, NOTIFY_FAILURE, NOTIFY_DELAY, SpoolEntry, SpoolOutcome, SpoolRecipient};
-
-use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
-use crate::{
-    message::{DsnAction, DsnRecipient},
+use posthouse_store::{
+    NOTIFY_DELAY, NOTIFY_FAILURE, NOTIFY_SUCCESS, SpoolEntry, SpoolOutcome, SpoolRecipient,
 };
 
+use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
+use crate::message::{DsnAction, DsnRecipient};
 
 /// The message ages at which a delay warning is sent and at which the message expires.
 #[derive(Clone, Copy, Debug)]

@@ -3,9 +3,9 @@
 
 use posthouse_filter::verdict::DecidedBy;
 use posthouse_mime::Header;
-use posthouse_store::{RecipientKind, 
+use posthouse_store::{
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NewDelivery,
-    QuarantineHold, RelayRecipient,
+    QuarantineHold, RecipientKind, RelayRecipient,
 };
 
 use super::{
@@ -56,7 +56,8 @@ impl ActiveEntry<'_> {
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
             Directive::Journal { to, recipients } => self.journal(to, recipients, message).await,
             Directive::Readdress(to) => {
-                self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), message).await
+                self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), message)
+                    .await
             }
             Directive::Screen { origin, recipients } => {
                 self.screen(origin, recipients, message).await

@@ -24,7 +24,8 @@ pub(super) struct SignerCache(Mutex<SignersByDomain>);
 /// Returns whether a local user, device or calendar originated the message. No other sender can
 /// produce these header fields.
 pub(crate) fn is_locally_submitted(header: &Header<'_>) -> bool {
-    let is_local = |one: &Instruction| matches!(one, Instruction::FromDevice | Instruction::FromCalendar);
+    let is_local =
+        |one: &Instruction| matches!(one, Instruction::FromDevice | Instruction::FromCalendar);
     Instruction::all(header).iter().any(is_local)
         || header.all("Received").next().is_some_and(|field| {
             let text = header.text(&field);

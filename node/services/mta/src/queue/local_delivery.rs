@@ -16,9 +16,9 @@ use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{QueuedMailbox, RecipientKind, 
-    CallError, DeliveryId, MailboxId, Message, NewDelivery, RelayRecipient, SpoolEntry,
-    SpoolRecipient, StoreError,
+use posthouse_store::{
+    CallError, DeliveryId, MailboxId, Message, NewDelivery, QueuedMailbox, RecipientKind,
+    RelayRecipient, SpoolEntry, SpoolRecipient, StoreError,
 };
 
 use super::{
@@ -28,11 +28,7 @@ use super::{
     imip::ItipContent,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
-use crate::{
-    mailboxes::parse_remote,
-    message::with_delivered_to,
-    unpack::unpack,
-};
+use crate::{mailboxes::parse_remote, message::with_delivered_to, unpack::unpack};
 
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
 /// Above this size the field is omitted.

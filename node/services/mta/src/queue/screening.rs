@@ -9,8 +9,8 @@ use std::{collections::HashSet, net::Ipv4Addr, sync::Arc};
 use posthouse_directory::{AccountId, DeliveryTarget, Directory, QueuedRecipientFlags};
 use posthouse_filter::rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput};
 use posthouse_mime::Header;
-use posthouse_store::{NOTIFY_FAILURE, QueuedMailbox, RecipientKind, 
-    Message, RelayRecipient,
+use posthouse_store::{
+    Message, NOTIFY_FAILURE, QueuedMailbox, RecipientKind, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind, RejectedRecipient},
 };
 
@@ -167,7 +167,9 @@ impl QueueContext {
         let mut targets = match recipient.kind() {
             _ if is_booking => Vec::new(),
             RecipientKind::Mailbox(QueuedMailbox { policy_applied, by_id, .. }) => {
-                directory.resolve_user(address, QueuedRecipientFlags { policy_applied, by_id }).targets
+                directory
+                    .resolve_user(address, QueuedRecipientFlags { policy_applied, by_id })
+                    .targets
             }
             _ => targets_of(directory, address),
         };

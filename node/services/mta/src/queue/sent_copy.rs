@@ -23,7 +23,8 @@ impl QueueContext {
         (mailbox, address): (Option<MailboxId>, String),
         message: &Message,
     ) -> DeliveryOutcome {
-        let Some(mailbox) = mailbox.filter(|id| self.directory.account(AccountId(id.0)).is_some()) else {
+        let Some(mailbox) = mailbox.filter(|id| self.directory.account(AccountId(id.0)).is_some())
+        else {
             return DeliveryOutcome::Failed(DeliveryFailure::local(
                 "5.1.1",
                 "the mailbox does not exist",

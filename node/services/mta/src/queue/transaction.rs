@@ -369,9 +369,7 @@ impl ClientTransaction<'_> {
         let mut line = format!("RCPT TO:<{}>", recipient.address);
         if self.client.extensions.dsn {
             line.push_str(&notify_parameter(recipient.notify()));
-            if let Some((kind, original)) =
-                recipient.original().and_then(|o| o.split_once(';'))
-            {
+            if let Some((kind, original)) = recipient.original().and_then(|o| o.split_once(';')) {
                 line.push_str(&format!(" ORCPT={kind};{}", encode_xtext(original)));
             }
         }

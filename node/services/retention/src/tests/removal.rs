@@ -102,8 +102,7 @@ async fn removal_takes_every_copy_and_undo_restores_only_those() {
 async fn removal_waits_for_a_copy_in_the_queue() {
     let mut incident = Incident::new().await;
     let anna = incident.site.user("anna").await;
-    let recipient =
-        RelayRecipient::new("anna@example.test".into(), None, 0);
+    let recipient = RelayRecipient::new("anna@example.test".into(), None, 0);
     let new = NewDelivery {
         delivery: PHISHING,
         envelope: Envelope {

@@ -35,7 +35,8 @@ impl QueueBacklog {
 
     fn record_journal_error(&self, store: GroupId, entries: &[SpoolEntry]) {
         let recipients = entries.iter().flat_map(|entry| &entry.recipients);
-        let mut reports = recipients.filter(|state| matches!(state.recipient.kind(), RecipientKind::JournalReport));
+        let mut reports = recipients
+            .filter(|state| matches!(state.recipient.kind(), RecipientKind::JournalReport));
         self.journal_errors
             .lock()
             .insert(store, reports.find_map(|state| state.last_error.clone()));

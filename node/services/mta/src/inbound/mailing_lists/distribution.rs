@@ -5,16 +5,15 @@ use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
 use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus};
 use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{NOTIFY_FAILURE, 
+use posthouse_store::{
     DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
-    NewDelivery, RelayRecipient,
+    NOTIFY_FAILURE, NewDelivery, RelayRecipient,
     directive::{MailOrigin, MailOriginKind},
 };
 use tokio::{runtime::Handle, time::Instant};
 
 use super::{
-    List, ListError, MailingLists, Result, Trigger, incoming::Incoming,
-    rewrite, unavailable,
+    List, ListError, MailingLists, Result, Trigger, incoming::Incoming, rewrite, unavailable,
 };
 use crate::{
     inbound::{Mta, delivery_plan::MailboxRecipient},

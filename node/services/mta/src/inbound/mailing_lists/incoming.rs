@@ -6,14 +6,10 @@ use posthouse_mime::{Header, MailAddress, decode_words, is_same_organisation};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{DeliveryId, Envelope, Message};
 
-use super::{
-    List,
-    rewrite::LOOP_FIELD,
-};
+use super::{List, rewrite::LOOP_FIELD};
 use crate::{
     folder_selector::FolderSelector, message::Instruction, queue::dkim::is_locally_submitted,
 };
-
 
 /// What happens to a post. Each text completes a sentence after "because".
 #[derive(Debug, PartialEq, Eq)]

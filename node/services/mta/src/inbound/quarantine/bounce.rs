@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_store::{NOTIFY_FAILURE, HeldMessage, HoldTarget, NewDelivery, OutgoingMessage, RelayRecipient};
+use posthouse_store::{
+    HeldMessage, HoldTarget, NOTIFY_FAILURE, NewDelivery, OutgoingMessage, RelayRecipient,
+};
 
 use super::{Quarantine, Result};
 use crate::{
@@ -43,8 +45,7 @@ impl Quarantine {
             original: &original,
             recipients: &recipients,
         });
-        let relay =
-            vec![RelayRecipient::new(envelope.sender.clone(), None, 0)];
+        let relay = vec![RelayRecipient::new(envelope.sender.clone(), None, 0)];
         let OutgoingMessage { envelope, message, .. } =
             OutgoingMessage::new(delivery.0, "", &[], dsn);
         let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
@@ -56,9 +57,8 @@ impl Quarantine {
 /// Returns the recipients to report, under the addresses that the sender has used.
 fn failures(recipients: &[RelayRecipient]) -> Vec<DsnRecipient> {
     let reported = recipients.iter().filter(|to| to.notify() & NOTIFY_FAILURE != 0);
-    let addresses: BTreeSet<&str> = reported
-        .map(|to| to.original_address().unwrap_or(&to.address))
-        .collect();
+    let addresses: BTreeSet<&str> =
+        reported.map(|to| to.original_address().unwrap_or(&to.address)).collect();
     let failure = |address: &str| DsnRecipient {
         address: address.to_owned(),
         original: None,
