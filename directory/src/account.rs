@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountStateView, Person, name};
+use crate::{AccountStateView, Person};
 
 /// The id of an account of any kind. An id is never reused. A user's mailbox has the same id as the
 /// user.
@@ -169,14 +169,6 @@ impl Rights {
             Self::Full => "full administrator",
         }
     }
-
-    /// Returns the minimum cluster level at which these rights may be stored.
-    pub const fn level(self) -> u32 {
-        match self {
-            Self::HelpDesk => 49,
-            Self::None | Self::OwnDomain | Self::ReadOnly | Self::Full => 1,
-        }
-    }
 }
 
 impl Ord for Rights {
@@ -212,7 +204,7 @@ pub enum AccountKind {
     Group(GroupInfo),
     /// A name or wildcard pattern that expands to other addresses.
     Alias(AliasInfo),
-    /// A bookable room or piece of equipment. Requires level 4.
+    /// A bookable room or piece of equipment.
     Resource(ResourceInfo),
 }
 
@@ -348,16 +340,6 @@ impl Account {
             _ => None,
         }
     }
-}
-
-/// The cluster level from which alias names may contain special characters. Below it they are
-/// refused, also when a log is replayed.
-pub(crate) const MIN_LEVEL_SPECIAL_CHARS: u32 = 7;
-
-/// Returns whether the account is an alias whose name is refused below [`MIN_LEVEL_SPECIAL_CHARS`].
-pub(crate) fn is_alias_with_special_chars(account: &Account) -> bool {
-    matches!(account.kind, AccountKind::Alias(_))
-        && name::has_special_chars(&name::fold(&account.name))
 }
 
 /// Returns the rights that a user has directly or that a group grants.

@@ -89,9 +89,6 @@ impl Document for AccountStates {
 }
 
 impl AccountStates {
-    /// The cluster level from which the two states are stored separately.
-    pub const LEVEL: u32 = DocumentSpace::AccountStates.level();
-
     /// Returns the states of an account that has no document. `conflicts` are its sync conflicts,
     /// which disable an account on behalf of neither side.
     pub fn decode(state: &AccountState, conflicts: &[String]) -> Self {

@@ -11,7 +11,7 @@ pub enum Actor {
     Account(AccountId),
     /// The node itself, with a reason such as `set-up`, `sync of source X` or `lock-out`.
     System(String),
-    /// An API token, by its name. Tokens exist from level 49, so no older node meets this variant.
+    /// An API token, by its name.
     ApiToken { owner: AccountId, name: String },
 }
 

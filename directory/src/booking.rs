@@ -17,12 +17,12 @@ pub struct BookingPolicy {
     /// Whether requests from other users or beyond the booking window go to the managers for
     /// approval instead of being declined.
     pub ask_managers: bool,
-    /// Whether the resource declines all new bookings. Requires [`Self::UNAVAILABLE_LEVEL`].
+    /// Whether the resource declines all new bookings.
     pub is_unavailable: bool,
     /// What organisers are told while the resource is unavailable; may be empty.
     pub unavailable_reason: String,
     /// The number of conflicting occurrences that the resource declines individually before it
-    /// declines the whole series. Requires [`Self::CONFLICTS_LEVEL`] unless it is zero.
+    /// declines the whole series.
     pub max_conflicts: u32,
 }
 
@@ -32,12 +32,7 @@ impl Document for BookingPolicy {
 }
 
 impl BookingPolicy {
-    /// The minimum cluster level for [`Self::is_unavailable`], which earlier releases ignore.
-    pub const UNAVAILABLE_LEVEL: u32 = 56;
-    /// The minimum cluster level for [`Self::max_conflicts`], which earlier releases ignore.
-    pub const CONFLICTS_LEVEL: u32 = 58;
-
-    /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
+    /// Returns the change that stores this policy.
     pub fn set(&self, room: AccountId) -> Change {
         Change::put_unless_default(room, self)
     }

@@ -5,13 +5,10 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountState, Actor, AuditAction, AuditDetails, Document,
-    DocumentKey, DocumentSpace, Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode,
-    MailboxMove, MembershipState, MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights,
-    SettingChange, SourceId, SourceKind, SourceSpec, StoreId, StoreInfo, StoreInfoV1,
-    TrainingSample, User,
-    account::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
-    settings,
+    Account, AccountId, AccountState, Actor, AuditAction, AuditDetails, Document, DocumentKey,
+    DocumentSpace, Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove,
+    MembershipState, MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange,
+    SourceId, SourceSpec, StoreId, StoreInfo, StoreInfoV1, TrainingSample,
 };
 
 /// A change together with all inputs needed to apply it deterministically.
@@ -26,7 +23,7 @@ pub struct Proposal {
 }
 
 /// A change to the directory. A `Put` variant creates the object if its id is new, and replaces it
-/// otherwise.
+/// otherwise. A variant's position is its tag on the wire, so new variants must be appended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Change {
     /// Applies several changes atomically.
@@ -46,8 +43,8 @@ pub enum Change {
     RemoveAccount(AccountId),
     /// Sets a local user's password.
     SetPassword { account: AccountId, verifier: PasswordVerifier },
-    /// Enables or disables an account. From level 68, it cannot enable one that its source has
-    /// disabled; see [`crate::AccountStates`].
+    /// Enables or disables an account. It cannot enable one that its source has disabled;
+    /// see [`crate::AccountStates`].
     SetState { account: AccountId, state: AccountState },
     /// Sets the rights assigned directly to an account. The last full administrator cannot be
     /// demoted.
@@ -70,9 +67,9 @@ pub enum Change {
         /// The error text of the last sync, or empty if it succeeded.
         problem: String,
     },
-    /// A node in the level 1 format. It is only read from old logs; use [`Change::PutNode`].
+    /// Only replayed from old logs; use [`Change::PutNode`].
     PutNodeV1(NodeInfoV1),
-    /// A store in the level 1 format. It is only read from old logs; use [`Change::PutStore`].
+    /// Only replayed from old logs; use [`Change::PutStore`].
     PutStoreV1(StoreInfoV1),
     /// Stores or replaces an encrypted blob, such as a keytab or certificates. See the `auth`
     /// crate.
@@ -100,7 +97,6 @@ pub enum Change {
     /// or an export.
     Audit(String),
 
-    // Level 2. A variant's position is its tag on the wire, so new variants must be appended.
     /// Creates or replaces a node. It never reinstates a removed node.
     PutNode(NodeInfo),
     /// Creates or replaces a store, including its home node, replicas and target replica count.
@@ -153,7 +149,6 @@ pub enum Change {
     /// has a store.
     PutAccountIn { account: Box<Account>, site: String },
 
-    // Level 4.
     /// Creates, replaces or removes a document: at most 256 KiB of JSON, which the state machine
     /// does not interpret.
     PutDocument {
@@ -164,7 +159,6 @@ pub enum Change {
         value: Option<String>,
     },
 
-    // Level 5.
     /// A precondition that fails the enclosing [`Change::All`] if the account has been modified or
     /// removed since it was read.
     IfUnchanged {
@@ -176,39 +170,31 @@ pub enum Change {
     /// member or removing a non-member has no effect.
     EditMembers { group: AccountId, add: Vec<AccountId>, remove: Vec<AccountId> },
 
-    // Level 6.
-    /// Purges a batch of the ephemeral entries that had expired by the given time. From this level
-    /// on, no other change purges entries implicitly, because the proposer's clock may be wrong.
+    /// Purges a batch of the ephemeral entries that had expired by the given time. No other
+    /// change purges entries implicitly, because the proposer's clock may be wrong.
     PurgeExpired(Timestamp),
 
-    // Level 8.
     /// Shows an account in the address book, or hides it.
     SetPublished { account: AccountId, published: bool },
 
-    // Level 9.
     /// Trains the Bayes filter with at most [`TrainingSample::MAX`] messages that users have
     /// classified.
     Train(Vec<TrainingSample>),
 
-    // Level 16.
     /// A precondition that fails the enclosing [`Change::All`] unless the source exists and has
     /// this [`SourceSpec::watermark`].
     IfWatermark { source: SourceId, watermark: Option<Vec<u8>> },
 
-    // Level 19.
     /// Adds to the numbers of messages that a domain's users have marked as ham and as spam.
     CountSpamMarkings { domain: DomainId, added: [u32; 2] },
 
-    // Level 25.
     /// A condition that fails the enclosing [`Change::All`] if the domain has more than `max` users
     /// after the preceding changes.
     IfUsersAtMost { domain: DomainId, max: u32 },
 
-    // Level 48.
     /// Removes documents that the stores of their mailboxes have taken over, without audit entries.
     ReleaseDocuments { space: DocumentSpace, keys: Vec<Vec<u8>> },
 
-    // Level 52.
     /// Adds an audit entry with objects and values, for a change outside the directory.
     AuditAction(Box<AuditAction>),
 }
@@ -236,94 +222,6 @@ impl Change {
         document: &T,
     ) -> Self {
         Self::put_or_remove(key, (*document != T::default()).then_some(document))
-    }
-
-    /// Returns the minimum cluster level at which this change may be proposed.
-    pub fn level(&self) -> u32 {
-        match self {
-            Self::All(changes) => changes.iter().map(Self::level).max().unwrap_or(1),
-            Self::PutDomain(_)
-            | Self::RemoveDomain(_)
-            | Self::RemoveAccount(_)
-            | Self::SetPassword { .. }
-            | Self::SetState { .. }
-            | Self::RemoveSource(_)
-            | Self::SourceProgress { .. }
-            | Self::PutNodeV1(_)
-            | Self::PutStoreV1(_)
-            | Self::PutSecret { .. }
-            | Self::PutEphemeral { .. }
-            | Self::Audit(_)
-            // Raising the level needs no minimum level, because the proposer and all other members
-            // already support the new level.
-            | Self::SetLevel(_) => 1,
-            Self::PutNode(_)
-            | Self::PutStore(_)
-            | Self::PutInvite(_)
-            | Self::RevokeInvite(_)
-            | Self::Join(_)
-            | Self::NodeReport { .. }
-            | Self::SetSite { .. }
-            | Self::SetNodeState { .. }
-            | Self::RemoveNode { .. }
-            | Self::SetStore { .. }
-            | Self::RetireStore(_)
-            | Self::RemoveStore(_) => 2,
-            Self::PutAccountIn { account, .. } => required_level(account).max(2),
-            Self::PutMove(_) | Self::MoveState { .. } => 3,
-            Self::PutSource(source) => match source.kind {
-                _ if source.tls == crate::SourceTls::Kerberos => crate::SourceTls::KERBEROS_LEVEL,
-                SourceKind::ActiveDirectory => 1,
-                SourceKind::OpenDirectory | SourceKind::Ldap => 4,
-                SourceKind::Scim => 16,
-            },
-            Self::SetRights { rights, .. } => rights.level(),
-            Self::Set(setting) => settings::required_feature(setting).map_or(1, crate::Feature::level),
-            Self::PutAccount(account) => required_level(account),
-            Self::Sync(batch) => batch.upserts.iter().map(required_level).max().unwrap_or(1),
-            Self::PutDocument { space, .. } => space.level(),
-            Self::IfUnchanged { .. } | Self::EditMembers { .. } => 5,
-            Self::PurgeExpired(_) => 6,
-            Self::SetPublished { .. } => 8,
-            Self::Train(samples) => {
-                samples.iter().map(|sample| sample.model().level()).max().unwrap_or(9)
-            }
-            Self::IfWatermark { .. } => 16,
-            Self::CountSpamMarkings { .. } => 19,
-            Self::IfUsersAtMost { .. } => 25,
-            Self::ReleaseDocuments { .. } => 48,
-            Self::AuditAction(_) => AuditDetails::LEVEL,
-        }
-    }
-}
-
-/// Returns the minimum cluster level at which `account` may be written, given its kind and
-/// contents.
-fn required_level(account: &Account) -> u32 {
-    level_of_contents(account).max(crate::account::own_rights(account).level())
-}
-
-fn level_of_contents(account: &Account) -> u32 {
-    if account.person().is_some_and(|person| !person.details.is_empty()) {
-        return crate::PersonDetails::LEVEL;
-    }
-    // Shared and linked mailboxes need level 8, because older releases would treat them as accounts
-    // that were disabled locally.
-    if account.state != AccountState::Enabled && account.state.is_in_use() {
-        return 8;
-    }
-    match &account.kind {
-        AccountKind::User(User { person, .. }) | AccountKind::Contact(person)
-            if person.has_level_6_fields() =>
-        {
-            6
-        }
-        AccountKind::Alias(_) if is_alias_with_special_chars(account) => MIN_LEVEL_SPECIAL_CHARS,
-        AccountKind::User(_)
-        | AccountKind::Contact(_)
-        | AccountKind::Group(_)
-        | AccountKind::Alias(_) => 1,
-        AccountKind::Resource(_) => 4,
     }
 }
 

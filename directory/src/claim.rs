@@ -5,11 +5,6 @@ use std::collections::BTreeSet;
 
 use crate::{Account, AccountKind, AccountOrigin, DomainId, name};
 
-/// The cluster level from which user names are claimed separately from addresses. A mapped user
-/// then receives mail at `name@domain` only if that address is not assigned to another account. See
-/// [`ClaimSpace::UserName`].
-pub(crate) const MIN_LEVEL_NAME_CLAIMS: u32 = 8;
-
 /// A namespace within which claims are unique. The discriminants are stored in the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -25,8 +20,8 @@ pub(crate) enum ClaimSpace {
     Login = 4,
     /// Kerberos principals.
     Principal = 5,
-    /// User names within a domain, regardless of which account owns the matching address. Used from
-    /// [`MIN_LEVEL_NAME_CLAIMS`].
+    /// User names within a domain, regardless of which account owns the matching address. A mapped
+    /// user receives mail at `name@domain` only if that address is not assigned to another account.
     UserName = 6,
 }
 
@@ -164,8 +159,8 @@ pub(crate) fn listed_addresses(
     addresses
 }
 
-/// Returns all claims of an account under the rules of the cluster level `level`.
-pub(crate) fn claims(account: &Account, domains: &dyn DomainLookup, level: u32) -> BTreeSet<Claim> {
+/// Returns all claims of an account.
+pub(crate) fn claims(account: &Account, domains: &dyn DomainLookup) -> BTreeSet<Claim> {
     let mut claims = BTreeSet::new();
     let mut add = |space, key| claims.insert(Claim { space, key });
     let mail = if matches!(account.kind, AccountKind::Group(_)) {
@@ -173,15 +168,10 @@ pub(crate) fn claims(account: &Account, domains: &dyn DomainLookup, level: u32) 
     } else {
         ClaimSpace::Mail
     };
-    let addresses = match level >= MIN_LEVEL_NAME_CLAIMS {
-        true => assigned_addresses(account, domains),
-        false => local_addresses(account, domains),
-    };
-    for (domain, local) in addresses {
+    for (domain, local) in assigned_addresses(account, domains) {
         add(mail, mail_key(domain, &local));
     }
-    if let Some((domain, local)) = name_address(account).filter(|_| level >= MIN_LEVEL_NAME_CLAIMS)
-    {
+    if let Some((domain, local)) = name_address(account) {
         add(ClaimSpace::UserName, mail_key(domain, &local));
     }
     match &account.kind {

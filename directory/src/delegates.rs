@@ -29,9 +29,6 @@ pub enum MeetingDelivery {
 }
 
 impl MeetingDelivery {
-    /// The minimum cluster level for values other than the default.
-    pub const LEVEL: u32 = 64;
-
     fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -59,7 +56,7 @@ impl Delegate {
     /// The maximum number of delegates, users and groups combined, of one account.
     pub const MAX: usize = 500;
 
-    /// Returns the change that grants or revokes the delegation. Requires [`crate::Share::LEVEL`].
+    /// Returns the change that grants or revokes the delegation.
     /// The delegate does not see private items afterwards.
     pub fn set(self, granted: bool) -> Change {
         if granted { self.grant(false) } else { self.put(None) }

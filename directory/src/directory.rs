@@ -7,6 +7,7 @@ mod client_names;
 mod clock;
 mod documents;
 mod former_addresses;
+pub(crate) mod level;
 mod local_blocks;
 mod networks;
 pub(crate) mod proxies;
@@ -205,7 +206,7 @@ impl Directory {
         change: Change,
     ) -> Result<ChangeOutcome, ChangeError> {
         let change = self.with_user_limits(change)?;
-        self.require_level(change.level()).await?;
+        self.require_level(&change).await?;
         let environment = &self.inner.environment;
         let proposal =
             Proposal { id: environment.random.u128(), at: environment.clock.now(), actor, change };
@@ -223,39 +224,6 @@ impl Directory {
     pub async fn catch_up(&self) -> Result<(), ChangeError> {
         let Inner { group, environment, network, .. } = &*self.inner;
         submit::read_barrier(group, &*environment.clock, &**network).await
-    }
-
-    /// Ensures that the cluster level is at least `needed`. A single node raises the level
-    /// immediately.
-    async fn require_level(&self, needed: u32) -> Result<(), ChangeError> {
-        let agreed = self.level();
-        if agreed >= needed {
-            return Ok(());
-        }
-        if !self.supports_level(needed) {
-            return Err(ChangeRefusedError::LevelTooLow { needed, agreed }.into());
-        }
-        let raise = Change::SetLevel(self.inner.level);
-        Box::pin(self.change(Actor::System("cluster level upgrade".into()), raise)).await
-    }
-
-    /// Returns whether changes that require `level` can be made: either the cluster has reached
-    /// that level, or this node is the only member and supports it.
-    pub fn supports_level(&self, level: u32) -> bool {
-        let alone = || self.nodes().iter().filter(|node| node.is_member()).count() < 2;
-        self.level() >= level || (self.inner.level >= level && alone())
-    }
-
-    /// Returns the highest level that all members support, if it is above the current cluster
-    /// level. The leader of the domain group proposes it with [`Change::SetLevel`].
-    pub fn pending_level(&self) -> Option<u32> {
-        let nodes = self.nodes();
-        let known = match nodes.iter().filter(|node| node.is_member()).count() {
-            0 => return None,
-            1 => self.inner.level,
-            _ => nodes.iter().filter(|n| n.is_member()).map(|n| n.level).min().unwrap_or(1),
-        };
-        Some(known.min(self.inner.level)).filter(|level| *level > self.level())
     }
 
     async fn propose(&self, command: Bytes) -> Result<Bytes, ChangeError> {
@@ -816,12 +784,7 @@ impl Directory {
         nodes
     }
 
-    /// Returns the cluster level, which is 1 until a level has been agreed.
-    pub fn level(&self) -> u32 {
-        self.read(|index| index.configuration.level.max(1))
-    }
-
-    /// Returns the cluster's random id, which exists from level 2.
+    /// Returns the cluster's random id.
     pub fn cluster_id(&self) -> Option<u128> {
         self.read(|index| index.configuration.cluster)
     }
@@ -916,7 +879,7 @@ impl Directory {
     /// [`crate::ClockStatus::expiry_time`].
     pub async fn purge_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
         let purge = Change::PurgeExpired(before);
-        while self.level() >= purge.level() && self.read(|index| index.has_expired(before)) {
+        while self.read(|index| index.has_expired(before)) {
             self.change(Actor::System("expiry of sign-in state".into()), purge.clone()).await?;
         }
         Ok(())

@@ -16,13 +16,8 @@ pub struct Disclaimer {
     pub html: String,
     /// Whether recipients in the local domains get the message without the disclaimer.
     pub external_only: bool,
-    /// The users and groups whose mail gets no disclaimer. Requires [`Self::EXEMPTIONS_LEVEL`].
+    /// The users and groups whose mail gets no disclaimer.
     pub exempt_senders: Vec<AccountId>,
-}
-
-impl Disclaimer {
-    /// The minimum cluster level for [`Self::exempt_senders`], which earlier releases ignore.
-    pub const EXEMPTIONS_LEVEL: u32 = 58;
 }
 
 impl Document for Disclaimer {

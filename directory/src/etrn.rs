@@ -34,6 +34,4 @@ impl Document for EtrnServer {
 impl EtrnServer {
     /// The maximum number of domains for one server.
     pub const MAX_DOMAINS: usize = 100;
-    /// The minimum cluster level for [`Self::at`].
-    pub const TIME_OF_DAY_LEVEL: u32 = DocumentSpace::CollectionAccount.level();
 }

@@ -2,6 +2,8 @@
 
 use posthouse_cluster::LEVEL;
 
+use crate::{Account, Change, DocumentSpace, SourceTls, settings};
+
 /// Behaviour that must wait until all nodes run this release. [`crate::Directory::supports`] is the
 /// only way to ask for it.
 ///
@@ -36,15 +38,57 @@ pub enum Feature {
 }
 
 impl Feature {
-    /// Returns the cluster level that enables the feature.
-    pub(crate) const fn level(self) -> u32 {
-        LEVEL
+    /// Returns whether the feature is enabled at a cluster level.
+    pub(crate) const fn is_enabled_at(self, level: u32) -> bool {
+        level >= 68
     }
 }
 
-impl crate::Directory {
-    /// Returns whether all nodes can handle `feature`.
-    pub fn supports(&self, feature: Feature) -> bool {
-        self.supports_level(feature.level())
+// Otherwise a new level would change the results of this release's log entries.
+const _: () = assert!(!Feature::AccountStates.is_enabled_at(LEVEL - 1), "retire the features");
+
+impl Change {
+    /// Returns a feature without which the previous release cannot apply this change.
+    pub(crate) fn required_feature(&self) -> Option<Feature> {
+        let of_account = |account: &Account| {
+            let has_details = account.person().is_some_and(|person| !person.details.is_empty());
+            has_details.then_some(Feature::PersonDetails)
+        };
+        match self {
+            Self::All(changes) => changes.iter().find_map(Self::required_feature),
+            Self::PutAccount(account) | Self::PutAccountIn { account, .. } => of_account(account),
+            Self::Sync(batch) => batch.upserts.iter().find_map(of_account),
+            Self::PutSource(source) => {
+                (source.tls == SourceTls::Kerberos).then_some(Feature::KerberosSealing)
+            }
+            Self::Set(setting) => settings::required_feature(setting),
+            Self::PutDocument { space, .. } => space.required_feature(),
+            _ => None,
+        }
+    }
+}
+
+impl DocumentSpace {
+    fn required_feature(self) -> Option<Feature> {
+        match self {
+            Self::AccountStates => Some(Feature::AccountStates),
+            Self::SyncOmissions => Some(Feature::SyncOmissions),
+            Self::ForcedRemoval => Some(Feature::ForcedRemoval),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spaces_that_the_previous_release_lacks_need_a_feature() {
+        for &space in DocumentSpace::ALL {
+            let change = Change::PutDocument { space, key: Vec::new(), value: None };
+            let needs_feature = Change::All(vec![change]).required_feature().is_some();
+            assert_eq!(needs_feature, space > DocumentSpace::WorkingHours, "{space:?}");
+        }
     }
 }

@@ -13,11 +13,6 @@ pub struct AddressHistory {
     pub owners: Vec<FormerOwner>,
 }
 
-impl AddressHistory {
-    /// The cluster level from which stored addresses follow their accounts.
-    pub const LEVEL: u32 = DocumentSpace::AddressHistory.level();
-}
-
 impl Document for AddressHistory {
     const SPACE: DocumentSpace = DocumentSpace::AddressHistory;
     /// The claim key of the address.

@@ -45,8 +45,6 @@ impl Document for GuardedTime {
 }
 
 impl GuardedTime {
-    /// The minimum cluster level for storing the guarded time.
-    pub const LEVEL: u32 = DocumentSpace::GuardedTime.level();
     /// 2025-01-01, which precedes all releases. A clock that shows an earlier time is wrong.
     pub const EARLIEST: Timestamp = Timestamp(1_735_689_600_000);
 

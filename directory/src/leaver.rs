@@ -66,10 +66,6 @@ impl Document for MailboxTransfer {
 }
 
 impl MailboxTransfer {
-    /// The minimum cluster level for mailbox transfers. Older releases support neither the document
-    /// nor the transfer.
-    pub const LEVEL: u32 = DocumentSpace::MailboxTransfer.level();
-
     /// Returns the change that records this transfer for `account`.
     pub fn set(&self, account: AccountId) -> Change {
         Change::put(account, self)

@@ -103,8 +103,6 @@ impl Default for LinearTotals {
 }
 
 impl LinearTotals {
-    /// The minimum cluster level at which the model is trained.
-    pub const LEVEL: u32 = 67;
     /// With less training, the Bayes classifier is at least as good.
     pub const MIN_MESSAGES: u32 = 3_000;
 

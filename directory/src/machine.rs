@@ -22,6 +22,7 @@ mod metadata;
 mod moves;
 mod nodes;
 mod references;
+mod replay;
 mod retained_mailboxes;
 mod rows;
 mod schema;
@@ -49,6 +50,7 @@ pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_au
 pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
 pub use dry_run::{PredictedSync, SyncDryRun};
 pub(crate) use references::updated_document;
+pub(crate) use replay::decode_response;
 
 pub(crate) use validate::validate_account as check_account;
 
@@ -80,7 +82,7 @@ impl DirectoryMachine {
         std::fs::create_dir_all(folder)?;
         let mut db = Database::open(&folder.join(DATABASE_FILE), schema::MIGRATIONS)?;
         check_level(db.connection())?;
-        mailboxes::backfill(db.connection())?;
+        replay::backfill(db.connection())?;
         *shared.index.write() = load::build_index(db.connection(), &shared)?;
         Ok(Self { db, shared })
     }
@@ -145,7 +147,7 @@ impl StateMachine for DirectoryMachine {
     fn install(&mut self, from: &Path) -> Result<(), MachineError> {
         self.db.install(&from.join(DATABASE_FILE))?;
         check_level(self.db.connection())?;
-        mailboxes::backfill(self.db.connection())?;
+        replay::backfill(self.db.connection())?;
         *self.shared.index.write() = load::build_index(self.db.connection(), &self.shared)?;
         self.shared.notify(crate::DirectoryUpdate::Configuration);
         self.shared.notify(crate::DirectoryUpdate::Moves);
@@ -200,15 +202,6 @@ fn encode_response(response: &ProposalResult) -> Result<Bytes, MachineError> {
     postcard::to_allocvec(response)
         .map(Bytes::from)
         .map_err(|e| MachineError::Corrupt(format!("cannot encode the response: {e}")))
-}
-
-/// Decodes the response to a proposal, in the current format or in that of level 1.
-pub(crate) fn decode_response(bytes: &[u8]) -> Result<ProposalResult, postcard::Error> {
-    postcard::from_bytes(bytes).or_else(|error| {
-        let old: Result<Vec<crate::Collision>, ChangeRefusedError> =
-            postcard::from_bytes(bytes).map_err(|_| error)?;
-        Ok(old.map(|collisions| ChangeOutcome { collisions, joined: None }))
-    })
 }
 
 /// Executes one command, or returns the cached response if it has already been executed. Refusals

@@ -26,7 +26,7 @@ impl MailLimits {
     /// restriction by accident.
     pub const OWN_DOMAIN_ONLY: Self = Self { own_domain_only: true, message_bytes: None };
 
-    /// Returns the change that sets the limits of a user or group. Requires level 6.
+    /// Returns the change that sets the limits of a user or group.
     pub fn set(&self, account: AccountId) -> Change {
         Change::put_unless_default(account, self)
     }

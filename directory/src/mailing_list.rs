@@ -70,11 +70,6 @@ pub struct MailingList {
     pub notify_bounces: bool,
 }
 
-impl MailingList {
-    /// The minimum cluster level for mailing lists.
-    pub const LEVEL: u32 = DocumentSpace::MailingList.level();
-}
-
 impl Default for MailingList {
     fn default() -> Self {
         Self {

@@ -41,8 +41,6 @@ impl Document for MessageRemoval {
 }
 
 impl MessageRemoval {
-    /// The minimum cluster level for removals.
-    pub const LEVEL: u32 = DocumentSpace::MessageRemoval.level();
     /// The maximum number of messages in one removal.
     pub const MAX_MESSAGES: usize = 100;
 

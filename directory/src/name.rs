@@ -109,8 +109,7 @@ pub fn pattern(text: &str) -> Option<String> {
 /// The characters that are allowed in alias names but not in user names.
 const ALIAS_SPECIAL_CHARS: &[u8] = b"+=&'";
 
-/// Returns whether a name contains characters that only aliases may have. Such aliases require
-/// level 7.
+/// Returns whether a name contains characters that only aliases may have.
 pub fn has_special_chars(name: &str) -> bool {
     name.bytes().any(|b| ALIAS_SPECIAL_CHARS.contains(&b))
 }

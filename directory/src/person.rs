@@ -20,9 +20,9 @@ pub struct Person {
     /// The business telephone number.
     pub phone: String,
     pub mobile: String,
-    /// The fax number. Requires level 6.
+    /// The fax number.
     pub fax: String,
-    /// The home telephone number. Requires level 6.
+    /// The home telephone number.
     pub home_phone: String,
     /// The street, city, postal code and country, as one text.
     pub postal_address: String,
@@ -30,7 +30,6 @@ pub struct Person {
     /// `None` keeps the current photo and an empty value removes it. It is always `None` in
     /// accounts that are read; see [`crate::Directory::photo`].
     pub photo: Option<Vec<u8>>,
-    /// Requires [`PersonDetails::LEVEL`] unless it is empty.
     pub details: Box<PersonDetails>,
 }
 

@@ -25,8 +25,7 @@ impl std::fmt::Debug for Publication {
 }
 
 impl Publication {
-    /// Returns the change that publishes or unpublishes a calendar. Requires
-    /// [`crate::Share::LEVEL`].
+    /// Returns the change that publishes or unpublishes a calendar.
     pub fn set(owner: AccountId, folder: u64, publication: Option<&Self>) -> Change {
         Change::put_or_remove(key_prefix(owner, folder), publication)
     }

@@ -85,8 +85,6 @@ impl Document for SplitDomainHost {
 impl Relay {
     /// The context under which the vault of the `auth` crate encrypts [`Relay::password`].
     pub const SECRET_CONTEXT: &'static str = "relay.password";
-    /// The minimum cluster level for relay hosts.
-    pub const LEVEL: u32 = DocumentSpace::Relay.level();
 
     /// Returns the change that sets the relay host for senders in `domain`, or the default relay
     /// host for `None`. A `relay` of `None` removes it.

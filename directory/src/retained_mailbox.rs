@@ -70,9 +70,6 @@ pub(crate) fn store_key(id: AccountId) -> Vec<u8> {
 }
 
 impl RetainedMailbox {
-    /// The minimum cluster level for retained mailboxes.
-    pub const LEVEL: u32 = DocumentSpace::RetainedMailbox.level();
-
     /// Returns the change that removes a user and retains the mailbox.
     pub fn remove_user(&self, id: AccountId) -> Change {
         Change::All(vec![Change::put(id, self), Change::RemoveAccount(id)])

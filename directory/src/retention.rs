@@ -56,8 +56,6 @@ impl Document for RetentionPolicy {
 }
 
 impl RetentionPolicy {
-    /// The minimum cluster level for retention policies.
-    pub const LEVEL: u32 = DocumentSpace::Retention.level();
     pub const DEFAULT_RECOVERY_DAYS: u32 = 30;
     pub const MAX_RECOVERY_DAYS: u32 = 365;
 

@@ -19,7 +19,7 @@ impl Document for SendAs {
 }
 
 impl SendAs {
-    /// Returns the change that grants or revokes the permission. Requires level 7.
+    /// Returns the change that grants or revokes the permission.
     pub fn set(self, group: AccountId) -> Change {
         Change::put_unless_default(group, &self)
     }

@@ -45,8 +45,6 @@ pub type ShareChange = (AccountId, Option<ShareAccess>);
 impl Share {
     /// The maximum number of grantees of one folder.
     pub const MAX: usize = 500;
-    /// The minimum cluster level for shares.
-    pub const LEVEL: u32 = DocumentSpace::Share.level();
     /// The folder id that stands for all folders of a mailbox. Real folder ids start at 1.
     pub const ALL: u64 = 0;
     /// The grantee that stands for the users of all domains.

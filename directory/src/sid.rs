@@ -78,7 +78,6 @@ mod tests {
     #[test]
     fn the_index_follows_the_sid_of_an_account() {
         let mut fixture = TestDirectory::new();
-        fixture.ok(Change::SetLevel(8));
         fixture.put(user(10, "anna", &[]));
         let [old, new] = ["S-1-5-21-1-1104", "S-1-5-21-2-1104"].map(|text| Sid(text.into()));
         let set =

@@ -25,11 +25,6 @@ pub struct AccountSite {
     pub site: String,
 }
 
-impl AccountSite {
-    /// The cluster level from which accounts and sources can have a site.
-    pub const LEVEL: u32 = DocumentSpace::AccountSite.level();
-}
-
 impl Document for AccountSite {
     const SPACE: DocumentSpace = DocumentSpace::AccountSite;
     type Key = AccountId;

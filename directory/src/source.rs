@@ -36,11 +36,6 @@ pub enum SourceTls {
     Kerberos,
 }
 
-impl SourceTls {
-    /// The cluster level from which a source can use [`Self::Kerberos`].
-    pub const KERBEROS_LEVEL: u32 = 68;
-}
-
 /// The connection and mapping configuration of an external directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceSpec {

@@ -22,11 +22,6 @@ pub struct SourceAccess {
     pub is_state_unreadable: bool,
 }
 
-impl SourceAccess {
-    /// The cluster level from which it is stored.
-    pub const LEVEL: u32 = 68;
-}
-
 /// When a password was set, by the source's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -26,8 +26,7 @@ pub struct SourceAttributes {
     #[serde(skip_serializing_if = "is_default")]
     pub delegates: Vec<AccountId>,
     /// Whether the user exists only to administer, and has neither an address nor access to mail.
-    /// It has no effect once the account is given an address. Requires
-    /// [`Self::WITHOUT_MAILBOX_LEVEL`].
+    /// It has no effect once the account is given an address.
     #[serde(skip_serializing_if = "is_default")]
     pub without_mailbox: bool,
     /// The `objectSid` of an Active Directory user or group. Kerberos and NTLM logins are mapped by
@@ -68,7 +67,6 @@ pub struct SenderRestrictions {
     #[serde(skip_serializing_if = "is_default")]
     pub never: Vec<AccountId>,
     /// External addresses and domains, in lower case, that may send in addition to `only`.
-    /// Requires [`Self::EXTERNAL_LEVEL`].
     #[serde(skip_serializing_if = "is_default")]
     pub external: Vec<String>,
 }
@@ -116,19 +114,13 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl SourceAttributes {
-    /// The cluster level from which a user can be without a mailbox.
-    pub const WITHOUT_MAILBOX_LEVEL: u32 = 68;
-
-    /// Returns the change that stores these attributes. Requires level 8.
+    /// Returns the change that stores these attributes.
     pub fn set(&self, account: AccountId) -> Change {
         Change::put_unless_default(account, self)
     }
 }
 
 impl SenderRestrictions {
-    /// The cluster level from which external senders can be named.
-    pub const EXTERNAL_LEVEL: u32 = 53;
-
     /// Returns whether the address or its domain is among the external senders. A domain does not
     /// include its subdomains.
     pub fn names_external(&self, address: &str) -> bool {
@@ -137,7 +129,6 @@ impl SenderRestrictions {
     }
 
     /// Returns the change that overrides the source's restrictions, or reverts to them for `None`.
-    /// Requires level 8.
     pub fn set(account: AccountId, restrictions: Option<&Self>) -> Change {
         Change::put_or_remove(account, restrictions)
     }

@@ -11,11 +11,6 @@ pub struct StoreSite {
     pub site: String,
 }
 
-impl StoreSite {
-    /// The level from which stores keep their site, and stopping nodes hand their votes over.
-    pub const LEVEL: u32 = DocumentSpace::StoreSite.level();
-}
-
 impl Document for StoreSite {
     const SPACE: DocumentSpace = DocumentSpace::StoreSite;
     type Key = StoreId;

@@ -164,9 +164,6 @@ impl ExchangeDynamicGroup {
 }
 
 impl SyncOmissions {
-    /// The cluster level from which omissions are stored.
-    pub const LEVEL: u32 = DocumentSpace::SyncOmissions.level();
-
     /// Sorts the lists by importance, and limits their lengths and those of the names.
     pub fn into_bounded(mut self) -> Self {
         let mut domains = Vec::from_iter(self.skipped_domains);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use posthouse_cluster::{AppliedPosition, Command, StateMachine, Timestamp};
+use posthouse_cluster::{AppliedPosition, Command, LEVEL, StateMachine, Timestamp};
 use tempfile::TempDir;
 use uuid::Uuid;
 
@@ -48,9 +48,19 @@ impl TestDirectory {
     /// domain `other.test`.
     pub(crate) fn new() -> Self {
         let mut fixture = Self::empty();
-        fixture.ok(Change::PutDomain(domain(DOMAIN, "example.test", &["example.org"])));
-        fixture.ok(Change::PutDomain(domain(OTHER, "other.test", &[])));
-        fixture
+        fixture.ok(Change::SetLevel(LEVEL));
+        fixture.with_domains()
+    }
+
+    /// Like [`Self::new`], for tests of replay and of raising the level.
+    pub(crate) fn at_level_1() -> Self {
+        Self::empty().with_domains()
+    }
+
+    fn with_domains(mut self) -> Self {
+        self.ok(Change::PutDomain(domain(DOMAIN, "example.test", &["example.org"])));
+        self.ok(Change::PutDomain(domain(OTHER, "other.test", &[])));
+        self
     }
 
     pub(crate) fn command(&self, id: u128, at: u64, change: Change) -> Bytes {

@@ -24,7 +24,7 @@ pub struct AuditAction {
     pub details: AuditDetails,
 }
 
-/// The objects and values of an audit entry. Entries from below [`AuditDetails::LEVEL`] have none.
+/// The objects and values of an audit entry. Old entries have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditDetails {
     /// The object of the action, followed by others that it affects, such as new members.
@@ -94,10 +94,6 @@ impl AuditAction {
 }
 
 impl AuditDetails {
-    /// The cluster level from which entries have details. Below it, all releases must write the
-    /// same entries, because a diverged replica is compared with the others by its audit log.
-    pub const LEVEL: u32 = 52;
-
     /// Returns all changes as one text.
     pub fn describe_changes(&self) -> String {
         let omitted = (self.omitted > 0).then(|| format!("and {} more", self.omitted));

@@ -73,7 +73,7 @@ impl Directory {
     /// Stores the guarded time if a write is due. Only the leader of the domain group calls this,
     /// with the wall-clock time of the cluster.
     pub async fn advance_guarded_time(&self, clock: Timestamp) -> Result<(), ChangeError> {
-        if self.level() < GuardedTime::LEVEL || self.next_guarded_time(clock).is_none() {
+        if self.next_guarded_time(clock).is_none() {
             return Ok(());
         }
         // A new leader may not have applied its predecessor's last write or a confirmation yet.

@@ -4,9 +4,6 @@ use std::sync::Arc;
 
 use crate::{Directory, Document, DocumentKey, DocumentSpace, UnreadableDocument};
 
-/// The cluster level from which the queue of every node can screen generated mail.
-const SCREENING_LEVEL: u32 = 54;
-
 impl Directory {
     /// Returns the document of type `T` that has this key, or `None` if there is none. An
     /// unreadable document is logged and added to [`Self::unreadable_documents`].
@@ -23,8 +20,7 @@ impl Directory {
     /// flow rules and journaling to it.
     pub fn screens_generated_mail(&self) -> bool {
         let is_used = |space| self.document(space, uuid::Uuid::nil().as_bytes()).is_some();
-        (is_used(DocumentSpace::MailRules) || is_used(DocumentSpace::Journaling))
-            && self.level() >= SCREENING_LEVEL
+        is_used(DocumentSpace::MailRules) || is_used(DocumentSpace::Journaling)
     }
 
     /// Returns all readable documents of type `T`, in key order.

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use crate::{
-    Account, AccountId, AccountOrigin, Change, Directory, DocumentSpace, MailboxPlacer,
-    SiteAssignment, SiteRules, SourceId, StoreId,
+    Account, AccountId, AccountOrigin, Directory, MailboxPlacer,
+    SiteAssignment, SiteRules, SourceId,
 };
 
 impl Directory {
@@ -42,12 +42,5 @@ impl Directory {
 
     pub fn mailbox_placer(&self) -> MailboxPlacer {
         self.read(MailboxPlacer::new)
-    }
-
-    /// Returns the change that selects the store of a new room, if the cluster level allows it. It
-    /// moves no data, so it must directly follow the room's creation in one [`Change::All`].
-    pub fn place_new_room(&self, room: AccountId, store: StoreId) -> Option<Change> {
-        let is_supported = self.level() >= DocumentSpace::RoomStore.level();
-        is_supported.then_some(Change::SetStore { account: room, store })
     }
 }

@@ -145,7 +145,6 @@ mod tests {
     /// shares the address `carl` with Carl.
     fn fixture() -> TestDirectory {
         let mut fixture = TestDirectory::new();
-        fixture.ok(Change::SetLevel(7));
         for account in [
             user(10, "anna", &["a-b"]),
             user(11, "bob", &["bob+own@example.test"]),
@@ -317,14 +316,11 @@ mod tests {
     }
 
     #[test]
-    fn special_characters_in_aliases_require_level_7() {
+    fn only_aliases_have_special_characters() {
         let mut fixture = TestDirectory::new();
-        let put_alias =
-            |number| Change::PutAccount(Box::new(alias(number, "anna+shop", &["b@c.test"])));
-        assert_eq!(put_alias(30).level(), 7);
-        assert!(fixture.run(put_alias(30)).is_err(), "as programs before did");
-        fixture.ok(Change::SetLevel(7));
-        fixture.ok(put_alias(30));
+        let put_alias = || Change::PutAccount(Box::new(alias(30, "anna+shop", &["b@c.test"])));
+        assert!(TestDirectory::at_level_1().run(put_alias()).is_err(), "when a log is replayed");
+        fixture.ok(put_alias());
         assert_eq!(fixture.targets("anna+shop@example.test"), ["b@c.test"]);
         assert!(fixture.run(Change::PutAccount(Box::new(user(10, "anna+shop", &[])))).is_err());
         assert_eq!(fixture.account(id(30)).domain, DOMAIN);

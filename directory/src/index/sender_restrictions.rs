@@ -124,7 +124,6 @@ mod tests {
     #[test]
     fn group_enforces_sender_restrictions() {
         let mut fixture = TestDirectory::new();
-        fixture.ok(Change::SetLevel(8));
         for account in [
             user(10, "anna", &[]),
             user(11, "bob", &[]),
@@ -185,7 +184,6 @@ mod tests {
     fn unreadable_restrictions_are_reported_until_they_are_replaced() {
         for space in [DocumentSpace::SenderRestrictions, DocumentSpace::SourceAttributes] {
             let mut fixture = TestDirectory::new();
-            fixture.ok(Change::SetLevel(8));
             fixture.put(group(20, "Staff", &["staff"], &[]));
             let shared = fixture.shared.clone();
             let reported = || {

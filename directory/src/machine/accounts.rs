@@ -4,18 +4,17 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::params;
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandError, CommandResult},
     domains::qualified_name,
-    metadata, rows, validate,
+    rows, validate,
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
     PasswordVerifier, Rights,
-    account::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
     audit,
     claim::{
-        Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, assigned_addresses, claims, implicit_address,
-        is_mapped, local_addresses, mail_key, name_address,
+        Claim, ClaimSpace, assigned_addresses, is_mapped, local_addresses, mail_key,
     },
 };
 
@@ -38,11 +37,7 @@ impl CommandContext<'_> {
         if rows::domain(self.db, account.domain)?.is_none() {
             return Err(ChangeRefusedError::NotFound("domain".into()).into());
         }
-        if is_alias_with_special_chars(&account)
-            && metadata::level(self.db)? < MIN_LEVEL_SPECIAL_CHARS
-        {
-            return Err(ChangeRefusedError::BadName(account.name).into());
-        }
+        self.check_old_alias_name(&account)?;
         validate::validate_account(&mut account, self.db)?;
         let before = rows::account(self.db, account.id)?;
         self.check_origin(&account)?;
@@ -70,7 +65,7 @@ impl CommandContext<'_> {
     ) -> CommandResult<()> {
         // A local group shares an address with the user of that name.
         let is_local_group = matches!(account.kind, AccountKind::Group(_)) && !is_mapped(account);
-        if is_local_group || metadata::level(self.db)? < MIN_LEVEL_NAME_CLAIMS {
+        if is_local_group || !self.has_rule(Rule::NameClaims)? {
             return Ok(());
         }
         let previous = before.map(|before| assigned_addresses(before, self.db)).unwrap_or_default();
@@ -247,7 +242,7 @@ impl CommandContext<'_> {
 
     /// Replaces the account's stored claims with its current ones.
     fn update_claims(&mut self, account: &Account) -> CommandResult<()> {
-        let wanted = claims(account, self.db, metadata::level(self.db)?);
+        let wanted = self.wanted_claims(account)?;
         let present = claims_of(self, account.id)?;
         self.note_owners(present.symmetric_difference(&wanted))?;
         for stale in present.difference(&wanted) {
@@ -370,34 +365,6 @@ impl CommandContext<'_> {
     pub(super) fn set_published(&mut self, id: AccountId, published: bool) -> CommandResult<()> {
         let before = self.require_account(id)?;
         self.save_account(Some(&before), Account { published, ..before.clone() })
-    }
-
-    /// Migrates the claims so that user names are claimed separately from addresses. The migration
-    /// must never be refused, so it does not check the other claims, which may conflict if they
-    /// were stored before the domains last changed.
-    pub(super) fn migrate_name_claims(&mut self) -> CommandResult<()> {
-        for id in rows::query_ids(self.db, "select id from account where kind = 1 order by id", [])?
-        {
-            let Some(account) = rows::account(self.db, id)? else { continue };
-            let Some((domain, local)) = name_address(&account) else { continue };
-            let key = mail_key(domain, &local);
-            if implicit_address(&account, &assigned_addresses(&account, self.db)).is_some() {
-                let sql = "delete from claim where space = ? and key = ? and account = ?";
-                self.db.prepare_cached(sql)?.execute(params![
-                    ClaimSpace::Mail as u8,
-                    key,
-                    id.0.as_bytes()
-                ])?;
-                self.effect.claims_released = true;
-            }
-            let sql = "insert or ignore into claim (space, key, account) values (?, ?, ?)";
-            self.db.prepare_cached(sql)?.execute(params![
-                ClaimSpace::UserName as u8,
-                key,
-                id.0.as_bytes()
-            ])?;
-        }
-        Ok(())
     }
 
     /// Applies [`crate::Change::SetRights`].

@@ -7,9 +7,10 @@ use rusqlite::{Connection, params};
 use uuid::Uuid;
 
 use super::{
+    replay::{self, Rule},
     context::{CommandContext, CommandResult},
     domains::qualified_name,
-    metadata, rows, schema,
+    rows, schema,
 };
 use crate::{
     Account, AccountId, AccountKind, AuditAction, AuditDetails, AuditDraft, AuditEntry,
@@ -23,14 +24,9 @@ use crate::{
 const MAX_AUDIT_ENTRIES: i64 = 1_000_000;
 
 impl CommandContext<'_> {
-    /// Returns whether entries have [`AuditDetails`] at the cluster's level.
-    pub(super) fn audits_details(&self) -> CommandResult<bool> {
-        Ok(metadata::level(self.db)? >= AuditDetails::LEVEL)
-    }
-
-    /// Adds an entry, with its details if the level allows them.
+    /// Adds an entry with its details.
     pub(super) fn audit_with(&mut self, text: String, details: AuditDetails) -> CommandResult<()> {
-        let draft = match self.audits_details()? {
+        let draft = match self.has_rule(Rule::AuditDetails)? {
             true => AuditDraft::object(AuditAction { text, details }),
             false => AuditDraft::note(text),
         };
@@ -59,8 +55,8 @@ impl CommandContext<'_> {
         let label = format!("{} {name}", audit::kind_name(account));
         let text = match before {
             None => format!("created {label}"),
-            Some(before) if !self.audits_details()? => {
-                format!("changed {label}: {}", audit::describe_changes(before, account))
+            Some(before) if !self.has_rule(Rule::AuditDetails)? => {
+                format!("changed {label}: {}", replay::describe_changes(before, account))
             }
             Some(_) => match self.granted_rights(account)? {
                 Rights::None => format!("changed {label}"),

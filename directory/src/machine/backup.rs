@@ -71,7 +71,7 @@ pub fn init_cluster_from_backup(
 ) -> Result<RestoredCluster, MachineError> {
     let mut file = Database::open(&folder.join(DATABASE_FILE), schema::MIGRATIONS)?;
     check_level(file.connection())?;
-    mailboxes::backfill(file.connection())?;
+    super::replay::backfill(file.connection())?;
     let db = file.connection().transaction()?;
     let node = metadata::allocate_id(&db, MetadataKey::LastNode, "node")?;
     let store = StoreId(metadata::allocate_id(&db, MetadataKey::LastStore, "store")?);

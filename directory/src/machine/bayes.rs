@@ -7,12 +7,13 @@ use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     linear_model::{self, LinearUpdate},
-    metadata, rows,
+    rows,
 };
 use crate::{
-    BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, LinearTotals, TrainingSample,
+    BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample,
 };
 
 /// The number of buckets in a row. Each takes four bytes.
@@ -48,7 +49,7 @@ impl CommandContext<'_> {
             if rows::domain(self.db, first.domain)?.is_some() {
                 let mut update = TableUpdate::begin(self.db, first.domain, first.model())?;
                 if first.model() == BayesModel::V2
-                    && metadata::level(self.db)? >= LinearTotals::LEVEL
+                    && self.has_rule(Rule::LinearModel)?
                 {
                     update.linear = Some(LinearUpdate::begin(self.db, first.domain)?);
                 }

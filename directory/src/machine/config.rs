@@ -3,6 +3,7 @@
 use rusqlite::params;
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     metadata, rows,
 };
@@ -39,7 +40,7 @@ impl CommandContext<'_> {
             Some(value) => {
                 let sql = "insert or replace into setting (name, value) values (?, ?)";
                 self.db.execute(sql, params![key, value])?;
-                match audit::may_be_secret(spec, value) && self.audits_details()? {
+                match audit::may_be_secret(spec, value) && self.has_rule(Rule::AuditDetails)? {
                     true => format!("set {key}"),
                     false => format!("set {key} to {value}"),
                 }
@@ -49,16 +50,6 @@ impl CommandContext<'_> {
         let is_new = stored::former_default(spec.name).is_some_and(|former| former != spec.default);
         let old = old.as_deref().or(is_new.then_some(spec.default));
         self.audit_with(text, audit::compare_setting(spec, [old, new.as_deref()]))
-    }
-
-    /// Stores the former defaults that an existing installation still uses.
-    pub(super) fn migrate_setting_defaults(&self) -> CommandResult<()> {
-        let sql = "insert or ignore into setting (name, value) \
-                   select ?, ? where exists (select 1 from domain)";
-        for (name, value) in stored::FORMER_DEFAULTS {
-            self.db.execute(sql, [name, value])?;
-        }
-        Ok(())
     }
 
     /// Applies [`crate::Change::PutSource`].

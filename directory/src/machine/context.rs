@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 
-use super::references::AddressChanges;
+use super::{metadata, references::AddressChanges};
 use crate::{
-    AccountId, Actor, AuditDraft, ChangeRefusedError, Collision, DocumentSpace, JoinedNode,
+    AccountId, Actor, AuditDraft, ChangeRefusedError, Collision, DocumentSpace, Feature, JoinedNode,
 };
 
 /// The reason why a command handler failed.
@@ -82,6 +82,11 @@ pub(crate) struct CommandContext<'a> {
 }
 
 impl CommandContext<'_> {
+    /// Returns whether the cluster had `feature` when the command was committed.
+    pub(crate) fn supports(&self, feature: Feature) -> CommandResult<bool> {
+        Ok(feature.is_enabled_at(metadata::level(self.db)?))
+    }
+
     /// Adds an entry to the audit log.
     pub(crate) fn audit(&mut self, text: impl Into<String>) {
         self.effect.audit_entries.push(AuditDraft::note(text.into()));

@@ -4,6 +4,7 @@ use posthouse_cluster::MachineError;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
     rows,
@@ -117,7 +118,7 @@ impl CommandContext<'_> {
         }
         let old = rows::document(self.db, space, key)?;
         let write = DocumentWrite { space, key, old: old.as_deref(), new };
-        if self.audits_details()? {
+        if self.has_rule(Rule::AuditDetails)? {
             return self.audit_write(write);
         }
         if space.is_audited() && (old.is_some() || new.is_some()) {

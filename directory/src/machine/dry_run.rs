@@ -105,7 +105,7 @@ impl SyncDryRun {
             context.put_domain(domain.clone())?;
         }
         let existing = || self.accounts.iter().filter_map(AccountEntry::account);
-        let contested = Contested::among(existing().chain(incoming()), context.db, self.level);
+        let contested = Contested::among(existing().chain(incoming()), context.db);
         for mut account in existing().filter(|account| contested.contains(account)) {
             // The conflict is decided again, and must not pass for an administrator's decision.
             let problems = self.problems.get(&account.id).map_or(&[][..], Vec::as_slice);
@@ -141,7 +141,7 @@ struct Contested {
 }
 
 impl Contested {
-    fn among(accounts: impl Iterator<Item = Account>, db: &Connection, level: u32) -> Self {
+    fn among(accounts: impl Iterator<Item = Account>, db: &Connection) -> Self {
         let mut contested = Self { hasher: RandomState::new(), accounts: HashSet::new() };
         let mut first_claimants: HashMap<u64, u64> = HashMap::new();
         for mut account in accounts {
@@ -152,7 +152,7 @@ impl Contested {
                 contested.accounts.insert(identity);
             }
             let addresses = local_addresses(&account, db).into_iter();
-            let claimed = claims(&account, db, level).into_iter().map(|claim| claim.key);
+            let claimed = claims(&account, db).into_iter().map(|claim| claim.key);
             for key in addresses.map(|(domain, local)| mail_key(domain, &local)).chain(claimed) {
                 let first =
                     *first_claimants.entry(contested.hasher.hash_one(key)).or_insert(identity);

@@ -6,9 +6,9 @@ use rusqlite::{OptionalExtension, params};
 use posthouse_cluster::Timestamp;
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata,
-};
+    };
 use crate::ChangeRefusedError;
 
 /// The maximum number of entries in one namespace. When it is full, the entry that expires first is
@@ -24,12 +24,6 @@ const MAX_KEY_LEN: usize = 512;
 const MAX_VALUE_LEN: usize = 64 * 1024;
 /// The maximum number of expired entries that one [`crate::Change::PurgeExpired`] removes.
 pub(super) const PURGE_BATCH_SIZE: usize = 4_096;
-/// The maximum number of expired entries that each write removes below
-/// [`MIN_LEVEL_EXPLICIT_PURGE`].
-const PURGE_BATCH_SIZE_V1: usize = 256;
-/// The cluster level from which writing an entry does not purge others, because the proposer's
-/// clock may be wrong.
-const MIN_LEVEL_EXPLICIT_PURGE: u32 = 6;
 
 impl CommandContext<'_> {
     /// Applies [`crate::Change::PutEphemeral`].
@@ -41,9 +35,7 @@ impl CommandContext<'_> {
         expires: u64,
         only_new: bool,
     ) -> CommandResult<()> {
-        if metadata::level(self.db)? < MIN_LEVEL_EXPLICIT_PURGE {
-            self.purge_expired(self.at, PURGE_BATCH_SIZE_V1)?;
-        }
+        self.purge_on_old_write()?;
         let size = value.as_ref().map_or(0, Vec::len);
         if space.is_empty()
             || space.len() > MAX_SPACE_NAME_LEN
@@ -90,7 +82,7 @@ impl CommandContext<'_> {
         let sql = "select expires from ephemeral where space = ? and key = ?";
         let expires: i64 =
             self.db.prepare_cached(sql)?.query_row(params![space, key], |row| row.get(0))?;
-        Ok(metadata::level(self.db)? >= MIN_LEVEL_EXPLICIT_PURGE
+        Ok(self.has_rule(Rule::ExplicitPurge)?
             && u64::try_from(expires).unwrap_or(0) <= self.at.0)
     }
 

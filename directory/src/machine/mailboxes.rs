@@ -4,9 +4,9 @@ use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata::{self, MetadataKey},
-    rows,
+        rows,
 };
 use crate::{
     Account, AccountId, AccountKind, ChangeRefusedError, DocumentSpace, MembershipState, NodeInfo,
@@ -66,23 +66,6 @@ pub(crate) fn mailbox_count(db: &Connection, store: StoreId) -> Result<u64> {
     Ok(row.unwrap_or(0).max(0).unsigned_abs())
 }
 
-/// Populates the mailbox tables of a database that predates them. This happens only once.
-pub(crate) fn backfill(db: &mut Connection) -> Result<()> {
-    if metadata::get(db, MetadataKey::MailboxesBackfilled)?.is_some() {
-        return Ok(());
-    }
-    let transaction = db.transaction()?;
-    let users =
-        rows::query_ids(&transaction, "select id from account where kind = 1 order by id", [])?;
-    for id in users {
-        if let Some(account) = rows::account(&transaction, id)? {
-            record(&transaction, &account)?;
-        }
-    }
-    metadata::put(&transaction, MetadataKey::MailboxesBackfilled, 1)?;
-    Ok(transaction.commit()?)
-}
-
 impl CommandContext<'_> {
     /// Assigns a store to a new user that specifies none, or one that accepts no mailboxes. It
     /// chooses the least loaded store that accepts mailboxes, preferring `site`.
@@ -92,7 +75,7 @@ impl CommandContext<'_> {
         site: Option<&str>,
     ) -> CommandResult<()> {
         let AccountKind::User(user) = &mut account.kind else { return Ok(()) };
-        if metadata::level(self.db)? < 2 {
+        if !self.has_rule(Rule::StorePlacement)? {
             return Ok(());
         }
         if let Some(store) = self.retained_store(account.id)? {
@@ -137,7 +120,7 @@ impl CommandContext<'_> {
         match &account.kind {
             AccountKind::User(user) => Ok(store_of(user.store)),
             AccountKind::Resource(_)
-                if metadata::level(self.db)? >= DocumentSpace::RoomStore.level() =>
+                if self.has_rule(Rule::RoomStores)? =>
             {
                 let sql = "select value from document where space = ? and key = ?";
                 let key = params![DocumentSpace::RoomStore.key(), account.id.0.as_bytes()];

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
-    metadata, rows,
+    rows,
     schema::encode,
 };
 use crate::{AccountId, AccountKind, ChangeRefusedError, MailboxMove, MoveState, StoreId};
@@ -16,9 +17,6 @@ use crate::{AccountId, AccountKind, ChangeRefusedError, MailboxMove, MoveState, 
 const MAX_FINISHED: i64 = 1_000;
 /// The maximum number of queued and running moves.
 const MAX_OPEN: i64 = 100_000;
-/// The cluster level from which the mailboxes of a lost store go to their fallback stores, in which
-/// a mailbox move left a copy. Older releases choose other stores.
-const MIN_LEVEL_FALLBACK_STORES: u32 = 6;
 /// The maximum length of a failure reason, in bytes.
 const MAX_REASON_LEN: usize = 1_024;
 
@@ -142,7 +140,7 @@ impl CommandContext<'_> {
             AccountKind::User(_) | AccountKind::Resource(_) => Some(self.mailbox_store(&account)?),
             _ => None,
         };
-        Ok(metadata::level(self.db)? >= MIN_LEVEL_FALLBACK_STORES
+        Ok(self.has_rule(Rule::FallbackStores)?
             && !self.has_replicas(item.to)?
             && home.is_some_and(|home| home != item.from))
     }
@@ -171,7 +169,7 @@ impl CommandContext<'_> {
         lost: StoreId,
     ) -> CommandResult<BTreeMap<AccountId, StoreId>> {
         let mut fallbacks = BTreeMap::new();
-        if metadata::level(self.db)? < MIN_LEVEL_FALLBACK_STORES {
+        if !self.has_rule(Rule::FallbackStores)? {
             return Ok(fallbacks);
         }
         let mut moves: Vec<MailboxMove> = rows::all(self.db, "move")?;

@@ -1,14 +1,15 @@
 //! Applies changes to nodes and to the cluster level.
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     mailboxes,
     metadata::{self, MetadataKey},
     rows,
 };
 use crate::{
-    AccountKind, AddressHistory, ChangeRefusedError, DocumentSpace, ForcedRemoval, MembershipState,
-    NodeInfo, NodeInfoV1, StoreId, StoreInfo, claim::MIN_LEVEL_NAME_CLAIMS, name,
+    AccountKind, ChangeRefusedError, Feature, ForcedRemoval, MembershipState, NodeInfo, StoreId,
+    StoreInfo, name,
 };
 
 /// The maximum number of addresses of a node port.
@@ -84,15 +85,6 @@ impl CommandContext<'_> {
         self.effect.configuration = true;
         let id = i64::try_from(node.id).map_err(|_| invalid("the node number is too large"))?;
         Ok(rows::put(self.db, "node", id, node)?)
-    }
-
-    /// Applies [`crate::Change::PutNodeV1`].
-    pub(super) fn put_node_v1(&mut self, old: NodeInfoV1) -> CommandResult<()> {
-        let node = match rows::node(self.db, old.id)? {
-            Some(before) => NodeInfo { host: old.host, site: old.site, ..before },
-            None => NodeInfo::from(old),
-        };
-        self.put_node(node)
     }
 
     /// Applies [`crate::Change::PutNode`].
@@ -251,17 +243,7 @@ impl CommandContext<'_> {
             metadata::put(self.db, MetadataKey::ClusterId, self.proposal)?;
         }
         metadata::put(self.db, MetadataKey::Level, u128::from(level))?;
-        if agreed < MIN_LEVEL_NAME_CLAIMS && level >= MIN_LEVEL_NAME_CLAIMS {
-            self.migrate_name_claims()?;
-        }
-        if agreed < AddressHistory::LEVEL && level >= AddressHistory::LEVEL {
-            self.migrate_address_history()?;
-        }
-        if agreed < crate::AccountStates::LEVEL && level >= crate::AccountStates::LEVEL {
-            self.migrate_scim_states()?;
-            self.migrate_disconnected_states()?;
-            self.migrate_setting_defaults()?;
-        }
+        self.migrate_from(agreed)?;
         self.effect.configuration = true;
         self.audit(format!("raised the cluster's feature level to {level}"));
         Ok(())
@@ -315,7 +297,7 @@ impl CommandContext<'_> {
         node.state = MembershipState::Removed;
         node.removed = Some(self.at);
         self.write_node(&node)?;
-        if force && metadata::level(self.db)? >= DocumentSpace::ForcedRemoval.level() {
+        if force && self.supports(Feature::ForcedRemoval)? {
             let nodes = rows::all::<NodeInfo>(self.db, "node")?;
             let removed_nodes = nodes.iter().filter(|node| !node.is_member()).count();
             self.save_document(ForcedRemoval::KEY, Some(&ForcedRemoval { removed_nodes }))?;
@@ -332,7 +314,7 @@ impl CommandContext<'_> {
     /// Reassigns the mailboxes of a lost store. Each goes to the store in which a move left a copy,
     /// or starts empty in the least loaded store, preferably in `site`.
     fn reassign_lost_mailboxes(&mut self, lost: StoreId, site: &str) -> CommandResult<()> {
-        let site = (metadata::level(self.db)? >= crate::AccountSite::LEVEL).then_some(site);
+        let site = self.has_rule(Rule::AccountSites)?.then_some(site);
         let fallbacks = self.fallback_stores(lost)?;
         self.reassign_retained(lost, &fallbacks)?;
         let sql = "select account from mailbox where store = ? order by account";

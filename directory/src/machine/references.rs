@@ -14,15 +14,15 @@ use std::{
 use rusqlite::Connection;
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata, rows,
+    rows,
 };
 use crate::{
     AccountId, AddressHistory, Domain, DomainId, FormerDomainName, FormerOwner, LostAddresses,
-    RetainedMailbox,
     claim::{
-        Claim, ClaimSpace, ParsedAddress, is_mapped, listed_addresses, mail_key, name_address,
-        parse_address, parse_mail_key,
+        Claim, ClaimSpace, is_mapped, listed_addresses, mail_key, name_address,
+        parse_mail_key,
     },
     former_address::placeholder,
 };
@@ -40,7 +40,7 @@ pub(crate) struct AddressChanges {
 
 /// Returns the accounts that receive mail at the address with this claim key, as
 /// `Index::recipients` does. A group is last.
-fn owners(db: &Connection, key: &str) -> CommandResult<Vec<AccountId>> {
+pub(super) fn owners(db: &Connection, key: &str) -> CommandResult<Vec<AccountId>> {
     let claimant = |space| rows::claimant(db, &Claim { space, key: key.to_owned() });
     let group = claimant(ClaimSpace::GroupMail)?;
     let mut owner = claimant(ClaimSpace::Mail)?;
@@ -72,7 +72,7 @@ impl CommandContext<'_> {
         claims: impl IntoIterator<Item = &'c Claim>,
     ) -> CommandResult<()> {
         use ClaimSpace::{GroupMail, Mail, UserName};
-        if metadata::level(self.db)? < AddressHistory::LEVEL {
+        if !self.has_rule(Rule::AddressHistory)? {
             return Ok(());
         }
         for claim in claims {
@@ -90,7 +90,7 @@ impl CommandContext<'_> {
         before: &Domain,
         after: Option<&Domain>,
     ) -> CommandResult<()> {
-        if metadata::level(self.db)? < AddressHistory::LEVEL {
+        if !self.has_rule(Rule::AddressHistory)? {
             return Ok(());
         }
         for name in once(&before.name).chain(&before.aliases) {
@@ -166,7 +166,7 @@ impl CommandContext<'_> {
         })
     }
 
-    fn index_lost_address(&mut self, account: AccountId, key: &str) -> CommandResult<()> {
+    pub(super) fn index_lost_address(&mut self, account: AccountId, key: &str) -> CommandResult<()> {
         let mut lost = self.load_document::<LostAddresses>(account)?.unwrap_or_default();
         if lost.keys.iter().any(|known| known == key) {
             return Ok(());
@@ -196,29 +196,5 @@ impl CommandContext<'_> {
             }
         }
         Ok(moved)
-    }
-
-    /// Starts the history with the unused addresses of retained mailboxes. They are the only record
-    /// of the users who were removed below [`AddressHistory::LEVEL`].
-    pub(super) fn migrate_address_history(&mut self) -> CommandResult<()> {
-        let mut retained = self.load_documents::<RetainedMailbox>()?;
-        // The most recent owner of an address is written last.
-        retained.sort_by_key(|(_, mailbox)| mailbox.removed);
-        for (account, mailbox) in retained {
-            let Some((own, released)) = mailbox.domain.zip(mailbox.removed) else { continue };
-            let former = FormerOwner { account, released, reused: None };
-            let history = AddressHistory { owners: vec![former] };
-            for address in &mailbox.addresses {
-                if let Some(ParsedAddress::Local(domain, local)) =
-                    parse_address(address, own, self.db)
-                    && owners(self.db, &mail_key(domain, &local))?.is_empty()
-                {
-                    let key = mail_key(domain, &local);
-                    self.index_lost_address(account, &key)?;
-                    self.save_document(key, Some(&history))?;
-                }
-            }
-        }
-        Ok(())
     }
 }

@@ -3,10 +3,11 @@
 use serde_json::{Map, Value};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata, rows,
+    rows,
 };
-use crate::{AccountSite, DocumentSpace, NodeInfo, SiteRules};
+use crate::{DocumentSpace, NodeInfo, SiteRules};
 
 impl CommandContext<'_> {
     /// Called after a node has changed its site. If it was the last node of the site `from`, that
@@ -14,7 +15,7 @@ impl CommandContext<'_> {
     pub(super) fn follow_site(&mut self, from: &str, to: &str) -> CommandResult<()> {
         let nodes: Vec<NodeInfo> = rows::all(self.db, "node")?;
         let still_exists = nodes.iter().any(|node| node.is_member() && node.site == from);
-        if still_exists || metadata::level(self.db)? < AccountSite::LEVEL {
+        if still_exists || !self.has_rule(Rule::AccountSites)? {
             return Ok(());
         }
         for (source, before) in self.load_documents::<SiteRules>()? {

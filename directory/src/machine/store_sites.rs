@@ -1,8 +1,9 @@
 //! Keeps the site of each store, and the number of replicas that an independent branch needs.
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata, rows,
+    rows,
 };
 use crate::{Branch, DocumentKey, DocumentSpace, NodeInfo, StoreId, StoreInfo, StoreSite};
 
@@ -44,7 +45,7 @@ impl CommandContext<'_> {
 
     /// Records the site of a store that is about to be written with a home in another site.
     pub(super) fn remember_store_site(&mut self, store: &StoreInfo) -> CommandResult<()> {
-        if metadata::level(self.db)? < StoreSite::LEVEL {
+        if !self.has_rule(Rule::StoreSites)? {
             return Ok(());
         }
         let Some(before) = rows::store(self.db, store.id)? else { return Ok(()) };
@@ -65,7 +66,7 @@ impl CommandContext<'_> {
     /// Lets the stores that are at home on `node` follow it from the site `from`. If it was the last
     /// node there, the site was renamed, so its other stores and its declaration follow too.
     pub(super) fn follow_node_to_site(&mut self, node: &NodeInfo, from: &str) -> CommandResult<()> {
-        if metadata::level(self.db)? < StoreSite::LEVEL {
+        if !self.has_rule(Rule::StoreSites)? {
             return Ok(());
         }
         let was_last = self.site_size(from)? == 0;

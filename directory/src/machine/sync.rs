@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
+    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
-    metadata, rows,
+    rows,
     schema::{Row, decode, encode},
     validate,
 };
@@ -19,7 +20,7 @@ use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError, Collision,
     DomainId, SourceId, SourceState, SyncBatch,
     claim::{
-        Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, ParsedAddress, assigned_addresses, claims,
+        Claim, ClaimSpace, ParsedAddress, assigned_addresses,
         implicit_address, is_mapped, mail_key, parse_address,
     },
     name,
@@ -27,9 +28,6 @@ use crate::{
 
 /// The maximum number of degraded accounts that are retried after one command.
 const MAX_DEGRADED_RETRIES: usize = 1_000;
-/// The cluster level from which a sync preserves a local decision to disable or enable an account,
-/// even if the source data was read before that decision.
-const MIN_LEVEL_LOCAL_OVERRIDES: u32 = 5;
 
 impl CommandContext<'_> {
     /// Applies [`crate::Change::Sync`].
@@ -108,7 +106,7 @@ impl CommandContext<'_> {
     fn has_new_key(&self, source: SourceId, id: AccountId) -> CommandResult<bool> {
         let known = rows::account(self.db, id)?;
         let is_from_source = |account: &Account| matches!(account.origin, AccountOrigin::Mapped { source: account_source, .. } if account_source == source);
-        Ok(metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS
+        Ok(self.has_rule(Rule::NameClaims)?
             && known.as_ref().is_some_and(is_from_source))
     }
 
@@ -122,7 +120,7 @@ impl CommandContext<'_> {
         validate::sanitise(&mut account, self.db, &mut problems);
         let before = rows::account(self.db, account.id)?;
         if let Some(before) = &before
-            && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES
+            && self.has_rule(Rule::LocalOverrides)?
         {
             account.published = before.published;
         }
@@ -150,7 +148,7 @@ impl CommandContext<'_> {
         self.drop_conflicts(&mut account, &assigned, &mut problems)?;
         self.reclaim_from_groups(before.as_ref(), &account, &assigned)?;
         self.write_account(before.as_ref(), account)?;
-        if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
+        if self.has_rule(Rule::NameClaims)? {
             self.report_shadowed_users(&assigned, incoming.id)?;
         }
         self.record_problems(&incoming, problems)
@@ -167,7 +165,7 @@ impl CommandContext<'_> {
             states.report(SourceState::decode(&incoming).unwrap_or(SourceState::Unknown));
             return self.save_states(before, &states);
         }
-        Ok(match metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES {
+        Ok(match self.has_rule(Rule::LocalOverrides)? {
             true => merge_state(&before.state, incoming, &self.known_problems(before.id)?),
             false => incoming,
         })
@@ -195,7 +193,7 @@ impl CommandContext<'_> {
     /// Returns an error text if another account has this account's name.
     fn name_conflict(&self, account: &Account) -> CommandResult<Option<String>> {
         let space = match account.kind {
-            AccountKind::User(_) if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS => {
+            AccountKind::User(_) if self.has_rule(Rule::NameClaims)? => {
                 ClaimSpace::UserName
             }
             AccountKind::User(_) => ClaimSpace::Mail,
@@ -218,7 +216,7 @@ impl CommandContext<'_> {
     fn merge_local_data(&mut self, before: &Account, account: &mut Account) -> CommandResult<bool> {
         let known = rows::extra_addresses(self.db, account.id)?;
         let mut extra = known.clone();
-        let has_name_claims = metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS;
+        let has_name_claims = self.has_rule(Rule::NameClaims)?;
         if let Some(old) = renamed_from(before, account)
             && self.had_name_address(before)?
         {
@@ -286,12 +284,11 @@ impl CommandContext<'_> {
         assigned: &[(DomainId, String)],
         problems: &mut Vec<String>,
     ) -> CommandResult<()> {
-        let level = metadata::level(self.db)?;
-        let has_name_claims = level >= MIN_LEVEL_NAME_CLAIMS;
+        let has_name_claims = self.has_rule(Rule::NameClaims)?;
         // A user with a placeholder name is disabled and must not take over another account's mail.
         let has_valid_name =
             !matches!(account.kind, AccountKind::User(_)) || name::local(&account.name).is_some();
-        for claim in claims(account, self.db, level) {
+        for claim in self.wanted_claims(account)? {
             let Some(owner) = rows::claimant(self.db, &claim)?.filter(|o| *o != account.id) else {
                 continue;
             };
@@ -496,7 +493,7 @@ impl CommandContext<'_> {
         let states = self.states_of(&before)?;
         let is_local_decision = states.is_none()
             && before.state.is_disabled_locally(&self.known_problems(id)?)
-            && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES;
+            && self.has_rule(Rule::LocalOverrides)?;
         self.db.execute("delete from degraded where account = ?", [id.0.as_bytes()])?;
         if is_local_decision {
             return Ok(());
@@ -510,7 +507,7 @@ impl CommandContext<'_> {
         }
         // Degraded accounts are retried, because the source may have assigned this account's
         // addresses to one of them.
-        if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
+        if self.has_rule(Rule::NameClaims)? {
             self.effect.claims_released = true;
             // Drop conflicting addresses first, so that one stored before the domains last changed
             // cannot prevent disabling the account.
@@ -548,7 +545,7 @@ pub(crate) fn load_degraded(db: &rusqlite::Connection) -> CommandResult<Vec<Degr
     Ok(all)
 }
 
-/// Returns the state of an account after a sync, below [`crate::AccountStates::LEVEL`]. The source
+/// Returns the state of an account after a sync, without `Feature::AccountStates`. The source
 /// data may predate a local decision to disable or re-enable the user, which is then kept.
 fn merge_state(before: &AccountState, incoming: AccountState, problems: &[String]) -> AccountState {
     let without_problem = |state: AccountState| match state {

@@ -361,7 +361,6 @@ fn ephemerals_expire_by_command_time() {
 #[test]
 fn wrong_proposer_clock_purges_no_sessions() {
     let mut fixture = TestDirectory::new();
-    fixture.ok(Change::SetLevel(6));
     let put = |key: u8, expires, only_new| Change::PutEphemeral {
         space: "session".into(),
         key: vec![key],
@@ -542,7 +541,6 @@ fn mail_limits_apply_to_members_and_are_removed_with_account() {
     fixture.put(group(20, "shift", &[], &[10]));
     fixture.put(group(21, "all", &[], &[20]));
     let inside = MailLimits { own_domain_only: true, message_bytes: None };
-    assert_eq!(inside.set(id(21)).level(), 6, "no older program knows them");
     let limited = |fixture: &TestDirectory, sender: Option<u128>, target: DeliveryTarget| {
         let mut targets = vec![target];
         let limited =

@@ -108,8 +108,6 @@ impl PersonDetails<&str> {
 }
 
 impl PersonDetails {
-    /// The cluster level from which details can be stored.
-    pub const LEVEL: u32 = 68;
     /// The maximum number of further numbers, and that of attribute values.
     pub const MAX_VALUES: usize = 32;
 

@@ -26,7 +26,6 @@ fn cluster(sites: &[&str]) -> TestDirectory {
             StoreInfo { id: StoreId(id), home: id, replicas: vec![id], ..Default::default() };
         fixture.ok(Change::PutStore(store));
     }
-    fixture.ok(Change::SetLevel(LEVEL));
     fixture
 }
 

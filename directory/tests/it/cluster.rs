@@ -9,14 +9,14 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::{
-    LEVEL, Node, NodeId, NodeOptions,
+    LEVEL, MIN_LEVEL, Node, NodeId, NodeOptions, Timestamp,
     env::BoxFuture,
     network::{LinkError, Network, PeerState, RequestHandler, Service},
     sim::paused_environment,
 };
 use posthouse_directory::{
     Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryOptions, Domain, DomainId,
-    NodeInfo, new_id,
+    Feature, NodeInfo, Proposal, UpgradeBlocker, new_id,
 };
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -88,6 +88,10 @@ struct Cluster {
 
 impl Cluster {
     async fn with_three_nodes() -> Self {
+        Self::at_level(LEVEL).await
+    }
+
+    async fn at_level(level: u32) -> Self {
         let net = TestNetwork::default();
         let mut nodes = Vec::new();
         for id in (1..=3).map(NodeId) {
@@ -104,17 +108,21 @@ impl Cluster {
             nodes.push((node, directory, folder));
         }
         let cluster = Self { net, nodes };
-        cluster
-            .directory(1)
-            .change(actor(), Change::PutDomain(domain("example.test")))
-            .await
-            .unwrap();
+        cluster.directory(1).change(actor(), Change::SetLevel(level)).await.unwrap();
+        cluster.submit_unchecked(Change::PutDomain(domain("example.test"))).await;
         let group = cluster.directory(1).group();
         for id in [2, 3] {
             group.add_learner(NodeId(id)).await.unwrap();
         }
         group.set_voters((1..=3).map(NodeId).collect()).await.unwrap();
         cluster
+    }
+
+    /// Submits a change as an earlier release would, regardless of the level.
+    async fn submit_unchecked(&self, change: Change) {
+        let proposal = Proposal { id: new_id().as_u128(), at: Timestamp(1), actor: actor(), change };
+        let command = postcard::to_allocvec(&proposal).unwrap();
+        self.directory(1).group().submit(command.into()).await.unwrap();
     }
 
     fn directory(&self, node: usize) -> &Directory {
@@ -247,7 +255,7 @@ async fn follower_of_a_leader_without_quorum_is_read_only() {
 
 #[tokio::test(start_paused = true)]
 async fn single_node_raises_level_and_several_nodes_must_agree() {
-    let cluster = Cluster::with_three_nodes().await;
+    let cluster = Cluster::at_level(1).await;
     let directory = cluster.directory(1);
     assert_eq!((directory.level(), directory.cluster_id()), (1, None));
     let node = |id: u64, level| {
@@ -265,6 +273,39 @@ async fn single_node_raises_level_and_several_nodes_must_agree() {
         matches!(&refused, Err(ChangeError::Refused(ChangeRefusedError::BadLevel { level, .. })) if *level == newer),
         "{refused:?}"
     );
+    for (node, ..) in &cluster.nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn old_cluster_accepts_no_change_until_every_member_has_been_updated() {
+    let cluster = Cluster::at_level(20).await;
+    let member = |id: u64, level| {
+        let host = format!("n{id}.example.test");
+        Change::PutNode(NodeInfo { id, host, site: "a".into(), level, ..NodeInfo::default() })
+    };
+    for id in 1..=3 {
+        cluster.submit_unchecked(member(id, 20)).await;
+    }
+    let blocker = async |id: u64| cluster.directory(id as usize).upgrade(id).await.unwrap_err();
+    for (id, waiting) in
+        [(2, "node 1 (n1.example.test), node 3 (n3.example.test)"), (1, "node 3 (n3.example.test)")]
+    {
+        let blocker = blocker(id).await;
+        assert!(matches!(&blocker, UpgradeBlocker::OldMembers(old) if old == waiting), "{blocker}");
+    }
+    let first = cluster.directory(1);
+    let change = async || first.change(actor(), Change::PutDomain(domain("new.test"))).await;
+    let too_low = ChangeRefusedError::LevelTooLow { needed: MIN_LEVEL, agreed: 20 };
+    assert!(matches!(change().await, Err(ChangeError::Refused(refusal)) if refusal == too_low));
+
+    // Node 3 now runs the previous release.
+    cluster.submit_unchecked(member(3, MIN_LEVEL)).await;
+    first.upgrade(1).await.unwrap();
+    assert_eq!((first.level(), first.needs_upgrade()), (MIN_LEVEL, false));
+    assert!(!first.supports(Feature::AccountStates));
+    change().await.unwrap();
     for (node, ..) in &cluster.nodes {
         node.shutdown().await.unwrap();
     }

@@ -49,7 +49,7 @@ impl<'a> BatchProposer<'a> {
     pub(super) fn set_store(&mut self, account: &mut Account, store: StoreId) {
         match &mut account.kind {
             AccountKind::User(user) => user.store = Some(store),
-            _ => self.extra_changes.extend(self.directory.place_new_room(account.id, store)),
+            _ => self.extra_changes.push(Change::SetStore { account: account.id, store }),
         }
     }
 

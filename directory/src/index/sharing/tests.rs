@@ -15,7 +15,6 @@ const ROOM: u128 = 40;
 /// of the shared mailbox `info`.
 fn fixture() -> TestDirectory {
     let mut fixture = TestDirectory::new();
-    fixture.ok(Change::SetLevel(Share::LEVEL));
     let (mut carl, mut info) = (user(CARL, "carl", &[]), user(INFO, "info", &[]));
     (carl.domain, info.state) = (OTHER, AccountState::SharedMailbox);
     for account in [user(ANNA, "anna", &[]), user(BOB, "bob", &[]), carl, info] {

@@ -1,19 +1,12 @@
 //! The rules of a sync for former addresses, and for the hosted addresses of contacts.
 
-use super::{CommandContext, CommandResult, metadata, rows};
+use super::{CommandContext, CommandResult, rows};
 use crate::{
-    Account, AccountId, AccountKind, ChangeRefusedError, DomainId, SourceAttributes,
+    Account, AccountId, AccountKind, ChangeRefusedError, DomainId, Feature, SourceAttributes,
     claim::{Claim, ClaimSpace, assigned_addresses, is_mapped, mail_key},
 };
 
-/// The cluster level from which the rules of this module apply.
-const MIN_LEVEL: u32 = 68;
-
 impl CommandContext<'_> {
-    fn has_address_rules(&self) -> CommandResult<bool> {
-        Ok(metadata::level(self.db)? >= MIN_LEVEL)
-    }
-
     /// Returns whether `account` keeps its former primary address. A group shares its addresses
     /// with users, so it must not keep one that is now a user's. A group that has lost all its
     /// addresses is meant to receive no mail.
@@ -27,7 +20,7 @@ impl CommandContext<'_> {
                 return Ok(false);
             }
         }
-        Ok(!account.addresses.is_empty() && self.has_address_rules()?)
+        Ok(!account.addresses.is_empty() && self.supports(Feature::SyncAddressRules)?)
     }
 
     /// Returns whether the user received mail under its name, so that a rename must keep it.
@@ -51,7 +44,7 @@ impl CommandContext<'_> {
         for (domain, local) in assigned.iter().filter(|address| !known.contains(address)) {
             let claim = Claim { space: ClaimSpace::GroupMail, key: mail_key(*domain, local) };
             if let Some(group) = rows::claimant(self.db, &claim)?
-                && self.has_address_rules()?
+                && self.supports(Feature::SyncAddressRules)?
             {
                 self.reclaim_address(group, &claim, account)?;
             }
@@ -70,7 +63,7 @@ impl CommandContext<'_> {
         Ok(is_contact(owner)
             && is_mapped(owner)
             && !is_contact(claimant)
-            && self.has_address_rules()?)
+            && self.supports(Feature::SyncAddressRules)?)
     }
 
     /// Describes a claim that belongs to `owner`. An owner of the same name is described by its
@@ -84,7 +77,7 @@ impl CommandContext<'_> {
         let error = self.conflict_error(account, claim, owner)?;
         match &error {
             ChangeRefusedError::AddressTaken { address, owner: name }
-                if address == name && self.has_address_rules()? =>
+                if address == name && self.supports(Feature::SyncAddressRules)? =>
             {
                 Ok(match is_mapped(&self.require_account(owner)?) {
                     true => format!("{address} belongs to another synchronised account"),

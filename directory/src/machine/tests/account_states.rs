@@ -1,7 +1,7 @@
 //! Tests that neither a source nor an administrator can undo what the other has disabled.
 
 use crate::{
-    Account, AccountState, AccountStates, Change, DocumentSpace, SourceKind, SourceSpec,
+    Account, AccountState, Change, DocumentSpace, SourceKind, SourceSpec,
     SourceState, SyncBatch,
     testing::{SOURCE, TestDirectory, id, mapped, source, user},
 };
@@ -23,7 +23,7 @@ fn left() -> AccountState {
 }
 
 fn run(kind: SourceKind, level: u32, steps: &[Step], resource: Option<&str>) -> AccountState {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::SetLevel(level));
     fixture.ok(Change::PutSource(Box::new(SourceSpec { kind, ..source() })));
     let bob = |state| Account { state, ..mapped(user(20, "bob", &[]), 1) };
@@ -44,7 +44,7 @@ fn run(kind: SourceKind, level: u32, steps: &[Step], resource: Option<&str>) -> 
             Step::Enable => Change::SetState { account: id(20), state: AccountState::Enabled },
             Step::EnableByEdit => Change::PutAccount(Box::new(bob(AccountState::Enabled))),
             Step::Disconnect => Change::RemoveSource(SOURCE),
-            Step::Upgrade => Change::SetLevel(AccountStates::LEVEL),
+            Step::Upgrade => Change::SetLevel(posthouse_cluster::LEVEL),
         });
     }
     fixture.account(id(20)).state

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use crate::{
+    machine::replay::Rule,
     Account, AccountKind, AccountState, AuditDetails, AuditEntry, Change, DocumentSpace, Domain,
     PasswordVerifier, ResourceInfo, Rights, SettingChange, SourceSpec, User,
     machine::read_audit,
@@ -17,7 +18,7 @@ const STAFF: u128 = 13;
 
 /// `staff` is a member of `admins`, which grants read-only rights.
 fn office(level: u32) -> TestDirectory {
-    let mut directory = TestDirectory::new();
+    let mut directory = TestDirectory::at_level_1();
     directory.ok(Change::SetLevel(level));
     directory.put(user(ANNA, "anna", &[]));
     directory.put(user(BEN, "ben", &[]));
@@ -73,7 +74,7 @@ fn changes_of_objects_name_their_values() {
     let password = Some(PasswordVerifier("$argon2id$secret".into()));
     let described = Domain { description: "Main".into(), ..domain(DOMAIN, "example.test", &[]) };
     let rebound = SourceSpec { bind_secret: vec![1, 2], enabled: false, ..source() };
-    let mut directory = office(AuditDetails::LEVEL);
+    let mut directory = office(Rule::AuditDetails.level());
     directory.ok(Change::PutSource(Box::new(source())));
     for (change, expected) in [
         (
@@ -263,7 +264,7 @@ fn changes_of_documents_name_their_values() {
             "changed the alert silence (expires: 1970-01-01T00:16:40Z → 1970-01-01T00:33:20Z)",
         ),
     ] {
-        let mut directory = office(AuditDetails::LEVEL);
+        let mut directory = office(Rule::AuditDetails.level());
         directory.ok(write(space, key.clone(), old));
         assert_eq!(lines(&mut directory, write(space, key, new)), [expected]);
     }
@@ -271,7 +272,7 @@ fn changes_of_documents_name_their_values() {
 
 #[test]
 fn every_space_gives_one_entry_and_hides_secrets() {
-    let mut directory = office(AuditDetails::LEVEL);
+    let mut directory = office(Rule::AuditDetails.level());
     let mut document = json!({"flag": true, "list": [{"token": "hush"}], "name": [201, 202]});
     for field in ["secret", "password", "verifier", "key", "blake3", "url", "unforeseen"] {
         document[field] = json!("hush");
@@ -330,13 +331,13 @@ fn one_action_gives_one_entry_for_each_object() {
         ),
         (vec![note("one"), note("two")], vec!["one", "two"]),
     ] {
-        assert_eq!(lines(&mut office(AuditDetails::LEVEL), Change::All(changes)), expected);
+        assert_eq!(lines(&mut office(Rule::AuditDetails.level()), Change::All(changes)), expected);
     }
 }
 
 #[test]
 fn entries_are_bounded_and_count_what_they_omit() {
-    let mut directory = office(AuditDetails::LEVEL);
+    let mut directory = office(Rule::AuditDetails.level());
     let members = Vec::from_iter(100..10_100);
     let users = members.iter().map(|number| put(user(*number, &format!("u{number}"), &[])));
     directory.ok(Change::All(users.collect()));
@@ -354,7 +355,7 @@ fn entries_are_bounded_and_count_what_they_omit() {
 
 #[test]
 fn entry_of_a_setting_holds_the_change_that_reverts_it() {
-    let mut directory = office(AuditDetails::LEVEL);
+    let mut directory = office(Rule::AuditDetails.level());
     for (value, previous) in
         [(Some("44"), Some(None)), (Some("44"), None), (None, Some(Some("44"))), (None, None)]
     {
@@ -365,7 +366,7 @@ fn entry_of_a_setting_holds_the_change_that_reverts_it() {
 
 #[test]
 fn settings_that_can_hold_secrets_are_neither_shown_nor_reverted() {
-    let mut directory = office(AuditDetails::LEVEL);
+    let mut directory = office(Rule::AuditDetails.level());
     for (name, value) in [
         ("filter.dnsbl", "hush.zen.list.test"),
         ("filter.uribl", "hush.dbl.list.test"),
@@ -384,7 +385,7 @@ fn settings_that_can_hold_secrets_are_neither_shown_nor_reverted() {
 /// Replicas of the previous release apply the same commands, and must write the same entries.
 #[test]
 fn entries_are_unchanged_below_the_level() {
-    let mut directory = office(AuditDetails::LEVEL - 1);
+    let mut directory = office(Rule::AuditDetails.level() - 1);
     let changes = vec![
         edit_members(ADMINS, &[ANNA], &[]),
         write(DocumentSpace::Credential, key(&[ANNA, 5]), json!({"epoch": 1})),

@@ -1,4 +1,5 @@
 use crate::{
+    machine::replay::Rule,
     BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, LinearModel, LinearTotals,
     TrainingSample,
     machine::{bayes::write_row, linear_model::read_totals, read_bayes_table, read_bayes_totals},
@@ -27,7 +28,7 @@ fn counts(
 
 #[test]
 fn message_counts_once_and_reclassification_undoes_training() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     assert_eq!(counts(&mut fixture, DOMAIN, 5), None);
     for (sample, want) in [
         (sample(1, false, &[5, 5, 70_000]), ([1, 0], [1, 0])),
@@ -48,7 +49,7 @@ fn message_counts_once_and_reclassification_undoes_training() {
 
 #[test]
 fn saturated_bucket_halves_all_counts() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.run(Change::Train(vec![sample(1, true, &[7, 9])])).unwrap();
     let full = [u16::MAX.to_le_bytes(), u16::MAX.to_le_bytes()].concat().repeat(1_024);
     let db = fixture.machine.db.connection();
@@ -60,13 +61,12 @@ fn saturated_bucket_halves_all_counts() {
 
 #[test]
 fn second_model_has_its_own_counts_and_leaves_the_first_unchanged() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     let v2 = |message, is_spam| TrainingSample {
         version: 2,
         ..sample(message, is_spam, &[5, 1_000_000])
     };
     let batch = Change::Train(vec![sample(1, true, &[5]), v2(1, true), v2(2, true), v2(1, false)]);
-    assert_eq!(batch.level(), 19);
     fixture.run(batch).unwrap();
     for _ in 0..2 {
         fixture.run(Change::CountSpamMarkings { domain: DOMAIN, added: [1, 3] }).unwrap();
@@ -100,14 +100,14 @@ fn linear_model(fixture: &mut TestDirectory) -> Option<LinearModel> {
 
 #[test]
 fn linear_model_learns_each_message_once_from_its_level_on() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     let messages = |fixture: &mut TestDirectory| {
         read_totals(fixture.machine.db.connection(), DOMAIN).unwrap().messages
     };
-    fixture.ok(Change::SetLevel(LinearTotals::LEVEL - 1));
+    fixture.ok(Change::SetLevel(Rule::LinearModel.level() - 1));
     train(&mut fixture, 0..5, 5);
     assert_eq!(messages(&mut fixture), 0);
-    fixture.ok(Change::SetLevel(LinearTotals::LEVEL));
+    fixture.ok(Change::SetLevel(Rule::LinearModel.level()));
     train(&mut fixture, 0..8, 5);
     fixture.ok(Change::Train(vec![sample(1, true, &[5])]));
     assert_eq!(messages(&mut fixture), 3);
@@ -118,8 +118,8 @@ fn linear_model_learns_each_message_once_from_its_level_on() {
 #[test]
 fn linear_model_becomes_available_and_does_not_depend_on_the_batches() {
     let [first, second] = [TrainingSample::MAX, 17].map(|batch_size| {
-        let mut fixture = TestDirectory::new();
-        fixture.ok(Change::SetLevel(LinearTotals::LEVEL));
+        let mut fixture = TestDirectory::at_level_1();
+        fixture.ok(Change::SetLevel(Rule::LinearModel.level()));
         train(&mut fixture, 1..LinearTotals::MIN_MESSAGES, batch_size);
         assert!(linear_model(&mut fixture).is_none());
         train(&mut fixture, 0..1, batch_size);

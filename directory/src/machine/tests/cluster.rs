@@ -14,7 +14,7 @@ const MINUTE: u64 = 60_000;
 
 /// Creates a level 2 cluster that consists of node 1 and store 1.
 pub(super) fn cluster() -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::PutNode(node(1, "one.example.test", "a")));
     fixture.ok(Change::PutStore(store(1, 1, &[1])));
     fixture.ok(Change::SetLevel(2));
@@ -265,7 +265,7 @@ fn draining_requires_another_active_node() {
 
 #[test]
 fn level_only_rises_and_requires_support_of_all_members() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::PutNode(NodeInfo { level: 0, ..node(1, "one.example.test", "a") }));
     assert_eq!(fixture.shared.index.read().configuration.level, 1);
     assert_eq!(fixture.shared.index.read().configuration.cluster, None);
@@ -441,7 +441,7 @@ fn new_mailboxes_go_to_least_loaded_store_and_stay() {
 
 #[test]
 fn level_1_commands_and_rows_stay_readable() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     // These commands use the level 1 encoding: the variant tag followed by three fields.
     let node = postcard::to_allocvec(&(13u8, 1u64, "Old.example.test", "here")).unwrap();
     let store = postcard::to_allocvec(&(14u8, 1u64, 1u64, vec![1u64])).unwrap();

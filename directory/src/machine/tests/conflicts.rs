@@ -7,7 +7,6 @@ use crate::{
 
 fn fixture() -> TestDirectory {
     let mut fixture = TestDirectory::new();
-    fixture.ok(Change::SetLevel(8));
     fixture.ok(Change::PutSource(Box::new(source())));
     fixture
 }

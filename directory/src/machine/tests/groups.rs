@@ -11,7 +11,7 @@ use crate::{
 const NOBODY: [&str; 0] = [];
 
 fn fixture_at(level: u32) -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::SetLevel(level));
     fixture.ok(Change::PutSource(Box::new(source())));
     fixture

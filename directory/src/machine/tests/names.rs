@@ -8,7 +8,7 @@ use crate::{
 };
 
 fn fixture(level: u32) -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::SetLevel(level));
     fixture.ok(Change::PutSource(Box::new(source())));
     fixture

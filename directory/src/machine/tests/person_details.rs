@@ -1,7 +1,7 @@
 //! Tests how the details and certificates of a person are stored.
 
 use crate::{
-    Account, Certificates, Change, NumberKind, PersonDetails,
+    Account, Certificates, Change, NumberKind,
     machine::certificates,
     testing::{TestDirectory, id, user},
 };
@@ -20,15 +20,14 @@ fn stored(fixture: &mut TestDirectory) -> Vec<Vec<u8>> {
 
 #[test]
 fn details_wait_for_their_level() {
-    let level = |account| Change::PutAccount(Box::new(account)).level();
-    assert_eq!(level(with_certificates(&[])), PersonDetails::LEVEL);
-    assert!(level(user(10, "anna", &[])) < PersonDetails::LEVEL);
+    let feature = |account| Change::PutAccount(Box::new(account)).required_feature();
+    assert_eq!(feature(with_certificates(&[])), Some(crate::Feature::PersonDetails));
+    assert_eq!(feature(user(10, "anna", &[])), None);
 }
 
 #[test]
 fn certificates_stay_out_of_the_index_and_follow_their_account() {
     let mut fixture = TestDirectory::new();
-    fixture.ok(Change::SetLevel(PersonDetails::LEVEL));
     fixture.put(with_certificates(&[b"new", b"old"]));
     let mut read = fixture.account(id(10));
     assert!(read.person_mut().unwrap().details.certificates.take_contents().is_empty());

@@ -4,7 +4,8 @@ use posthouse_cluster::Timestamp;
 use serde_json::Value;
 
 use crate::{
-    Account, AddressHistory, Change, DocumentKey, DocumentSpace, ListMember, MemberStatus,
+    machine::replay::Rule,
+    Account, Change, DocumentKey, DocumentSpace, ListMember, MemberStatus,
     RetainedMailbox, SettingChange, SyncBatch,
     former_address::placeholder,
     key,
@@ -60,7 +61,7 @@ struct References {
 
 impl References {
     fn to(owner: Account, level: u32) -> Self {
-        let mut directory = TestDirectory::new();
+        let mut directory = TestDirectory::at_level_1();
         directory.ok(Change::SetLevel(level));
         directory.ok(Change::PutSource(Box::new(source())));
         directory.put(owner);
@@ -80,7 +81,7 @@ impl References {
     }
 
     fn to_local_user() -> Self {
-        Self::to(user(10, "mary", &[]), AddressHistory::LEVEL)
+        Self::to(user(10, "mary", &[]), Rule::AddressHistory.level())
     }
 
     /// Renames Mary, and then removes the address that the rename has kept.
@@ -143,7 +144,7 @@ fn references_follow_each_kind_of_address_change() {
         ),
     ];
     for (owner, changes, expected) in cases {
-        let mut references = References::to(owner, AddressHistory::LEVEL);
+        let mut references = References::to(owner, Rule::AddressHistory.level());
         for change in changes {
             references.directory.ok(change);
         }
@@ -174,7 +175,7 @@ fn references_wait_for_a_removed_user_and_are_not_inherited() {
 
 #[test]
 fn references_follow_users_who_swap_addresses() {
-    let mut references = References::to(user(10, "a", &["mary"]), AddressHistory::LEVEL);
+    let mut references = References::to(user(10, "a", &["mary"]), Rule::AddressHistory.level());
     references.directory.put(user(11, "b", &["mary.new"]));
     references.directory.put(alias(31, "second", &["mary.new"]));
     let steps = [user(10, "a", &[]), user(11, "b", &["mary"]), user(10, "a", &["mary.new"])];
@@ -216,7 +217,7 @@ fn reused_address_names_its_new_owner_from_then_on() {
 
 #[test]
 fn nothing_is_rewritten_below_the_level() {
-    let mut references = References::to(user(10, "mary", &[]), AddressHistory::LEVEL - 1);
+    let mut references = References::to(user(10, "mary", &[]), Rule::AddressHistory.level() - 1);
     references.rename();
     references.directory.ok(Change::PutDomain(domain(DOMAIN, "new.test", &[])));
     references.assert_are(MARY);
@@ -224,7 +225,7 @@ fn nothing_is_rewritten_below_the_level() {
 }
 
 fn removed_below_the_level() -> References {
-    let mut references = References::to(user(10, "mary", &[]), AddressHistory::LEVEL - 1);
+    let mut references = References::to(user(10, "mary", &[]), Rule::AddressHistory.level() - 1);
     let retained = RetainedMailbox {
         domain: Some(DOMAIN),
         addresses: vec![MARY.into()],
@@ -232,7 +233,7 @@ fn removed_below_the_level() -> References {
         ..RetainedMailbox::default()
     };
     references.directory.ok(retained.remove_user(id(10)));
-    references.directory.ok(Change::SetLevel(AddressHistory::LEVEL));
+    references.directory.ok(Change::SetLevel(Rule::AddressHistory.level()));
     references
 }
 

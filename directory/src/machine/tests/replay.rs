@@ -96,7 +96,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
     #[test]
     fn replay_is_deterministic(changes in changes()) {
-        let mut fixture = TestDirectory::new();
+        let mut fixture = TestDirectory::at_level_1();
         fixture.ok(Change::PutSource(Box::new(source())));
         let responses: Vec<_> = changes.into_iter().map(|change| fixture.run(change)).collect();
         let state = dump(fixture.machine.db.connection());
@@ -120,7 +120,7 @@ proptest! {
         // Another node installs a snapshot.
         let copy = tempfile::tempdir().unwrap();
         machine.snapshot(copy.path()).unwrap()().unwrap();
-        let mut third = TestDirectory::new();
+        let mut third = TestDirectory::at_level_1();
         third.put(user(90, "stale", &[]));
         third.machine.install(copy.path()).unwrap();
         prop_assert_eq!(&state, &dump(third.machine.db.connection()));

@@ -1,11 +1,11 @@
 //! Tests of the sites of stores and the replicas of branches.
 
 use super::cluster::{node, store};
-use crate::{Branch, Change, NodeInfo, StoreId, StoreSite, testing::TestDirectory};
+use crate::{machine::replay::Rule, Branch, Change, NodeInfo, StoreId, StoreSite, testing::TestDirectory};
 
 /// Creates nodes 1 and 2 in site `a`, and 3 and 4 in site `b`. Store 1 is at home on node 3.
 fn two_sites(level: u32) -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     for (id, site) in [(1, "a"), (2, "a"), (3, "b"), (4, "b")] {
         let host = format!("n{id}.example.test");
         fixture.ok(Change::PutNode(NodeInfo { level, ..node(id, &host, site) }));
@@ -37,7 +37,7 @@ fn remove(id: u64) -> Change {
 
 #[test]
 fn store_keeps_its_site_unless_an_administrator_changes_it() {
-    let level = StoreSite::LEVEL;
+    let level = Rule::StoreSites.level();
     for (level, changes, expected) in [
         (level, vec![], "b"),
         (level, vec![home(1)], "b"),
@@ -78,7 +78,7 @@ fn replicas_of_an_independent_branch_follow_its_size() {
         (vec![remove(4), branch(true), assign("a")], 3),
         (vec![remove(4), assign("a"), branch(true), assign("b")], 2),
     ] {
-        let mut fixture = two_sites(StoreSite::LEVEL);
+        let mut fixture = two_sites(Rule::StoreSites.level());
         let text = format!("{changes:?}");
         fixture.ok(Change::All(changes));
         assert_eq!(fixture.shared.index.read().configuration.stores[0].wanted, expected, "{text}");

@@ -18,7 +18,7 @@ fn fixture() -> TestDirectory {
 }
 
 fn fixture_at_level(level: u32) -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_level_1();
     fixture.ok(Change::SetLevel(level));
     fixture.ok(Change::PutSource(Box::new(source())));
     fixture

@@ -157,7 +157,7 @@ pub(super) fn plan_resource(
     }
     let admin = context.admin(caller);
     let store = sites::new_store(&admin, input.site.as_deref())?;
-    let mut changes = Vec::from_iter(context.directory.place_new_room(account.id, store));
+    let mut changes = vec![Change::SetStore { account: account.id, store }];
     changes.extend(sites::changes(&admin, &account, input.site.as_deref())?);
     changes.extend(booking_changes(input, context, caller, account.id)?);
     Ok((account, changes))

@@ -1,0 +1,112 @@
+//! The cluster level: what it allows, and how it rises.
+
+use posthouse_cluster::{LEVEL, MIN_LEVEL};
+
+use super::Directory;
+use crate::{Actor, Change, ChangeError, ChangeRefusedError, Feature, NodeInfo};
+
+/// The reason why the cluster is still below [`MIN_LEVEL`].
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum UpgradeBlocker {
+    /// The text names the members that have not reported a sufficient level.
+    #[error(
+        "update and start {0}. To keep serving while nodes are updated, or to remove a node, \
+         first update all nodes to the release of cluster level {MIN_LEVEL}"
+    )]
+    OldMembers(String),
+    #[error("this node cannot reach a quorum of the cluster{0}; start the other nodes")]
+    NoQuorum(String),
+    #[error(transparent)]
+    Failed(ChangeError),
+}
+
+impl From<ChangeError> for UpgradeBlocker {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::NoQuorum(unreachable) => Self::NoQuorum(unreachable),
+            other => Self::Failed(other),
+        }
+    }
+}
+
+fn actor() -> Actor {
+    Actor::System("cluster level upgrade".into())
+}
+
+impl Directory {
+    /// Returns the cluster level, which is 1 until a level has been agreed. It is for display and
+    /// for joining; behaviour depends only on [`Self::supports`].
+    pub fn level(&self) -> u32 {
+        self.read(|index| index.configuration.level.max(1))
+    }
+
+    /// Returns whether all nodes can handle `feature`.
+    pub fn supports(&self, feature: Feature) -> bool {
+        feature.is_enabled_at(self.level())
+            || (feature.is_enabled_at(self.inner.level) && self.is_alone())
+    }
+
+    fn members(&self) -> impl Iterator<Item = NodeInfo> {
+        self.nodes().into_iter().filter(NodeInfo::is_member)
+    }
+
+    fn is_alone(&self) -> bool {
+        self.members().count() < 2
+    }
+
+    /// Returns the highest level that all members support, if it is above the current cluster
+    /// level. The leader of the domain group proposes it with [`Change::SetLevel`].
+    pub fn pending_level(&self) -> Option<u32> {
+        let lowest = self.members().map(|node| node.level).min()?;
+        let known = if self.is_alone() { self.inner.level } else { lowest.min(self.inner.level) };
+        Some(known).filter(|level| *level > self.level())
+    }
+
+    /// Returns whether the data is older than this release can serve.
+    pub fn needs_upgrade(&self) -> bool {
+        self.level() < MIN_LEVEL
+    }
+
+    /// Makes one attempt to raise the level of old data, which migrates it. `node` is this node.
+    pub async fn upgrade(&self, node: u64) -> Result<(), UpgradeBlocker> {
+        self.catch_up().await?;
+        if !self.needs_upgrade() {
+            return Ok(());
+        }
+        if self.is_alone() {
+            return Ok(self.change(actor(), Change::SetLevel(self.inner.level)).await?);
+        }
+        let level = self.inner.level;
+        if let Some(own) = self.members().find(|own| own.id == node && own.level != level) {
+            let (links, version) = (own.links, env!("CARGO_PKG_VERSION").to_owned());
+            let report = Change::NodeReport { id: node, links, key: None, version, level };
+            self.change(actor(), report).await?;
+        }
+        let old = self.members().filter(|member| member.level < MIN_LEVEL);
+        let old = Vec::from_iter(old.map(|member| format!("node {} ({})", member.id, member.host)));
+        match self.pending_level() {
+            _ if !old.is_empty() => Err(UpgradeBlocker::OldMembers(old.join(", "))),
+            Some(level) => Ok(self.change(actor(), Change::SetLevel(level)).await?),
+            // Another node has raised the level.
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses a change that the cluster level does not allow. A single node raises the level
+    /// instead, so the first change of a new installation brings it to the level of its release.
+    pub(super) async fn require_level(&self, change: &Change) -> Result<(), ChangeError> {
+        let needed = match change {
+            Change::SetLevel(_) | Change::NodeReport { .. } => return Ok(()),
+            _ if change.required_feature().is_some() => LEVEL,
+            _ => MIN_LEVEL,
+        };
+        let agreed = self.level();
+        if agreed >= needed {
+            return Ok(());
+        }
+        if self.inner.level < needed || !self.is_alone() {
+            return Err(ChangeRefusedError::LevelTooLow { needed, agreed }.into());
+        }
+        Box::pin(self.change(actor(), Change::SetLevel(self.inner.level))).await
+    }
+}
