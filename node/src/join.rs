@@ -7,7 +7,7 @@ use std::{net::SocketAddr, path::Path, time::Duration};
 use anyhow::{Context, Result, bail};
 use clap::{Args, builder::BoolishValueParser};
 use posthouse_cluster::{
-    Environment,
+    Environment, MIN_LEVEL,
     env::BoxFuture,
     join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, request_join},
 };
@@ -218,6 +218,7 @@ pub(crate) async fn join(
             layout.data.display()
         );
     }
+    config.check_level()?;
     let host = options.host.to_ascii_lowercase();
     let config = NodeConfig { host, ..config.clone() };
     let config = match options.addresses.is_empty() {
@@ -228,6 +229,14 @@ pub(crate) async fn join(
     let site = Some(options.site).filter(|site| !site.is_empty());
     let config = NodeConfig { site: site.clone().unwrap_or(config.site), ..config };
     let admission = request_admission(&config, &options.code, site, &layout.links()).await?;
+    if admission.level < MIN_LEVEL {
+        bail!(
+            "the cluster is at level {}, which this release cannot join. Remove node {} there, \
+             update all its nodes to the release of level {MIN_LEVEL}, and join with a new code",
+            admission.level,
+            admission.node.0
+        );
+    }
     if let Some(independent) = options.independent {
         save_branch_answer(layout, independent)?;
     }

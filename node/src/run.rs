@@ -16,6 +16,7 @@ mod signals;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
+mod upgrade;
 
 use std::{
     path::{Path, PathBuf},
@@ -77,6 +78,9 @@ pub(crate) struct RunArguments {
 }
 
 pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
+    // A release on trial that cannot run must leave the data as the previous release wrote it.
+    let stored = NodeConfig::load(data).unwrap_or_default();
+    NodeConfig { trial_level: arguments.max_level, ..stored }.check_level()?;
     let layout = DataDirectory::create(data)?;
     posthouse_alerts::PANICS.persist(layout.panics());
     restore::clean_up_interrupted(&layout)?;
@@ -110,6 +114,11 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         return close(Some(open), &stop).await;
     }
     catch_up(&open).await;
+    let upgraded = stop_serving.run_until_cancelled(upgrade::finish(&layout, &open.parts)).await;
+    listeners::withdraw(&layout);
+    if upgraded.is_none() {
+        return close(Some(open), &stop).await;
+    }
     // The site may have blocked a user while this node was down.
     cluster::exchange_blocks(&open.parts, &open.links).await;
     if let Err(error) = vm_generation::check(&layout, &open.parts).await {

@@ -44,8 +44,6 @@ pub async fn start_auth_fixture(lab: &AdLab) -> Result<AuthFixture> {
     let node = Node::open(Environment::real(), options).await?;
     let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
-    // The level is raised as it would be once all nodes run this release.
-    directory.change(actor(), Change::SetLevel(posthouse_cluster::LEVEL)).await?;
     let domain = DomainId(new_id());
     let name = "example.test".to_owned();
     let put = Domain { id: domain, name, aliases: vec![], primary: true, description: "".into() };

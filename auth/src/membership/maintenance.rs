@@ -251,7 +251,6 @@ mod tests {
             };
             change(Change::PutNode(node)).await.unwrap();
         }
-        change(Change::SetLevel(posthouse_cluster::LEVEL)).await.unwrap();
         let machine =
             || join::Machine { current: membership.new_key(2, "x"), ..Default::default() };
         let before = machine();

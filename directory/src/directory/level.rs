@@ -14,7 +14,7 @@ pub enum UpgradeBlocker {
          first update all nodes to the release of cluster level {MIN_LEVEL}"
     )]
     OldMembers(String),
-    #[error("this node cannot reach a quorum of the cluster{0}; start the other nodes")]
+    #[error("this node cannot reach a quorum of the cluster{0}; start and update the other nodes")]
     NoQuorum(String),
     #[error(transparent)]
     Failed(ChangeError),

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use posthouse_activesync::stored as activesync;
 use posthouse_archive as archive;
 use posthouse_auth as auth;
-use posthouse_directory::{self as directory, Change, DocumentSpace};
+use posthouse_directory::{self as directory, DocumentSpace};
 use posthouse_filter::rules;
 use posthouse_migration as migration;
 use serde::{Serialize, de::DeserializeOwned};
@@ -192,10 +192,8 @@ fn spaces() {
         "Space::ALL is incomplete"
     );
 
-    let facts = DocumentSpace::ALL.iter().enumerate().map(|(index, &space)| {
-        let level = Change::PutDocument { space, key: Vec::new(), value: None }.level();
-        format!("{index:02} {:?} level {level}", space.key())
-    });
+    let facts = DocumentSpace::ALL.iter().enumerate();
+    let facts = facts.map(|(index, space)| format!("{index:02} {:?}", space.key()));
     assert_facts("document-spaces", facts.collect());
 }
 

@@ -78,7 +78,7 @@ pub(super) fn publish(layout: &DataDirectory, bound: &[(Port, SocketAddr)]) -> R
 
 /// Removes the files of [`publish`].
 pub(super) fn withdraw(layout: &DataDirectory) {
-    for path in [layout.addresses(), layout.listeners()] {
+    for path in [layout.addresses(), layout.listeners(), layout.waiting()] {
         let _ = std::fs::remove_file(path);
     }
 }

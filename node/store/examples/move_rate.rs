@@ -44,10 +44,6 @@ impl StoreLocator for MockDirectory {
     fn stores(&self) -> Vec<GroupId> {
         vec![GroupId(1), GroupId(2)]
     }
-
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
 }
 
 impl MoveRegistry for MockDirectory {

@@ -23,8 +23,6 @@ pub use record::{
     Direction, RecordContent,
 };
 
-/// The minimum cluster level for the archive.
-pub const ARCHIVE_LEVEL: u32 = 12;
 /// The names of the two folders of a volume.
 pub(crate) const MESSAGES_FOLDER: &str = "INBOX";
 pub(crate) const RECORDS_FOLDER: &str = "Records";

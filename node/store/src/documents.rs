@@ -6,9 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MailboxId, ModSeq};
 
-/// The minimum cluster level for all requests about documents.
-pub const DOCUMENTS_LEVEL: u32 = 48;
-
 /// A document as it is stored, moved and backed up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentRow {

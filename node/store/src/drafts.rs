@@ -21,9 +21,6 @@ pub struct EditedDraft {
 }
 
 impl EditedDraft {
-    /// The minimum cluster level for the requests about edited drafts.
-    pub const LEVEL: u32 = 41;
-
     /// Returns the UIDs of the known versions.
     pub fn versions(&self) -> UidSet {
         let ends = [(self.first, self.first), (self.latest, self.latest)];

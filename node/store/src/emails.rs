@@ -106,11 +106,6 @@ pub struct EmailWithImportance {
     pub importance: Option<Importance>,
 }
 
-impl EmailWithImportance {
-    /// The minimum cluster level for [`EmailRequest::GetWithImportance`].
-    pub const LEVEL: u32 = 64;
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailThread {
     pub id: ThreadId,

@@ -37,9 +37,6 @@ pub use registry::{
 };
 pub use runner::{LedStores, MoveRunner, MoveRunnerOptions};
 
-/// The minimum cluster level for mailbox moves.
-pub const MOVES_LEVEL: u32 = 3;
-
 /// Identifies a move. The id is random and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MoveId(pub u128);
@@ -118,8 +115,6 @@ pub enum MoveStep {
 }
 
 impl MoveStep {
-    /// The minimum cluster level for [`MoveStep::Salvage`] and [`ExportRequest::Arrivals`].
-    pub const SALVAGE_LEVEL: u32 = 6;
     /// The maximum number of items that one [`MoveStep::Erase`] or [`MoveStep::Drop`] removes.
     pub const ERASE_BATCH_SIZE: usize = 2000;
     /// The maximum number of items, tombstones, folders or responses in one [`MoveChunk`].

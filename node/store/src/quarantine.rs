@@ -8,9 +8,6 @@ use crate::{
     BodyHash, DeliveryId, Envelope, MailboxId, Message, MessageSummary, RelayRecipient, Uid,
 };
 
-/// The minimum cluster level for the quarantine.
-pub const QUARANTINE_LEVEL: u32 = 18;
-
 /// The reason why a message is held. Records are stored, so new variants must be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldReason {

@@ -190,11 +190,6 @@ pub enum RecoverableChange {
     ResetFutureStamps,
 }
 
-impl RecoverableChange {
-    /// The minimum cluster level for [`Self::ResetFutureStamps`].
-    pub const FUTURE_STAMPS_LEVEL: u32 = 30;
-}
-
 /// The result of recovering or purging items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryResult {

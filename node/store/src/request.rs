@@ -516,32 +516,8 @@ impl Request {
         }
     }
 
-    /// The minimum cluster level for the deduplication of deliveries.
-    pub const DELIVERIES_LEVEL: u32 = 2;
-    /// The minimum cluster level for [`Request::Remove`].
-    pub const REMOVE_LEVEL: u32 = 4;
-    /// The minimum cluster level for [`Request::BeginMailbox`].
-    pub const BEGIN_LEVEL: u32 = 6;
-    /// The minimum cluster level for [`Request::Sweep`] and the discard requests.
-    pub const SWEEP_LEVEL: u32 = 6;
-    /// The minimum cluster level for [`Request::FetchFlags`], [`Request::Sort`] and
-    /// [`Request::Thread`].
-    pub const SORT_LEVEL: u32 = 7;
     /// The maximum number of items in one [`Response::Flags`].
     pub const MAX_FLAG_ITEMS: usize = 20_000;
-    /// The minimum cluster level for [`Request::ChangeFolder`], [`Request::CopyWithin`] and
-    /// [`Request::Keywords`].
-    pub const FOLDERS_LEVEL: u32 = 7;
-    /// The minimum cluster level for [`Request::DeliverTo`].
-    pub const DELIVER_TO_LEVEL: u32 = 9;
-    /// The minimum cluster level for [`Request::DeliverRepeatable`].
-    pub const REPEATABLE_LEVEL: u32 = 35;
-    /// The minimum cluster level for events, tasks, notes and contacts.
-    pub const OBJECTS_LEVEL: u32 = 10;
-    /// The minimum cluster level for the earlier versions of objects.
-    pub const VERSIONS_LEVEL: u32 = 43;
-    /// The minimum cluster level for emails, threads and uploads.
-    pub const EMAILS_LEVEL: u32 = 11;
     /// The maximum number of objects in one [`Response::Objects`], and the approximate maximum in
     /// one [`Response::ObjectChanges`].
     pub const MAX_OBJECTS: usize = 5000;
@@ -586,17 +562,6 @@ pub struct DsnMessage {
 }
 
 impl Request {
-    /// The minimum cluster level for recoverable items and the audit log.
-    pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
-    /// The minimum cluster level for [`Request::WithoutPrivate`].
-    pub const WITHOUT_PRIVATE_LEVEL: u32 = 44;
-    /// The minimum cluster level for [`Request::AfterCopies`].
-    pub const RECENT_COPIES_LEVEL: u32 = 14;
-    /// The minimum cluster level for storing messages compressed, and for [`Request::Header`] and
-    /// [`Request::Bodies`].
-    pub const COMPRESSION_LEVEL: u32 = 29;
-    /// The minimum cluster level for [`Request::RenewSyncState`].
-    pub const RENEWAL_LEVEL: u32 = 31;
     /// The minimum number of modseqs and UIDs that a folder skips when its UIDVALIDITY changes.
     /// Lost changes may have used them, and NNTP and JMAP have no UIDVALIDITY.
     pub const RENEWAL_GAP: u32 = 1 << 20;

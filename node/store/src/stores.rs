@@ -340,11 +340,6 @@ impl Stores {
         RequestId(self.inner.env.random.u128())
     }
 
-    /// Returns the cluster level, which all members support.
-    pub fn level(&self) -> u32 {
-        self.inner.locator.level()
-    }
-
     /// Returns the single store that a request is addressed to.
     fn route(&self, request: &Request) -> Result<GroupId, Refusal> {
         let mut stores: Vec<_> =

@@ -54,10 +54,6 @@ pub struct Submission {
 }
 
 impl Submission {
-    /// The minimum cluster level for submissions.
-    pub const LEVEL: u32 = 11;
-    /// The minimum cluster level for [`SubmissionQuery::Held`] and [`SubmissionQuery::Body`].
-    pub const BACKUP_LEVEL: u32 = 15;
     /// The maximum number of held submissions per owner.
     pub const MAX_PENDING: u32 = 100;
     /// The maximum total size of an owner's held submissions. A single message may be larger.

@@ -20,8 +20,6 @@ use crate::{NO_DATA_MARKER, NODE_UNIT, RUNTIME_DIR, STATE_DIR, installer, system
 pub(super) use transfer::{move_before_setup, move_running_node};
 use volume::Contents;
 
-/// Releases that support this cluster feature level also support a data disk.
-pub(super) const MIN_LEVEL: u32 = 29;
 const RECORD_FILE: &str = "data-disk.json";
 /// The files in the runtime directory that hold the name of the mounted disk, the current step of a
 /// move, and the last error.

@@ -22,7 +22,7 @@ use posthouse_datadir::{DataDirectory, fetch, web_client::AddressPolicy};
 use posthouse_releases::SigningKey;
 
 use self::{boot::BootPartition, trial::UpdateState};
-use super::{data_disk, system};
+use super::system;
 
 pub(super) use trial::prepare as prepare_trial;
 
@@ -188,11 +188,6 @@ pub(super) fn revert(data: &Path) -> Result<String> {
         agreed.and_then(|agreed| UpdateState::load().rollback_blocker(&other, agreed))
     {
         bail!(reason);
-    }
-    if data_disk::is_in_use()
-        && UpdateState::load().rollback_blocker(&other, data_disk::MIN_LEVEL).is_some()
-    {
-        bail!("{other} does not support the data disk. Install a newer release instead");
     }
     boot.roll_back(&running, &other)?;
     Ok(other)

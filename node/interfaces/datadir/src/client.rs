@@ -14,7 +14,7 @@ use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 
-use crate::{DataDirectory, Port, remote::RemoteNode, tls};
+use crate::{DataDirectory, Port, files::read_untrusted, remote::RemoteNode, tls};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
@@ -186,6 +186,10 @@ pub async fn check_ready(layout: &DataDirectory, timeout: Duration) -> Result<()
 /// Returns the listening addresses of the running node.
 pub fn addresses(layout: &DataDirectory) -> Result<BTreeMap<Port, SocketAddr>> {
     let path = layout.addresses();
+    if let Some(reason) = read_untrusted(&layout.waiting()).filter(|_| !path.exists()) {
+        let reason = String::from_utf8_lossy(&reason).replace(char::is_control, " ");
+        bail!("the node serves no clients, because it is {reason}");
+    }
     let text = fs::read_to_string(&path).with_context(|| {
         format!("no node is running in {}: start it with `posthouse run`", layout.data.display())
     })?;

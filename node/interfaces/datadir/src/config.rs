@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use posthouse_cluster::LEVEL;
+use posthouse_cluster::{LEVEL, MIN_LEVEL};
 use serde::{Deserialize, Serialize};
 
 use crate::files::write_file;
@@ -194,7 +194,19 @@ impl NodeConfig {
     /// Returns the highest cluster level that this node advertises.
     pub fn level(&self) -> u32 {
         let limit = [self.max_level, self.trial_level].into_iter().flatten().min();
-        limit.map_or(LEVEL, |limit| limit.clamp(1, LEVEL))
+        limit.map_or(LEVEL, |limit| limit.min(LEVEL))
+    }
+
+    /// Fails if the node is limited to a level that this release cannot serve.
+    pub fn check_level(&self) -> Result<()> {
+        let level = self.level();
+        anyhow::ensure!(
+            level >= MIN_LEVEL,
+            "this release needs cluster level {MIN_LEVEL}, but `max_level` in node.toml or \
+             POSTHOUSE_MAX_LEVEL limits the node to level {level}; nothing was changed. Remove the \
+             limit, or first update to the release of level {MIN_LEVEL}"
+        );
+        Ok(())
     }
 
     /// Returns the addresses of all services except NNTP, which is disabled by default.
@@ -262,8 +274,20 @@ mod tests {
         assert_eq!(config.level(), LEVEL - 1);
         config.save(folder.path()).unwrap();
         assert_eq!(NodeConfig::load(folder.path()).unwrap().level(), LEVEL);
-        let config = NodeConfig { max_level: Some(LEVEL - 2), ..config };
-        assert_eq!(config.level(), LEVEL - 2);
+    }
+
+    #[test]
+    fn lower_limit_applies_and_must_not_be_below_the_floor() {
+        for (max_level, trial_level, level) in [
+            (None, None, Some(LEVEL)),
+            (Some(LEVEL + 1), None, Some(LEVEL)),
+            (Some(LEVEL), Some(MIN_LEVEL), Some(MIN_LEVEL)),
+            (Some(MIN_LEVEL - 1), Some(LEVEL), None),
+            (None, Some(0), None),
+        ] {
+            let config = NodeConfig { max_level, trial_level, ..NodeConfig::default() };
+            assert_eq!(config.check_level().ok().map(|()| config.level()), level, "{config:?}");
+        }
     }
 
     #[test]

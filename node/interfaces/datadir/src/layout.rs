@@ -152,6 +152,10 @@ impl DataDirectory {
     pub fn addresses(&self) -> PathBuf {
         self.data.join("addresses.json")
     }
+    /// Returns the file in which a starting node says what it waits for.
+    pub fn waiting(&self) -> PathBuf {
+        self.data.join("waiting.txt")
+    }
     /// Returns the file that lists every listening socket of the running node, for the firewall.
     pub fn listeners(&self) -> PathBuf {
         self.data.join("listeners.json")

@@ -114,7 +114,6 @@ mod tests {
             problem: None,
         };
         for change in [
-            Change::SetLevel(posthouse_cluster::LEVEL),
             Change::PutDomain(domain),
             Change::PutSource(Box::new(source)),
             Change::Sync(Box::new(batch)),

@@ -52,10 +52,6 @@ impl StoreLocator for TestLocator {
         vec![GroupId(1), GroupId(2)]
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn is_archiving_enabled(&self) -> bool {
         crate::is_enabled(&self.0)
     }

@@ -112,7 +112,6 @@ async fn create_users(parts: &NodeState) -> Result<Vec<MailboxId>, BoxError> {
     let (name, id) = ("example.test".into(), DomainId(new_id()));
     let domain =
         Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
-    parts.directory.change(actor(), Change::SetLevel(posthouse_cluster::LEVEL)).await?;
     parts.directory.change(actor(), Change::PutDomain(domain)).await?;
     let mut all = Vec::new();
     for number in 0..MAILBOXES {

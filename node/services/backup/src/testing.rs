@@ -106,7 +106,6 @@ pub(crate) async fn create_domain(parts: &NodeState) {
         ..Default::default()
     };
     for change in [
-        Change::SetLevel(posthouse_cluster::LEVEL),
         Change::PutDomain(domain),
         Change::PutNode(node),
         Change::PutStore(store),

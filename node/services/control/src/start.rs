@@ -46,6 +46,7 @@ pub struct OpenNode {
 
 /// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
 pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNode> {
+    config.check_level()?;
     let env = Environment::real();
     let mut identity = NodeIdentity::open(&layout.links(), config.id, &config.host, &env)?;
     if replica_removal::is_marked_for_reset(&layout.domain()) && !identity.trust.joined {
@@ -210,10 +211,6 @@ impl StoreLocator for DirectoryLocator {
             stores.push(GroupId(FIRST_STORE.0));
         }
         stores
-    }
-
-    fn level(&self) -> u32 {
-        self.0.level()
     }
 
     fn is_archiving_enabled(&self) -> bool {

@@ -41,7 +41,6 @@ impl From<RecoverableItemsError> for RetentionError {
         match error {
             RecoverableItemsError::Refused(refusal) => refusal.into(),
             RecoverableItemsError::Store(error) => error.into(),
-            RecoverableItemsError::LevelTooLow => StoreError::Unavailable(error.to_string()).into(),
         }
     }
 }

@@ -32,9 +32,6 @@ pub(crate) enum Mutability {
 }
 
 impl EmailQuery {
-    /// The cluster level from which [`super::EmailRequest::QueryChanges`] may be sent.
-    pub const CHANGES_LEVEL: u32 = 27;
-
     pub(crate) fn mutability(&self) -> Mutability {
         let sort = self.sort.iter().map(|comparator| sort_mutability(&comparator.by));
         sort.fold(filter_mutability(&self.filter), Ord::max)

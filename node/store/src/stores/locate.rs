@@ -15,8 +15,6 @@ pub trait StoreLocator: Send + Sync + 'static {
     fn replicas(&self, store: GroupId) -> Vec<NodeId>;
     /// Returns all stores, sorted by id.
     fn stores(&self) -> Vec<GroupId>;
-    /// Returns the cluster level. Commands of a higher level are not proposed.
-    fn level(&self) -> u32;
     /// Returns whether any mail is archived.
     fn is_archiving_enabled(&self) -> bool {
         false
@@ -68,10 +66,6 @@ impl StoreLocator for SingleStoreLocator {
 
     fn stores(&self) -> Vec<GroupId> {
         vec![self.0]
-    }
-
-    fn level(&self) -> u32 {
-        u32::MAX
     }
 
     fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {

@@ -20,12 +20,6 @@ const FUTURE_STAMP_TOLERANCE: Duration = Duration::from_hours(24);
 /// An error from an operation on recoverable items or the audit log.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum RecoverableItemsError {
-    /// The cluster level is below [`crate::Request::RECOVERABLE_ITEMS_LEVEL`].
-    #[error(
-        "recoverable items are unavailable until all nodes run a release that supports them: \
-         update the nodes"
-    )]
-    LevelTooLow,
     #[error(transparent)]
     Refused(#[from] Refusal),
     #[error(transparent)]

@@ -48,10 +48,6 @@ impl StoreLocator for SingleStore {
         vec![STORE]
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn is_archiving_enabled(&self) -> bool {
         posthouse_archive::is_enabled(&self.0)
     }

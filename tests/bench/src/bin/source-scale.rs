@@ -101,7 +101,6 @@ async fn measure_initial_sync(fake: serde_json::Value, folder: &Path) -> Result<
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
     let actor = || Actor::System("measurement".into());
-    directory.change(actor(), Change::SetLevel(4)).await?;
     let domain = Domain {
         id: DomainId(new_id()),
         name: "example.test".into(),

@@ -169,7 +169,6 @@ impl Drop for Server {
 async fn configure(node: &TestNode) {
     let info = NodeInfo { id: 1, host: HOST.into(), site: "main".into(), ..NodeInfo::default() };
     let store = StoreInfo { id: StoreId(1), home: 1, replicas: vec![1], ..StoreInfo::default() };
-    node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
     node.change(Change::All(vec![Change::PutNode(info), Change::PutStore(store)])).await;
     node.set("auth.lockout.account_failures", "1000").await;
     node.add_user("admin", User { rights: Rights::Full, ..User::default() }).await;

@@ -939,7 +939,6 @@ fn site_rules_select_the_stores_of_new_users_and_rooms() {
             };
             changes.extend([Change::PutNode(node), Change::PutStore(store)]);
         }
-        directory.change(actor(), Change::SetLevel(LEVEL)).await?;
         directory.change(actor(), Change::All(changes)).await?;
         fixture.sync().await?;
         let find = |name: &str| {

@@ -77,7 +77,6 @@ impl SyncFixture {
         let node = Node::open(Environment::real(), options).await?;
         let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await?;
-        directory.change(actor(), Change::SetLevel(posthouse_cluster::LEVEL)).await?;
         let (first, second) = (domain("od.test", true), domain("corp.test", false));
         let od = spec(&lab, SourceKind::OpenDirectory, &lab.od, first.id);
         let corp = spec(&lab, SourceKind::Ldap, &lab.corp, second.id);

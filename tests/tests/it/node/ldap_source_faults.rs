@@ -64,7 +64,6 @@ impl SyncFixture {
         let node = Node::open(Environment::real(), options).await?;
         let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await?;
-        directory.change(actor(), Change::SetLevel(4)).await?;
         let domain = Domain {
             id: DomainId(new_id()),
             name: "example.test".into(),

@@ -18,7 +18,6 @@ async fn two_sites() -> (TestNode, Client) {
         let store =
             StoreInfo { id: StoreId(id), home: id, replicas: vec![id], ..Default::default() };
         node.change(Change::All(vec![Change::PutNode(info), Change::PutStore(store)])).await;
-        node.change(Change::SetLevel(LEVEL)).await;
     }
     let client = node.command_line();
     (node, client)

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use posthouse_cluster::MIN_LEVEL;
 use posthouse_datadir::{
     DataDirectory, Port, addresses, client, update_protocol::UpdateOutcome, write_file,
 };
@@ -67,6 +68,19 @@ pub(super) struct PendingUpdate {
     /// The reason why the new release failed its health checks.
     #[serde(default)]
     pub(super) reason: String,
+}
+
+impl PendingUpdate {
+    /// Returns why the new release cannot run at the level of the previous one, if that is so.
+    fn missing_step(&self) -> Option<String> {
+        (!self.from.is_empty() && self.level < MIN_LEVEL).then(|| {
+            format!(
+                "{} is too old for this update: first install the release of cluster level \
+                 {MIN_LEVEL}",
+                self.from
+            )
+        })
+    }
 }
 
 /// The network connectivity at one time.
@@ -183,6 +197,10 @@ pub(super) async fn run_trial(data: &Path) -> Result<()> {
     println!("{running} is on trial for {} s", timeout.as_secs());
     let (started, mut passes) = (Instant::now(), 0);
     let problem = loop {
+        // The node refuses to start in this case, so waiting would only prolong the outage.
+        if let Some(problem) = pending.missing_step() {
+            break Some(problem);
+        }
         // If a check hangs, the systemd watchdog ends this process and thereby the boot attempt;
         // see the unit file.
         let _ = sd_notify::notify(&[sd_notify::NotifyState::Watchdog]);
@@ -300,6 +318,16 @@ mod tests {
             !UpdateState::default().evaluate_boot("1", Some(true)),
             "without an update nothing is evaluated"
         );
+    }
+
+    #[test]
+    fn update_from_below_the_floor_names_the_intermediate_release() {
+        let step = |from: &str, level| {
+            PendingUpdate { from: from.into(), level, ..PendingUpdate::default() }.missing_step()
+        };
+        assert!(step("1", MIN_LEVEL - 1).unwrap().contains(&format!("level {MIN_LEVEL}")));
+        assert_eq!(step("1", MIN_LEVEL), None);
+        assert_eq!(step("", 0), None, "a lost record says nothing about the previous release");
     }
 
     #[test]

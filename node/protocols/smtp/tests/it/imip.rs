@@ -578,7 +578,6 @@ async fn parts_of_an_invitation_become_attachments_of_the_event() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_room_inherits_no_queued_booking() {
     let site = TestServer::new().await;
-    site.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
     let kind = || Some(AccountKind::Resource(ResourceInfo::default()));
     let former = add(&site, "room", kind()).await;
     // Ben's copy has the fields by which the queue recognises a local submission.

@@ -463,7 +463,6 @@ async fn post_to_10000_members_is_stored_once_and_other_mail_passes_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_list_inherits_no_queued_mail() {
     let server = TestServer::new().await;
-    server.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
     let former = server.add_user("news", User::default()).await;
     let accepted = server.env.clock.now();
     server.advance_clock(Duration::from_secs(1));

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use posthouse_directory::{Account, Change, User};
+use posthouse_directory::{Account, User};
 
 use crate::support::{TestServer, enqueue_at};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn next_user_of_a_name_inherits_no_mail() {
     let site = TestServer::new().await;
-    site.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
     let mary = site.add_user("mary", User::default()).await;
     site.add_alias("press", &["mary"]).await;
     site.set_script("ben", "redirect \"mary@example.test\";").await;

@@ -180,7 +180,6 @@ async fn held_message_is_sent_once_after_accepting_node_fails() {
     let (site, mut cluster) = (TestServer::new().await, Cluster::of_three().await);
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
-    *cluster.places.level.lock() = Some(posthouse_cluster::LEVEL);
     let service = |node| {
         let (stores, tls) = (cluster.stores(node).clone(), support::self_signed_tls(&[HOST]).0);
         let (directory, auth) = (site.directory.clone(), site.auth.clone());

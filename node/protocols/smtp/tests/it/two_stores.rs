@@ -40,10 +40,6 @@ impl StoreLocator for MailboxLocations {
         vec![LOCAL_STORE, REMOTE_STORE]
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn is_archiving_enabled(&self) -> bool {
         self.is_archiving
     }

@@ -31,10 +31,6 @@ impl StoreLocator for TwoStoreLocator {
         vec![GroupId(1), GroupId(2)]
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn is_archiving_enabled(&self) -> bool {
         true
     }

@@ -29,7 +29,6 @@ struct Office {
 impl Office {
     async fn start() -> Self {
         let node = TestNode::builder().users(&["mary", "ben"]).start().await;
-        node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
         let room = AccountKind::Resource(ResourceInfo::default());
         node.add_account("room", room, AccountState::Enabled).await;
         let services = node.start_services().await;

@@ -28,7 +28,6 @@ struct Incident {
 impl Incident {
     async fn new() -> Self {
         let site = RetentionFixture::new().await;
-        site.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
         let runner = RemovalRunner::new(site.directory.clone(), &site.stores);
         let message = RemovedMessage {
             log_id: PHISHING.log_id(),

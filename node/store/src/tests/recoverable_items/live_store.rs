@@ -30,10 +30,6 @@ impl StoreLocator for MockDirectory {
         vec![GroupId(1)]
     }
 
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
-
     fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {
         DeletedItemRetention { days: 7, on_hold: self.held.load(Ordering::Relaxed) }
     }

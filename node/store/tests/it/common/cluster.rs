@@ -33,10 +33,6 @@ impl StoreLocator for MockDirectory {
     fn stores(&self) -> Vec<GroupId> {
         self.stores.lock().keys().copied().collect()
     }
-
-    fn level(&self) -> u32 {
-        posthouse_cluster::LEVEL
-    }
 }
 
 pub(crate) struct TestNode {

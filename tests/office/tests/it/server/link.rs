@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::body::Bytes;
 use posthouse_cluster::{
-    GroupId, LEVEL, NodeId,
+    GroupId, NodeId,
     env::BoxFuture,
     network::{LinkError, Network, NoNetwork, PeerState, RequestHandler, Service},
 };
@@ -50,9 +50,5 @@ impl StoreLocator for BranchStore {
 
     fn stores(&self) -> Vec<GroupId> {
         vec![STORE]
-    }
-
-    fn level(&self) -> u32 {
-        LEVEL
     }
 }

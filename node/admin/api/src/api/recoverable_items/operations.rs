@@ -44,11 +44,6 @@ const MAX_TITLE_READ_BYTES: u32 = 1 << 20;
 impl From<RecoverableItemsError> for Problem {
     fn from(error: RecoverableItemsError) -> Self {
         match error {
-            RecoverableItemsError::LevelTooLow => {
-                let text = "some nodes run a release that does not support recoverable items";
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-                    .remedy("Update all nodes first.")
-            }
             RecoverableItemsError::Refused(Refusal::BadName) => {
                 Self::invalid("to", "the folder name is invalid").remedy(
                     "Separate folder levels with a single /, and do not leave a level empty.",

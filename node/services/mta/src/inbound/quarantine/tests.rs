@@ -81,7 +81,6 @@ impl TestSite {
             Stores::single_with_retention(Store::open(&node, options).await.unwrap(), retention);
         let options = AuthOptions { folder: path("auth"), host: host.clone() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        change(&directory, Change::SetLevel(posthouse_cluster::LEVEL)).await;
         let anna = add_anna(&directory).await;
         let pair = rcgen::generate_simple_self_signed([host.clone()]).unwrap();
         let (chain, key) = (pair.cert.pem(), pair.signing_key.serialize_pem());

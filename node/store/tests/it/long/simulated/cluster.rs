@@ -68,10 +68,6 @@ impl StoreLocator for SingleStoreLocator {
         vec![STORE]
     }
 
-    fn level(&self) -> u32 {
-        LEVEL
-    }
-
     fn deleted_item_retention(&self, _: MailboxId) -> posthouse_store::DeletedItemRetention {
         posthouse_store::DeletedItemRetention { days: 30, on_hold: false }
     }
