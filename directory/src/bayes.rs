@@ -59,6 +59,14 @@ impl BayesModel {
             Self::V2 => 3_000,
         }
     }
+
+    /// Returns the minimum cluster level at which this model may be trained.
+    pub const fn level(self) -> u32 {
+        match self {
+            Self::V1 => 9,
+            Self::V2 => 19,
+        }
+    }
 }
 
 /// The training totals of one domain. Each pair counts ham, then spam.

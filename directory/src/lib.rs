@@ -82,7 +82,8 @@ pub use change::*;
 pub use cluster::*;
 pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use directory::{
-    AccountFilter, Directory, DirectoryOptions, PersonQuery, level::UpgradeBlocker, proxies::proxy_services,
+    AccountFilter, Directory, DirectoryOptions, PersonQuery, level::UpgradeBlocker,
+    proxies::proxy_services,
 };
 pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};

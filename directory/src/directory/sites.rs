@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use crate::{
-    Account, AccountId, AccountOrigin, Directory, MailboxPlacer,
-    SiteAssignment, SiteRules, SourceId,
+    Account, AccountId, AccountOrigin, Directory, MailboxPlacer, SiteAssignment, SiteRules,
+    SourceId,
 };
 
 impl Directory {

@@ -4,18 +4,15 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::params;
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandError, CommandResult},
     domains::qualified_name,
+    replay::Rule,
     rows, validate,
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
-    PasswordVerifier, Rights,
-    audit,
-    claim::{
-        Claim, ClaimSpace, assigned_addresses, is_mapped, local_addresses, mail_key,
-    },
+    PasswordVerifier, Rights, audit,
+    claim::{Claim, ClaimSpace, assigned_addresses, is_mapped, local_addresses, mail_key},
 };
 
 fn not_found() -> ChangeRefusedError {

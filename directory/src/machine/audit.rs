@@ -7,9 +7,9 @@ use rusqlite::{Connection, params};
 use uuid::Uuid;
 
 use super::{
-    replay::{self, Rule},
     context::{CommandContext, CommandResult},
     domains::qualified_name,
+    replay::{self, Rule},
     rows, schema,
 };
 use crate::{

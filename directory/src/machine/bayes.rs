@@ -7,14 +7,12 @@ use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
     linear_model::{self, LinearUpdate},
+    replay::Rule,
     rows,
 };
-use crate::{
-    BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample,
-};
+use crate::{BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample};
 
 /// The number of buckets in a row. Each takes four bytes.
 const BUCKETS_PER_ROW: u32 = 1_024;
@@ -48,9 +46,7 @@ impl CommandContext<'_> {
             let Some(first) = run.first() else { continue };
             if rows::domain(self.db, first.domain)?.is_some() {
                 let mut update = TableUpdate::begin(self.db, first.domain, first.model())?;
-                if first.model() == BayesModel::V2
-                    && self.has_rule(Rule::LinearModel)?
-                {
+                if first.model() == BayesModel::V2 && self.has_rule(Rule::LinearModel)? {
                     update.linear = Some(LinearUpdate::begin(self.db, first.domain)?);
                 }
                 run.iter().try_for_each(|sample| update.train(sample))?;

@@ -3,9 +3,10 @@
 use rusqlite::params;
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
-    metadata, rows,
+    metadata,
+    replay::Rule,
+    rows,
 };
 use crate::{
     AccountId, AccountState, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name,

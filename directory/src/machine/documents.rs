@@ -4,9 +4,9 @@ use posthouse_cluster::MachineError;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
+    replay::Rule,
     rows,
 };
 use crate::{AccountId, ChangeRefusedError, Document, DocumentKey, DocumentSpace, DocumentWrite};

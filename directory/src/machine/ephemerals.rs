@@ -6,9 +6,9 @@ use rusqlite::{OptionalExtension, params};
 use posthouse_cluster::Timestamp;
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
-    };
+    replay::Rule,
+};
 use crate::ChangeRefusedError;
 
 /// The maximum number of entries in one namespace. When it is full, the entry that expires first is
@@ -82,8 +82,7 @@ impl CommandContext<'_> {
         let sql = "select expires from ephemeral where space = ? and key = ?";
         let expires: i64 =
             self.db.prepare_cached(sql)?.query_row(params![space, key], |row| row.get(0))?;
-        Ok(self.has_rule(Rule::ExplicitPurge)?
-            && u64::try_from(expires).unwrap_or(0) <= self.at.0)
+        Ok(self.has_rule(Rule::ExplicitPurge)? && u64::try_from(expires).unwrap_or(0) <= self.at.0)
     }
 
     fn delete_ephemeral(&mut self, space: &str, key: &[u8]) -> CommandResult<()> {

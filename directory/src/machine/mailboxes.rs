@@ -4,9 +4,9 @@ use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
-        rows,
+    replay::Rule,
+    rows,
 };
 use crate::{
     Account, AccountId, AccountKind, ChangeRefusedError, DocumentSpace, MembershipState, NodeInfo,
@@ -119,9 +119,7 @@ impl CommandContext<'_> {
     pub(super) fn mailbox_store(&self, account: &Account) -> CommandResult<StoreId> {
         match &account.kind {
             AccountKind::User(user) => Ok(store_of(user.store)),
-            AccountKind::Resource(_)
-                if self.has_rule(Rule::RoomStores)? =>
-            {
+            AccountKind::Resource(_) if self.has_rule(Rule::RoomStores)? => {
                 let sql = "select value from document where space = ? and key = ?";
                 let key = params![DocumentSpace::RoomStore.key(), account.id.0.as_bytes()];
                 let recorded: Option<String> =

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
+    replay::Rule,
     rows,
     schema::encode,
 };

@@ -1,10 +1,10 @@
 //! Applies changes to nodes and to the cluster level.
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
     mailboxes,
     metadata::{self, MetadataKey},
+    replay::Rule,
     rows,
 };
 use crate::{

@@ -14,15 +14,14 @@ use std::{
 use rusqlite::Connection;
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
+    replay::Rule,
     rows,
 };
 use crate::{
     AccountId, AddressHistory, Domain, DomainId, FormerDomainName, FormerOwner, LostAddresses,
     claim::{
-        Claim, ClaimSpace, is_mapped, listed_addresses, mail_key, name_address,
-        parse_mail_key,
+        Claim, ClaimSpace, is_mapped, listed_addresses, mail_key, name_address, parse_mail_key,
     },
     former_address::placeholder,
 };
@@ -166,7 +165,11 @@ impl CommandContext<'_> {
         })
     }
 
-    pub(super) fn index_lost_address(&mut self, account: AccountId, key: &str) -> CommandResult<()> {
+    pub(super) fn index_lost_address(
+        &mut self,
+        account: AccountId,
+        key: &str,
+    ) -> CommandResult<()> {
         let mut lost = self.load_document::<LostAddresses>(account)?.unwrap_or_default();
         if lost.keys.iter().any(|known| known == key) {
             return Ok(());

@@ -3,8 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
+    replay::Rule,
     rows,
 };
 use crate::{DocumentSpace, NodeInfo, SiteRules};

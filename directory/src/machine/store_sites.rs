@@ -1,8 +1,8 @@
 //! Keeps the site of each store, and the number of replicas that an independent branch needs.
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
+    replay::Rule,
     rows,
 };
 use crate::{Branch, DocumentKey, DocumentSpace, NodeInfo, StoreId, StoreInfo, StoreSite};

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    replay::Rule,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
+    replay::Rule,
     rows,
     schema::{Row, decode, encode},
     validate,
@@ -20,8 +20,8 @@ use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError, Collision,
     DomainId, SourceId, SourceState, SyncBatch,
     claim::{
-        Claim, ClaimSpace, ParsedAddress, assigned_addresses,
-        implicit_address, is_mapped, mail_key, parse_address,
+        Claim, ClaimSpace, ParsedAddress, assigned_addresses, implicit_address, is_mapped,
+        mail_key, parse_address,
     },
     name,
 };
@@ -106,8 +106,7 @@ impl CommandContext<'_> {
     fn has_new_key(&self, source: SourceId, id: AccountId) -> CommandResult<bool> {
         let known = rows::account(self.db, id)?;
         let is_from_source = |account: &Account| matches!(account.origin, AccountOrigin::Mapped { source: account_source, .. } if account_source == source);
-        Ok(self.has_rule(Rule::NameClaims)?
-            && known.as_ref().is_some_and(is_from_source))
+        Ok(self.has_rule(Rule::NameClaims)? && known.as_ref().is_some_and(is_from_source))
     }
 
     /// Creates or updates one mapped account, and degrades it if necessary.
@@ -193,9 +192,7 @@ impl CommandContext<'_> {
     /// Returns an error text if another account has this account's name.
     fn name_conflict(&self, account: &Account) -> CommandResult<Option<String>> {
         let space = match account.kind {
-            AccountKind::User(_) if self.has_rule(Rule::NameClaims)? => {
-                ClaimSpace::UserName
-            }
+            AccountKind::User(_) if self.has_rule(Rule::NameClaims)? => ClaimSpace::UserName,
             AccountKind::User(_) => ClaimSpace::Mail,
             AccountKind::Group(_) => ClaimSpace::GroupName,
             AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {

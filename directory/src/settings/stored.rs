@@ -23,7 +23,8 @@ pub(crate) fn former_default(name: &str) -> Option<&'static str> {
 
 /// Returns the default on which all nodes agree at a cluster level.
 pub(crate) fn default_at(spec: &SettingSpec, level: u32) -> &'static str {
-    let former = former_default(spec.name).filter(|_| !Feature::SettingDefaults.is_enabled_at(level));
+    let former =
+        former_default(spec.name).filter(|_| !Feature::SettingDefaults.is_enabled_at(level));
     former.unwrap_or(spec.default)
 }
 

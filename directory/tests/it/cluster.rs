@@ -120,7 +120,8 @@ impl Cluster {
 
     /// Submits a change as an earlier release would, regardless of the level.
     async fn submit_unchecked(&self, change: Change) {
-        let proposal = Proposal { id: new_id().as_u128(), at: Timestamp(1), actor: actor(), change };
+        let proposal =
+            Proposal { id: new_id().as_u128(), at: Timestamp(1), actor: actor(), change };
         let command = postcard::to_allocvec(&proposal).unwrap();
         self.directory(1).group().submit(command.into()).await.unwrap();
     }

@@ -1,8 +1,7 @@
 //! Tests that neither a source nor an administrator can undo what the other has disabled.
 
 use crate::{
-    Account, AccountState, Change, DocumentSpace, SourceKind, SourceSpec,
-    SourceState, SyncBatch,
+    Account, AccountState, Change, DocumentSpace, SourceKind, SourceSpec, SourceState, SyncBatch,
     testing::{SOURCE, TestDirectory, id, mapped, source, user},
 };
 

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use crate::{
-    machine::replay::Rule,
     Account, AccountKind, AccountState, AuditDetails, AuditEntry, Change, DocumentSpace, Domain,
     PasswordVerifier, ResourceInfo, Rights, SettingChange, SourceSpec, User,
     machine::read_audit,
+    machine::replay::Rule,
     testing::{DOMAIN, TestDirectory, account, alias, domain, group, id, source, user},
 };
 

@@ -1,7 +1,7 @@
 use crate::{
-    machine::replay::Rule,
     BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, LinearModel, LinearTotals,
     TrainingSample,
+    machine::replay::Rule,
     machine::{bayes::write_row, linear_model::read_totals, read_bayes_table, read_bayes_totals},
     testing::{DOMAIN, OTHER, TestDirectory},
 };

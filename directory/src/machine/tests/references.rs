@@ -4,11 +4,11 @@ use posthouse_cluster::Timestamp;
 use serde_json::Value;
 
 use crate::{
-    machine::replay::Rule,
-    Account, Change, DocumentKey, DocumentSpace, ListMember, MemberStatus,
-    RetainedMailbox, SettingChange, SyncBatch,
+    Account, Change, DocumentKey, DocumentSpace, ListMember, MemberStatus, RetainedMailbox,
+    SettingChange, SyncBatch,
     former_address::placeholder,
     key,
+    machine::replay::Rule,
     testing::{
         DOMAIN, NOW, OTHER, SOURCE, TestDirectory, alias, domain, group, id, mapped, source, user,
     },

@@ -1,7 +1,9 @@
 //! Tests of the sites of stores and the replicas of branches.
 
 use super::cluster::{node, store};
-use crate::{machine::replay::Rule, Branch, Change, NodeInfo, StoreId, StoreSite, testing::TestDirectory};
+use crate::{
+    Branch, Change, NodeInfo, StoreId, StoreSite, machine::replay::Rule, testing::TestDirectory,
+};
 
 /// Creates nodes 1 and 2 in site `a`, and 3 and 4 in site `b`. Store 1 is at home on node 3.
 fn two_sites(level: u32) -> TestDirectory {

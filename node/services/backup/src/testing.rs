@@ -105,11 +105,7 @@ pub(crate) async fn create_domain(parts: &NodeState) {
         replicas: vec![1],
         ..Default::default()
     };
-    for change in [
-        Change::PutDomain(domain),
-        Change::PutNode(node),
-        Change::PutStore(store),
-    ] {
+    for change in [Change::PutDomain(domain), Change::PutNode(node), Change::PutStore(store)] {
         parts.directory.change(actor(), change).await.unwrap();
     }
 }

@@ -342,7 +342,6 @@ impl Trainer {
         changes.extend(training_changes(samples));
         let markings = self.markings.drain();
         changes.extend(markings.map(|(domain, added)| Change::CountSpamMarkings { domain, added }));
-        changes.retain(|change| change.level() <= directory.level());
         if changes.is_empty() {
             return;
         }
@@ -408,7 +407,6 @@ mod tests {
         for (level, want) in [(18, &[1][..]), (19, &[1, 2])] {
             let samples = training_samples(level, DomainId(uuid::Uuid::nil()), b"\r\ntext", true);
             assert_eq!(samples.iter().map(|one| one.version).collect::<Vec<_>>(), want);
-            assert!(training_changes(samples).iter().all(|change| change.level() <= level));
         }
     }
 

@@ -5,12 +5,12 @@ use std::io;
 use rusqlite::{Error, Result};
 
 /// The fastest regular level, because blobs are rewritten often and read by every search.
-const LEVEL: i32 = 1;
+const ZSTD_LEVEL: i32 = 1;
 /// A frame that declares a larger size is corrupt.
 const MAX_BYTES: u64 = 1 << 30;
 
 pub(super) fn compress(data: &[u8]) -> Result<Vec<u8>> {
-    zstd::bulk::compress(data, LEVEL).map_err(blob_error)
+    zstd::bulk::compress(data, ZSTD_LEVEL).map_err(blob_error)
 }
 
 pub(super) fn decompress(frame: &[u8]) -> Result<Vec<u8>> {
