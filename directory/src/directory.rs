@@ -150,13 +150,7 @@ impl Directory {
             Ok::<_, MachineError>((machine, readers, last_write))
         });
         let (machine, readers, last_write) = opened.await.map_err(OpenError::Storage)??;
-        let (level, agreed) = (node.level(), live.index.read().configuration.level);
-        if agreed > level {
-            let text = format!(
-                "the cluster is at level {agreed}, but this node supports only up to level {level}"
-            );
-            return Err(MachineError::Corrupt(text).into());
-        }
+        let level = level::supported_by(node, &live)?;
         // An unreadable audit log must not prevent the start, but it cannot vouch for the clock.
         let activity = readers.read(move |db| clock::activity(db, last_write)).await;
         let activity = activity.unwrap_or_else(|_| vec![crate::GuardedTime::EARLIEST]);
@@ -849,11 +843,6 @@ impl Directory {
     /// not exist.
     pub fn setting(&self, key: &str) -> Option<String> {
         self.read(|index| index.configuration.setting(key))
-    }
-
-    /// Returns the JSON value that a reset gives a setting.
-    pub fn setting_default(&self, spec: &settings::SettingSpec) -> &'static str {
-        self.read(|index| settings::stored::default_at(spec, index.configuration.level))
     }
 
     /// Returns the encrypted blob stored under `name`.

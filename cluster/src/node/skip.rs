@@ -31,11 +31,6 @@ pub enum SkipPlan {
     Cancel(NodeId),
 }
 
-impl SkipPlan {
-    /// The cluster level from which entries may be skipped.
-    pub const LEVEL: u32 = 34;
-}
-
 /// The reason why an entry was not skipped on all replicas.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SkipError {

@@ -1,9 +1,12 @@
 //! The cluster level: what it allows, and how it rises.
 
-use posthouse_cluster::{LEVEL, MIN_LEVEL};
+use posthouse_cluster::{LEVEL, MIN_LEVEL, MachineError, Node};
 
 use super::Directory;
-use crate::{Actor, Change, ChangeError, ChangeRefusedError, Feature, NodeInfo};
+use crate::{
+    Actor, Change, ChangeError, ChangeRefusedError, Feature, NodeInfo, settings,
+    shared_index::SharedIndex,
+};
 
 /// The reason why the cluster is still below [`MIN_LEVEL`].
 #[derive(Clone, Debug, thiserror::Error)]
@@ -29,6 +32,17 @@ impl From<ChangeError> for UpgradeBlocker {
     }
 }
 
+/// Returns the highest level that `node` supports. Fails if the cluster has passed it.
+pub(super) fn supported_by(node: &Node, live: &SharedIndex) -> Result<u32, MachineError> {
+    let (level, agreed) = (node.level(), live.index.read().configuration.level);
+    if agreed > level {
+        return Err(MachineError::Corrupt(format!(
+            "the cluster is at level {agreed}, but this node supports only up to level {level}"
+        )));
+    }
+    Ok(level)
+}
+
 fn actor() -> Actor {
     Actor::System("cluster level upgrade".into())
 }
@@ -44,6 +58,11 @@ impl Directory {
     pub fn supports(&self, feature: Feature) -> bool {
         feature.is_enabled_at(self.level())
             || (feature.is_enabled_at(self.inner.level) && self.is_alone())
+    }
+
+    /// Returns the JSON value that a reset gives a setting.
+    pub fn setting_default(&self, spec: &settings::SettingSpec) -> &'static str {
+        self.read(|index| settings::stored::default_at(spec, index.configuration.level))
     }
 
     fn members(&self) -> impl Iterator<Item = NodeInfo> {

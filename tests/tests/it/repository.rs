@@ -1,5 +1,6 @@
 //! Rules for the repository itself. These tests start no server.
 
 mod crate_directions;
+mod levels;
 mod raw_writes;
 mod workspace;

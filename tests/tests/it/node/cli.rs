@@ -1,6 +1,9 @@
 //! Tests the input and output conventions of the command line against a running node.
 
-use posthouse_tests::node::TestNode;
+use std::process::Command;
+
+use posthouse_cluster::MIN_LEVEL;
+use posthouse_tests::node::{TestNode, server_binary};
 use serde_json::Value;
 
 /// Runs a command that must exit with `code`, and returns its standard output and standard error.
@@ -67,4 +70,22 @@ fn settings_are_listed_and_changed() {
     assert_eq!(row(), ["queue.lifetime_hours", "47", "120"]);
     run(&node, "setting reset queue.lifetime_hours", 0);
     assert_eq!(row(), default);
+}
+
+#[test]
+fn trial_below_the_floor_is_refused_before_anything_is_written() {
+    let data = tempfile::tempdir().unwrap();
+    let output = Command::new(server_binary())
+        .args(["run", "--listen", "free", "--data"])
+        .arg(data.path())
+        .env("POSTHOUSE_MAX_LEVEL", (MIN_LEVEL - 1).to_string())
+        .output()
+        .unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success(), "{output:?}");
+    assert!(
+        error.contains(&format!("first update to the release of level {MIN_LEVEL}")),
+        "{error}"
+    );
+    assert_eq!(std::fs::read_dir(data.path()).unwrap().count(), 0);
 }

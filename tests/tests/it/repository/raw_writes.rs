@@ -25,15 +25,10 @@ const WRITE_NAMES: &[&str] = &[
     "Request::ChangeEmails",
     "Request::ChangeFolder",
     "Request::ChangeObjects",
-    "Request::Copy",
     "Request::CopyWithin",
-    "Request::CreateFolder",
-    "Request::DiscardFolder",
     "Request::Expunge",
     "Request::Move",
     "Request::Remove",
-    "Request::RemoveFolder",
-    "Request::RenameFolder",
     "Request::ReplaceDraft",
     "Request::SetFlags",
     "Request::Subscribe",
@@ -78,7 +73,7 @@ const ACCESS_NAMES: &[&str] = &[
 /// The receivers that have methods with the same names, but are not clients of the store.
 const OTHER_RECEIVERS: &[&str] = &["self", "calendar", "internet_calendars", "service"];
 
-fn source_files(path: &Path) -> Vec<PathBuf> {
+pub(super) fn source_files(path: &Path) -> Vec<PathBuf> {
     let stem = path.file_stem().unwrap().to_str().unwrap();
     if SKIPPED.contains(&stem) || stem.ends_with("_tests") {
         return Vec::new();
@@ -92,13 +87,13 @@ fn source_files(path: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the code without comment lines and the test module, and with method chains on one line.
-fn production_code(source: &str) -> String {
+pub(super) fn production_code(source: &str) -> String {
     let lines = source.lines().take_while(|line| *line != "mod tests {").map(str::trim);
     let lines: Vec<_> = lines.filter(|line| !line.starts_with("//")).collect();
     lines.join("\n").replace("\n.", ".")
 }
 
-fn mentions(code: &str, name: &str) -> bool {
+pub(super) fn mentions(code: &str, name: &str) -> bool {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(name).any(|(at, _)| {
         !code[..at].ends_with(is_word) && !code[at + name.len()..].starts_with(is_word)
