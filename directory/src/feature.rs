@@ -25,6 +25,8 @@ pub enum Feature {
     PersonDetails,
     /// The defaults of settings are those of a new installation.
     SettingDefaults,
+    /// The counts of the first Bayes model are deleted.
+    SingleBayesModel,
     /// The [`crate::SourceAccess`] of mapped users.
     SourceAccess,
     /// The rules of a sync for former addresses of groups and hosted addresses of contacts.

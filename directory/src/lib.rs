@@ -76,7 +76,7 @@ pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use audit::{
     AuditAction, AuditDetails, AuditDraft, AuditObject, Difference, DocumentWrite, ValueChange,
 };
-pub use bayes::{BayesModel, BayesTable, BayesTotals, TrainingSample};
+pub use bayes::{BayesTable, BayesTotals, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;

@@ -1,9 +1,9 @@
-//! Online logistic regression on the tokens of [`BayesModel::V2`], with AdaGrad steps. Training runs
+//! Online logistic regression on the tokens of a [`BayesTable`], with AdaGrad steps. Training runs
 //! in the state machine, so it uses only integers. See `docs/decisions/0058-linear-spam-model.md`.
 
 use std::ops::RangeInclusive;
 
-use crate::BayesModel;
+use crate::BayesTable;
 
 /// The unit of weights, log-odds and shares.
 const ONE: i64 = 1 << 16;
@@ -133,7 +133,7 @@ pub struct LinearModel {
 
 impl LinearModel {
     pub(crate) fn empty(messages: u32) -> Self {
-        Self { messages, weights: vec![0; BayesModel::V2.buckets()].into_boxed_slice() }
+        Self { messages, weights: vec![0; BayesTable::BUCKETS].into_boxed_slice() }
     }
 
     /// Returns the log-odds that a message with these distinct tokens is spam.
@@ -199,7 +199,7 @@ mod tests {
     proptest! {
         #[test]
         fn training_never_overflows_or_moves_away_from_the_class(
-            stored in prop::collection::vec(any::<[u8; 8]>(), 0..=BayesModel::V2.max_tokens()),
+            stored in prop::collection::vec(any::<[u8; 8]>(), 0..=BayesTable::MAX_TOKENS),
             is_spam: bool,
         ) {
             let mut weights = Vec::from_iter(stored.iter().copied().map(LinearWeight::from_bytes));

@@ -4,18 +4,14 @@ use posthouse_cluster::MachineError;
 
 use super::Directory;
 use crate::{
-    BayesModel, BayesTable, BayesTotals, DomainId,
+    BayesTable, BayesTotals, DomainId,
     machine::{read_bayes_table, read_bayes_totals},
 };
 
 impl Directory {
-    /// Returns a domain's table for a model, or `None` if it has not been trained.
-    pub async fn bayes_table(
-        &self,
-        domain: DomainId,
-        model: BayesModel,
-    ) -> Result<Option<BayesTable>, MachineError> {
-        self.readers().read(move |db| read_bayes_table(db, domain, model)).await
+    /// Returns a domain's table, or `None` if it has not been trained.
+    pub async fn bayes_table(&self, domain: DomainId) -> Result<Option<BayesTable>, MachineError> {
+        self.readers().read(move |db| read_bayes_table(db, domain)).await
     }
 
     /// Returns the training totals of a domain, without reading its tables.

@@ -9,10 +9,10 @@ use rusqlite::{Connection, OptionalExtension, params};
 use super::{
     context::{CommandContext, CommandResult},
     linear_model::{self, LinearUpdate},
-    replay::Rule,
+    replay::{FIRST_MODEL, Rule},
     rows,
 };
-use crate::{BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample};
+use crate::{BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample};
 
 /// The number of buckets in a row. Each takes four bytes.
 const BUCKETS_PER_ROW: u32 = 1_024;
@@ -23,30 +23,39 @@ const PRUNE_INTERVAL: i64 = 256;
 /// The table that counts the messages that users have marked.
 const MARKINGS: &str = "spam_marking";
 
-/// Returns the name of the table that holds a model's message counts. The tables for its buckets
-/// and its trained messages have the suffixes `_row` and `_message`.
-const fn table_name(model: BayesModel) -> &'static str {
-    match model {
-        BayesModel::V1 => "learnt",
-        BayesModel::V2 => "bayes",
-    }
+/// Where the counts of one tokeniser are stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Tables {
+    /// The table with the numbers of messages. Those with the buckets and the trained messages have
+    /// the suffixes `_row` and `_message`.
+    pub(super) name: &'static str,
+    pub(super) buckets: usize,
+    pub(super) max_tokens: usize,
+}
+
+pub(super) const CURRENT: Tables =
+    Tables { name: "bayes", buckets: BayesTable::BUCKETS, max_tokens: BayesTable::MAX_TOKENS };
+
+fn tables_of(sample: &TrainingSample) -> Tables {
+    if sample.version < TrainingSample::VERSION { FIRST_MODEL } else { CURRENT }
 }
 
 impl CommandContext<'_> {
     /// Applies [`crate::Change::Train`].
     pub(super) fn train(&mut self, samples: Vec<TrainingSample>) -> CommandResult<()> {
         if samples.len() > TrainingSample::MAX
-            || samples.iter().any(|one| one.tokens.len() > one.model().max_tokens())
+            || samples.iter().any(|one| one.tokens.len() > tables_of(one).max_tokens)
         {
             return Err(
                 ChangeRefusedError::Invalid("the spam training batch is too large".into()).into()
             );
         }
-        for run in samples.chunk_by(|a, b| (a.domain, a.model()) == (b.domain, b.model())) {
+        for run in samples.chunk_by(|a, b| (a.domain, tables_of(a)) == (b.domain, tables_of(b))) {
             let Some(first) = run.first() else { continue };
-            if rows::domain(self.db, first.domain)?.is_some() {
-                let mut update = TableUpdate::begin(self.db, first.domain, first.model())?;
-                if first.model() == BayesModel::V2 && self.has_rule(Rule::LinearModel)? {
+            let tables = tables_of(first);
+            if rows::domain(self.db, first.domain)?.is_some() && !self.is_retired(tables)? {
+                let mut update = TableUpdate::begin(self.db, first.domain, tables)?;
+                if tables == CURRENT && self.has_rule(Rule::LinearModel)? {
                     update.linear = Some(LinearUpdate::begin(self.db, first.domain)?);
                 }
                 run.iter().try_for_each(|sample| update.train(sample))?;
@@ -73,7 +82,7 @@ impl CommandContext<'_> {
     /// Deletes the Bayes statistics of a domain that is being removed.
     pub(super) fn delete_bayes_table(&self, domain: DomainId) -> CommandResult<()> {
         let of_model = |name| ["", "_row", "_message"].map(|suffix| format!("{name}{suffix}"));
-        let tables = BayesModel::ALL.map(table_name).into_iter().flat_map(of_model);
+        let tables = [FIRST_MODEL.name, CURRENT.name].into_iter().flat_map(of_model);
         for table in
             tables.chain([MARKINGS].into_iter().chain(linear_model::TABLES).map(str::to_owned))
         {
@@ -89,7 +98,7 @@ impl CommandContext<'_> {
 struct TableUpdate<'a> {
     db: &'a Connection,
     domain: DomainId,
-    model: BayesModel,
+    tables: Tables,
     messages: [u32; 2],
     rows: BTreeMap<u32, Vec<u8>>,
     /// The linear model, which learns each message that this table learns.
@@ -97,13 +106,13 @@ struct TableUpdate<'a> {
 }
 
 impl<'a> TableUpdate<'a> {
-    fn begin(db: &'a Connection, domain: DomainId, model: BayesModel) -> rusqlite::Result<Self> {
-        let messages = read_totals(db, table_name(model), domain)?.unwrap_or_default();
-        Ok(Self { db, domain, model, messages, rows: BTreeMap::new(), linear: None })
+    fn begin(db: &'a Connection, domain: DomainId, tables: Tables) -> rusqlite::Result<Self> {
+        let messages = read_totals(db, tables.name, domain)?.unwrap_or_default();
+        Ok(Self { db, domain, tables, messages, rows: BTreeMap::new(), linear: None })
     }
 
     fn train(&mut self, sample: &TrainingSample) -> rusqlite::Result<()> {
-        let (db, domain, table) = (self.db, sample.domain.0.as_bytes(), table_name(self.model));
+        let (db, domain, table) = (self.db, sample.domain.0.as_bytes(), self.tables.name);
         let sql =
             format!("select sequence, class from {table}_message where domain = ? and message = ?");
         let known: Option<(i64, i64)> = db
@@ -146,7 +155,7 @@ impl<'a> TableUpdate<'a> {
         let mut tokens = sample.tokens.clone();
         tokens.sort_unstable();
         tokens.dedup();
-        tokens.retain(|token| (*token as usize) < self.model.buckets());
+        tokens.retain(|token| (*token as usize) < self.tables.buckets);
         if let Some(linear) = self.linear.as_mut().filter(|_| increment) {
             linear.train(&tokens, sample.is_spam)?;
         }
@@ -171,7 +180,7 @@ impl<'a> TableUpdate<'a> {
     }
 
     fn halve_counts(&mut self) -> rusqlite::Result<()> {
-        for row in 0..self.model.buckets() as u32 / BUCKETS_PER_ROW {
+        for row in 0..self.tables.buckets as u32 / BUCKETS_PER_ROW {
             let counts = self.row(row)?;
             for bucket in 0..BUCKETS_PER_ROW {
                 for at in [0, 1] {
@@ -187,16 +196,16 @@ impl<'a> TableUpdate<'a> {
     fn row(&mut self, row: u32) -> rusqlite::Result<&mut Vec<u8>> {
         Ok(match self.rows.entry(row) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(read_row(self.db, self.domain, self.model, row)?),
+            Entry::Vacant(entry) => entry.insert(read_row(self.db, self.domain, self.tables, row)?),
         })
     }
 
     fn write(self) -> rusqlite::Result<()> {
         for (row, counts) in &self.rows {
-            write_row(self.db, self.domain, self.model, *row, counts)?;
+            write_row(self.db, self.domain, self.tables, *row, counts)?;
         }
         self.linear.map_or(Ok(()), LinearUpdate::write)?;
-        write_totals(self.db, table_name(self.model), self.domain, self.messages)
+        write_totals(self.db, self.tables.name, self.domain, self.messages)
     }
 }
 
@@ -219,10 +228,10 @@ fn set_count(counts: &mut [u8], bucket: u32, class: usize, count: u16) {
 fn read_row(
     db: &Connection,
     domain: DomainId,
-    model: BayesModel,
+    tables: Tables,
     row: u32,
 ) -> rusqlite::Result<Vec<u8>> {
-    let sql = format!("select counts from {}_row where domain = ? and row = ?", table_name(model));
+    let sql = format!("select counts from {}_row where domain = ? and row = ?", tables.name);
     let known =
         db.prepare_cached(&sql)?.query_row(params![domain.0.as_bytes(), row], |row| row.get(0));
     Ok(known.optional()?.unwrap_or_else(|| vec![0; BUCKETS_PER_ROW as usize * 4]))
@@ -231,14 +240,14 @@ fn read_row(
 pub(super) fn write_row(
     db: &Connection,
     domain: DomainId,
-    model: BayesModel,
+    tables: Tables,
     row: u32,
     counts: &[u8],
 ) -> rusqlite::Result<()> {
     let sql = format!(
         "insert into {}_row (domain, row, counts) values (?, ?, ?)
          on conflict (domain, row) do update set counts = excluded.counts",
-        table_name(model)
+        tables.name
     );
     db.prepare_cached(&sql)?.execute(params![domain.0.as_bytes(), row, counts])?;
     Ok(())
@@ -275,22 +284,21 @@ pub(crate) fn read_bayes_totals(
 ) -> Result<BayesTotals, MachineError> {
     let read = |table| read_totals(db, table, domain).map(Option::unwrap_or_default);
     Ok(BayesTotals {
-        v1: read(table_name(BayesModel::V1))?,
-        v2: read(table_name(BayesModel::V2))?,
+        trained: read(CURRENT.name)?,
+        first_model: read(FIRST_MODEL.name)?,
         marked: read(MARKINGS)?,
         is_linear_reliable: linear_model::read_totals(db, domain)?.is_reliable(),
     })
 }
 
-/// Reads a domain's complete table for a model.
+/// Reads a domain's complete table.
 pub(crate) fn read_bayes_table(
     db: &Connection,
     domain: DomainId,
-    model: BayesModel,
 ) -> Result<Option<BayesTable>, MachineError> {
-    let (key, name) = (domain.0.as_bytes(), table_name(model));
+    let (key, name) = (domain.0.as_bytes(), CURRENT.name);
     let Some(messages) = read_totals(db, name, domain)? else { return Ok(None) };
-    let mut table = BayesTable { messages, ..BayesTable::empty(model) };
+    let mut table = BayesTable { messages, ..BayesTable::default() };
     let mut statement =
         db.prepare_cached(&format!("select row, counts from {name}_row where domain = ?"))?;
     let mut rows = statement.query([key])?;
@@ -303,8 +311,6 @@ pub(crate) fn read_bayes_table(
             }
         }
     }
-    if model == BayesModel::V2 {
-        table.linear = linear_model::read_reliable_model(db, domain)?;
-    }
+    table.linear = linear_model::read_reliable_model(db, domain)?;
     Ok(Some(table))
 }

@@ -3,11 +3,13 @@
 //! A log entry must have the result that it had when it was committed, so nothing here may change.
 
 mod audit_text;
+mod first_bayes_model;
 mod migrations;
 
 use std::collections::BTreeSet;
 
 pub(super) use audit_text::describe_changes;
+pub(super) use first_bayes_model::FIRST_MODEL;
 pub(super) use migrations::backfill;
 
 use super::{

@@ -41,6 +41,9 @@ impl CommandContext<'_> {
         if gains(Feature::SettingDefaults) {
             self.migrate_setting_defaults()?;
         }
+        if gains(Feature::SingleBayesModel) {
+            self.delete_first_bayes_model()?;
+        }
         Ok(())
     }
 

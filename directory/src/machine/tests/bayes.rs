@@ -1,8 +1,14 @@
+use posthouse_cluster::{LEVEL, MIN_LEVEL};
+
 use crate::{
-    BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, LinearModel, LinearTotals,
+    BayesTable, BayesTotals, Change, ChangeRefusedError, DomainId, LinearModel, LinearTotals,
     TrainingSample,
     machine::replay::Rule,
-    machine::{bayes::write_row, linear_model::read_totals, read_bayes_table, read_bayes_totals},
+    machine::{
+        bayes::{CURRENT, write_row},
+        linear_model::read_totals,
+        read_bayes_table, read_bayes_totals,
+    },
     testing::{DOMAIN, OTHER, TestDirectory},
 };
 
@@ -11,7 +17,7 @@ fn sample(message: u8, is_spam: bool, tokens: &[u32]) -> TrainingSample {
         domain: DOMAIN,
         message: [message; 16],
         is_spam,
-        version: 1,
+        version: TrainingSample::VERSION,
         tokens: tokens.to_vec(),
     }
 }
@@ -21,8 +27,7 @@ fn counts(
     domain: DomainId,
     bucket: usize,
 ) -> Option<([u32; 2], [u16; 2])> {
-    let table =
-        read_bayes_table(fixture.machine.db.connection(), domain, BayesModel::V1).unwrap()?;
+    let table = read_bayes_table(fixture.machine.db.connection(), domain).unwrap()?;
     Some((table.messages, table.counts[bucket]))
 }
 
@@ -36,8 +41,8 @@ fn message_counts_once_and_reclassification_undoes_training() {
         (sample(2, false, &[5]), ([2, 0], [2, 0])),
         (sample(1, true, &[5, 70_000]), ([1, 1], [1, 1])),
         // With another tokeniser version, the earlier training is not undone.
-        (TrainingSample { version: 0, ..sample(1, false, &[6]) }, ([2, 1], [1, 1])),
-        (sample(3, true, &[u32::MAX, BayesModel::V1.buckets() as u32]), ([2, 2], [1, 1])),
+        (TrainingSample { version: 3, ..sample(1, false, &[6]) }, ([2, 1], [1, 1])),
+        (sample(3, true, &[u32::MAX, BayesTable::BUCKETS as u32]), ([2, 2], [1, 1])),
     ] {
         fixture.run(Change::Train(vec![sample.clone()])).unwrap();
         assert_eq!(counts(&mut fixture, DOMAIN, 5), Some(want), "{sample:?}");
@@ -53,30 +58,42 @@ fn saturated_bucket_halves_all_counts() {
     fixture.run(Change::Train(vec![sample(1, true, &[7, 9])])).unwrap();
     let full = [u16::MAX.to_le_bytes(), u16::MAX.to_le_bytes()].concat().repeat(1_024);
     let db = fixture.machine.db.connection();
-    write_row(db, DOMAIN, BayesModel::V1, 0, &full).unwrap();
+    write_row(db, DOMAIN, CURRENT, 0, &full).unwrap();
     fixture.run(Change::Train(vec![sample(2, true, &[7])])).unwrap();
     assert_eq!(counts(&mut fixture, DOMAIN, 7), Some(([0, 1], [32_767, 32_768])));
     assert_eq!(counts(&mut fixture, DOMAIN, 9), Some(([0, 1], [32_767, 32_767])));
 }
 
 #[test]
-fn second_model_has_its_own_counts_and_leaves_the_first_unchanged() {
+fn first_model_is_trained_beside_the_previous_release_and_then_deleted() {
     let mut fixture = TestDirectory::at_level_1();
-    let v2 = |message, is_spam| TrainingSample {
-        version: 2,
-        ..sample(message, is_spam, &[5, 1_000_000])
+    fixture.ok(Change::SetLevel(MIN_LEVEL));
+    let old = |message| TrainingSample { version: 1, ..sample(message, true, &[5, 1_000_000]) };
+    let new = |message, is_spam| sample(message, is_spam, &[5, 1_000_000]);
+    let old_rows = |fixture: &mut TestDirectory| -> [u32; 2] {
+        let sql = "select (select count(*) from learnt_row), (select count(*) from learnt_message)";
+        let db = fixture.machine.db.connection();
+        db.query_row(sql, [], |row| Ok([row.get(0)?, row.get(1)?])).unwrap()
     };
-    let batch = Change::Train(vec![sample(1, true, &[5]), v2(1, true), v2(2, true), v2(1, false)]);
-    fixture.run(batch).unwrap();
+    fixture.ok(Change::Train(vec![old(1), new(1, true), new(2, true), new(1, false)]));
     for _ in 0..2 {
-        fixture.run(Change::CountSpamMarkings { domain: DOMAIN, added: [1, 3] }).unwrap();
+        fixture.ok(Change::CountSpamMarkings { domain: DOMAIN, added: [1, 3] });
     }
-    assert_eq!(counts(&mut fixture, DOMAIN, 5), Some(([0, 1], [0, 1])));
-    let db = fixture.machine.db.connection();
-    let table = read_bayes_table(db, DOMAIN, BayesModel::V2).unwrap().unwrap();
-    assert_eq!([table.counts[5], table.counts[1_000_000]], [[1, 1]; 2]);
-    let totals = BayesTotals { v1: [0, 1], v2: [1, 1], marked: [2, 6], is_linear_reliable: false };
-    assert_eq!(read_bayes_totals(db, DOMAIN).unwrap(), totals);
+    assert_eq!(old_rows(&mut fixture), [1, 1]);
+
+    fixture.ok(Change::SetLevel(LEVEL));
+    fixture.ok(Change::Train(vec![old(2)]));
+    assert_eq!(old_rows(&mut fixture), [0, 0]);
+    for bucket in [5, 1_000_000] {
+        assert_eq!(counts(&mut fixture, DOMAIN, bucket), Some(([1, 1], [1, 1])));
+    }
+    let totals = BayesTotals {
+        trained: [1, 1],
+        first_model: [0, 1],
+        marked: [2, 6],
+        is_linear_reliable: false,
+    };
+    assert_eq!(read_bayes_totals(fixture.machine.db.connection(), DOMAIN).unwrap(), totals);
 }
 
 /// Returns a message with tokens of its class and one of its own. Every third is spam.
@@ -95,7 +112,7 @@ fn train(fixture: &mut TestDirectory, numbers: std::ops::Range<u32>, batch_size:
 }
 
 fn linear_model(fixture: &mut TestDirectory) -> Option<LinearModel> {
-    read_bayes_table(fixture.machine.db.connection(), DOMAIN, BayesModel::V2).unwrap()?.linear
+    read_bayes_table(fixture.machine.db.connection(), DOMAIN).unwrap()?.linear
 }
 
 #[test]
@@ -109,7 +126,7 @@ fn linear_model_learns_each_message_once_from_its_level_on() {
     assert_eq!(messages(&mut fixture), 0);
     fixture.ok(Change::SetLevel(Rule::LinearModel.level()));
     train(&mut fixture, 0..8, 5);
-    fixture.ok(Change::Train(vec![sample(1, true, &[5])]));
+    fixture.ok(Change::Train(vec![TrainingSample { version: 1, ..sample(1, true, &[5]) }]));
     assert_eq!(messages(&mut fixture), 3);
     fixture.ok(Change::Train(vec![TrainingSample { is_spam: false, ..numbered(0) }]));
     assert_eq!(messages(&mut fixture), 4, "a reclassification is learnt");

@@ -11,7 +11,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use posthouse_directory::{BayesModel, BayesTable, LinearModel, LinearTotals, LinearWeight};
+use posthouse_directory::{BayesTable, LinearModel, LinearTotals, LinearWeight};
 use posthouse_filter::{
     bayes::{MIN_HAM, MIN_SPAM, spam_probability, tokenize},
     sender_auth::{AuthResult, ConnectionInfo, SenderAuth},
@@ -25,8 +25,7 @@ struct Sample {
     hash: [u8; 32],
     is_spam: bool,
     bytes: Vec<u8>,
-    /// The tokens for each of [`BayesModel::ALL`].
-    tokens: [Vec<u32>; 2],
+    tokens: Vec<u32>,
 }
 
 impl Sample {
@@ -62,22 +61,17 @@ fn read_corpus(folder: &Path, into: &mut BTreeMap<[u8; 32], Sample>) {
                 bytes.drain(..=memchr::memchr(b'\n', &bytes).unwrap_or(0));
             }
             let is_spam = folder.to_string_lossy().contains("spam-");
-            let tokens = BayesModel::ALL.map(|model| tokenize(model, &bytes, SALT));
+            let tokens = tokenize(&bytes, SALT);
             into.insert(hash, Sample { hash, is_spam, bytes, tokens });
         }
     }
 }
 
 /// Trains a table as the directory does. The linear model is included if `with_linear` is set.
-fn train(
-    training: &[&Sample],
-    model: BayesModel,
-    limits: [u32; 2],
-    with_linear: bool,
-) -> BayesTable {
-    let mut table = BayesTable::empty(model);
+fn train(training: &[&Sample], limits: [u32; 2], with_linear: bool) -> BayesTable {
+    let mut table = BayesTable::default();
     let mut totals = LinearTotals::default();
-    let mut weights = vec![LinearWeight::default(); model.buckets()];
+    let mut weights = vec![LinearWeight::default(); BayesTable::BUCKETS];
     for mail in training {
         let class = usize::from(mail.is_spam);
         if table.messages[class] >= limits[class] {
@@ -85,7 +79,7 @@ fn train(
         }
         table.messages[class] += 1;
         totals.count(mail.is_spam);
-        let tokens = &mail.tokens[model as usize - 1];
+        let tokens = &mail.tokens;
         let mut own: Vec<_> = tokens.iter().map(|token| weights[*token as usize]).collect();
         LinearWeight::train(&mut own, mail.is_spam);
         for (token, weight) in tokens.iter().zip(own) {
@@ -102,7 +96,6 @@ fn train(
 /// up to `limits` messages per class.
 fn classify(
     all: &[Sample],
-    model: BayesModel,
     limits: [u32; 2],
     with_linear: bool,
     is_test: bool,
@@ -112,7 +105,7 @@ fn classify(
         let (held_out, mut training): (Vec<_>, Vec<_>) =
             all.iter().partition(|mail| mail.hash[1] % ROUNDS == round);
         training.sort_by_key(|mail| mail.hash[2 + 2 * usize::from(round)..].to_vec());
-        let table = train(&training, model, limits, with_linear);
+        let table = train(&training, limits, with_linear);
         let reported = held_out.into_iter().filter(|mail| mail.is_test() == is_test);
         results.extend(reported.map(|mail| (mail, spam_probability(&table, &mail.bytes, SALT))));
     }
@@ -139,21 +132,19 @@ fn main() {
     let mut corpus = BTreeMap::new();
     read_corpus(Path::new(&folder), &mut corpus);
     let all: Vec<_> = corpus.into_values().filter(|mail| is_test || !mail.is_test()).collect();
-    println!("| model | training | decision | false positives | false negatives |");
-    println!("| --- | --- | --- | ---: | ---: |");
-    for (model, size, limits, with_linear) in [
-        (BayesModel::V2, "four fifths", [u32::MAX; 2], true),
-        (BayesModel::V2, "four fifths, without the linear model", [u32::MAX; 2], false),
-        (BayesModel::V2, "2,000", [1_400, 600], true),
-        (BayesModel::V2, "600", [MIN_HAM, MIN_SPAM], true),
-        (BayesModel::V2, "none", [0; 2], true),
-        (BayesModel::V1, "four fifths", [u32::MAX; 2], false),
-        (BayesModel::V1, "600", [MIN_HAM, MIN_SPAM], false),
+    println!("| training | decision | false positives | false negatives |");
+    println!("| --- | --- | ---: | ---: |");
+    for (size, limits, with_linear) in [
+        ("four fifths", [u32::MAX; 2], true),
+        ("four fifths, without the linear model", [u32::MAX; 2], false),
+        ("2,000", [1_400, 600], true),
+        ("600", [MIN_HAM, MIN_SPAM], true),
+        ("none", [0; 2], true),
     ] {
-        let results = classify(&all, model, limits, with_linear, is_test);
+        let results = classify(&all, limits, with_linear, is_test);
         for (name, spf) in [("no SPF", AuthResult::None), ("SPF pass", AuthResult::Pass)] {
             let cells = errors(&results, |mail, probability| mail.is_junk(probability, spf));
-            println!("| {model:?} | {size} | spam score, {name} | {cells} |");
+            println!("| {size} | spam score, {name} | {cells} |");
         }
         // This threshold is chosen with hindsight, so it compares classifiers and predicts nothing.
         let mut ham: Vec<f64> =
@@ -161,7 +152,7 @@ fn main() {
         ham.sort_by(|a, b| b.total_cmp(a));
         if let Some(limit) = ham.get(ham.len() / 1_000) {
             let cells = errors(&results, |_, probability| probability > Some(*limit));
-            println!("| {model:?} | {size} | best threshold for 0.1 % | {cells} |");
+            println!("| {size} | best threshold for 0.1 % | {cells} |");
         }
     }
 }

@@ -10,9 +10,8 @@
 //! tokens takes over (decision 58). `examples/rating_rate.rs` measures the result.
 
 pub mod features;
-mod v1;
 
-use posthouse_directory::{BayesModel, BayesTable, BayesTotals, LinearModel};
+use posthouse_directory::{BayesTable, LinearModel};
 
 use features::Group;
 
@@ -48,36 +47,21 @@ const fn weight(group: Group) -> f64 {
     }
 }
 
-/// Returns the model that classifies a domain's mail, or `None` if neither has enough training.
-/// A domain that was trained before the second model existed keeps the first until the second has
-/// a quarter as many messages, or 2,000. The rule compares amounts of training, not accuracy.
-pub fn active_model(totals: &BayesTotals) -> Option<BayesModel> {
-    let sum = |[ham, spam]: [u32; 2]| ham.saturating_add(spam);
-    if is_trained(totals.v2) && sum(totals.v2) >= (sum(totals.v1) / 4).min(2_000) {
-        return Some(BayesModel::V2);
-    }
-    is_trained(totals.v1).then_some(BayesModel::V1)
-}
-
-const fn is_trained([ham, spam]: [u32; 2]) -> bool {
+/// Returns whether these numbers of ham and spam messages are enough to classify mail.
+pub const fn is_trained([ham, spam]: [u32; 2]) -> bool {
     ham >= MIN_HAM && spam >= MIN_SPAM
 }
 
-/// Returns the distinct tokens of a message, as buckets of the model's table.
-pub fn tokenize(model: BayesModel, message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
-    match model {
-        BayesModel::V1 => v1::tokenize(message, salt),
-        BayesModel::V2 => features::extract(message, salt).iter().map(|token| token.1).collect(),
-    }
+/// Returns the distinct tokens of a message, as buckets of the table.
+pub fn tokenize(message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
+    features::extract(message, salt).iter().map(|token| token.1).collect()
 }
 
 /// Returns the probability, between 0 and 1, that a message is spam, or `None` if there has not
 /// been enough training.
 pub fn spam_probability(table: &BayesTable, message: &[u8], salt: &[u8; 32]) -> Option<f64> {
-    is_trained(table.messages).then(|| match table.model {
-        BayesModel::V1 => v1::spam_probability(table, &v1::tokenize(message, salt)),
-        BayesModel::V2 => 1.0 / (1.0 + (-log_odds(table, &features::extract(message, salt))).exp()),
-    })
+    is_trained(table.messages)
+        .then(|| 1.0 / (1.0 + (-log_odds(table, &features::extract(message, salt))).exp()))
 }
 
 fn log_odds(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
@@ -149,60 +133,44 @@ mod tests {
     }
 
     #[test]
-    fn each_model_needs_minimum_training_and_then_separates_the_classes() {
-        for model in BayesModel::ALL {
-            let mut table = BayesTable::empty(model);
-            let classify = |table: &_, is_spam| spam_probability(table, &mail(is_spam, 999), SALT);
-            for number in 0..MIN_HAM + MIN_SPAM {
-                assert_eq!(classify(&table, true), None);
-                let is_spam = number >= MIN_HAM;
-                table.messages[usize::from(is_spam)] += 1;
-                for token in tokenize(model, &mail(is_spam, number), SALT) {
-                    table.counts[token as usize][usize::from(is_spam)] += 1;
-                }
+    fn classifier_needs_minimum_training_and_then_separates_the_classes() {
+        let mut table = BayesTable::default();
+        let classify = |table: &_, is_spam| spam_probability(table, &mail(is_spam, 999), SALT);
+        for number in 0..MIN_HAM + MIN_SPAM {
+            assert_eq!(classify(&table, true), None);
+            let is_spam = number >= MIN_HAM;
+            table.messages[usize::from(is_spam)] += 1;
+            for token in tokenize(&mail(is_spam, number), SALT) {
+                table.counts[token as usize][usize::from(is_spam)] += 1;
             }
-            assert!(classify(&table, false).unwrap() < 0.05, "{model:?}");
-            assert!(classify(&table, true).unwrap() > 0.99, "{model:?}");
-            let unknown = spam_probability(&table, b"\r\nentirely different text", SALT).unwrap();
-            assert!((0.05..0.9).contains(&unknown), "{model:?}: {unknown}");
         }
+        assert!(classify(&table, false).unwrap() < 0.05);
+        assert!(classify(&table, true).unwrap() > 0.99);
+        let unknown = spam_probability(&table, b"\r\nentirely different text", SALT).unwrap();
+        assert!((0.05..0.9).contains(&unknown), "{unknown}");
     }
 
     #[test]
     fn message_without_evidence_is_not_spam_whatever_the_class_ratio() {
         for messages in [[400, 200], [400, 20_000], [20_000, 200]] {
-            let table = BayesTable { messages, ..BayesTable::empty(BayesModel::V2) };
+            let table = BayesTable { messages, ..BayesTable::default() };
             assert!(spam_probability(&table, &mail(true, 1), SALT).unwrap() < 0.9, "{messages:?}");
         }
     }
 
     #[test]
     fn earlier_counts_keep_their_share_beside_the_linear_model() {
-        let mut table =
-            BayesTable { messages: [20_000, 10_000], ..BayesTable::empty(BayesModel::V2) };
-        for token in tokenize(BayesModel::V2, &mail(true, 1), SALT) {
+        let mut table = BayesTable { messages: [20_000, 10_000], ..BayesTable::default() };
+        for token in tokenize(&mail(true, 1), SALT) {
             table.counts[token as usize] = [0, 5_000];
         }
         for (messages, is_spam) in [(3_000, true), (15_000, true), (30_000, false), (90_000, false)]
         {
             // This model has never seen the tokens.
-            let weights = vec![0; BayesModel::V2.buckets()].into();
+            let weights = vec![0; BayesTable::BUCKETS].into();
             table.linear = Some(LinearModel { messages, weights });
             let probability = spam_probability(&table, &mail(true, 1), SALT).unwrap();
             assert!(if is_spam { probability > 0.99 } else { probability < 0.05 }, "{messages}");
-        }
-    }
-
-    #[test]
-    fn existing_training_is_used_until_the_second_model_has_enough_messages() {
-        for (v1, v2, want) in [
-            ([399, 500], [399, 500], None),
-            ([400, 200], [400, 200], Some(BayesModel::V2)),
-            ([400, 200], [0, 0], Some(BayesModel::V1)),
-            ([9_000, 4_000], [400, 200], Some(BayesModel::V1)),
-            ([9_000, 4_000], [1_400, 600], Some(BayesModel::V2)),
-        ] {
-            assert_eq!(active_model(&BayesTotals { v1, v2, ..BayesTotals::default() }), want);
         }
     }
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{
-    AccountId, Actor, BayesModel, BayesTable, Change, Directory, DomainId, TrainingSample,
+    AccountId, Actor, BayesTable, Change, Directory, DomainId, TrainingSample,
 };
 use posthouse_mime::Header;
 use posthouse_store::{
@@ -136,28 +136,18 @@ pub fn salt(domain: DomainId) -> [u8; 32] {
     blake3::derive_key("posthouse words of a domain", domain.0.as_bytes())
 }
 
-/// Tokenises a message into one training sample for each model that the cluster level permits. The
-/// first model is always trained, so that a reclassification also undoes its older training. This
-/// function blocks.
-pub fn training_samples(
-    level: u32,
-    domain: DomainId,
-    message: &[u8],
-    is_spam: bool,
-) -> Vec<TrainingSample> {
+/// Tokenises a message. This function blocks.
+pub fn training_sample(domain: DomainId, message: &[u8], is_spam: bool) -> TrainingSample {
     // Mail is classified before it is tagged, so the tags must not be learnt.
     let untagged = subject_tag::restore(message);
     let message = untagged.as_deref().unwrap_or(message);
-    let (digest, salt) = (message_digest(message), salt(domain));
-    let sample = |model: BayesModel| TrainingSample {
+    TrainingSample {
         domain,
-        message: digest,
+        message: message_digest(message),
         is_spam,
-        version: model as u8,
-        tokens: bayes::tokenize(model, message, &salt),
-    };
-    let is_permitted = |model: &BayesModel| *model == BayesModel::V1 || model.level() <= level;
-    BayesModel::ALL.into_iter().filter(is_permitted).map(sample).collect()
+        version: TrainingSample::VERSION,
+        tokens: bayes::tokenize(message, &salt(domain)),
+    }
 }
 
 /// Returns the changes that train on the samples. Samples for the same table are made adjacent,
@@ -253,17 +243,14 @@ impl Trainer {
     /// ham messages for each spam message, so a class is skipped while it is well ahead of that
     /// ratio.
     async fn needs_class(&self, domain: DomainId, is_spam: bool) -> bool {
-        let directory = &self.context.directory;
-        let totals = directory.bayes_totals(domain).await.unwrap_or_default();
-        let [ham, spam] =
-            if directory.level() >= BayesModel::V2.level() { totals.v2 } else { totals.v1 };
+        let totals = self.context.directory.bayes_totals(domain).await.unwrap_or_default();
+        let [ham, spam] = totals.trained;
         if is_spam { spam * 2 <= ham + 400 } else { ham <= spam * 2 + 400 }
     }
 
     async fn add(&mut self, domain: DomainId, message: Bytes, is_spam: bool) {
-        let level = self.context.directory.level();
-        let tokenize = move || training_samples(level, domain, &message, is_spam);
-        self.samples.extend(self.context.env.blocking(tokenize).await.unwrap_or_default());
+        let tokenize = move || training_sample(domain, &message, is_spam);
+        self.samples.extend(self.context.env.blocking(tokenize).await.ok());
     }
 
     /// Trains on messages that a user has moved or marked.
@@ -376,7 +363,7 @@ const CACHE_TTL: Duration = Duration::from_secs(60);
 const MAX_TABLES: usize = 16;
 
 impl BayesTableCache {
-    /// Returns the table of a domain's active model. `now` must come from a monotonic clock.
+    /// Returns a domain's table, if it has had enough training. `now` must come from a monotonic clock.
     pub async fn get(&self, directory: &Directory, domain: DomainId, now: Duration) -> CachedTable {
         let cached = self.0.lock().get(&domain).cloned();
         if let Some((at, table)) = cached
@@ -385,9 +372,9 @@ impl BayesTableCache {
             return table;
         }
         let totals = directory.bayes_totals(domain).await.unwrap_or_default();
-        let table = match bayes::active_model(&totals) {
-            Some(model) => directory.bayes_table(domain, model).await.ok().flatten().map(Arc::new),
-            None => None,
+        let table = match bayes::is_trained(totals.trained) {
+            true => directory.bayes_table(domain).await.ok().flatten().map(Arc::new),
+            false => None,
         };
         let mut tables = self.0.lock();
         if tables.len() >= MAX_TABLES {
@@ -403,16 +390,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn second_model_is_trained_only_when_all_nodes_support_it() {
-        for (level, want) in [(18, &[1][..]), (19, &[1, 2])] {
-            let samples = training_samples(level, DomainId(uuid::Uuid::nil()), b"\r\ntext", true);
-            assert_eq!(samples.iter().map(|one| one.version).collect::<Vec<_>>(), want);
-        }
-    }
-
-    #[test]
     fn tagged_message_trains_the_same_tokens_as_the_original() {
-        let samples = |message| training_samples(19, DomainId(uuid::Uuid::nil()), message, true);
+        let samples = |message| training_sample(DomainId(uuid::Uuid::nil()), message, true);
         let original = b"From: a@x.test\r\nSubject: Cheap watches\r\n\r\ntext\r\n";
         let tags = [subject_tag::SubjectTag::new("SPAM").unwrap()];
         let tagged = subject_tag::add(original, &tags).unwrap();

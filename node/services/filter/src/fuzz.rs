@@ -4,7 +4,7 @@
 use std::io::Cursor;
 
 use futures_util::FutureExt;
-use posthouse_directory::BayesModel;
+use posthouse_directory::BayesTable;
 use posthouse_mime::Header;
 
 use crate::{
@@ -73,11 +73,9 @@ pub fn message(data: &[u8]) {
 
     assert!(attachments::inspect(data).iter().all(|file| !file.name.contains(char::is_control)));
 
-    for model in BayesModel::ALL {
-        let tokens = bayes::tokenize(model, data, &[7; 32]);
-        assert!(tokens.len() <= model.max_tokens());
-        assert!(tokens.iter().all(|token| (*token as usize) < model.buckets()));
-    }
+    let tokens = bayes::tokenize(data, &[7; 32]);
+    assert!(tokens.len() <= BayesTable::MAX_TOKENS);
+    assert!(tokens.iter().all(|token| (*token as usize) < BayesTable::BUCKETS));
 
     let is_ours = |host: &str| host == "us.test";
     let stripped = auth_results::strip_forged(data, is_ours);

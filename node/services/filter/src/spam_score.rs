@@ -325,7 +325,7 @@ pub fn link_domains(message: &[u8], limit: usize) -> Vec<String> {
 }
 
 /// Returns the host of each URL in the text.
-pub(crate) fn link_hosts(text: &str) -> impl Iterator<Item = &str> {
+fn link_hosts(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices("://").filter_map(|(at, _)| {
         let rest = text.get(at + 3..)?;
         let end = rest

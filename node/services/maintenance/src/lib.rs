@@ -10,6 +10,7 @@ mod machine_accounts;
 mod quota_warnings;
 mod scrubber;
 mod snooze;
+mod spam_retraining;
 mod team_inboxes;
 mod write_back;
 
@@ -42,6 +43,7 @@ pub fn start(
     tasks.spawn_interruptible(low_priority::run("scrub", scrub));
     tasks.spawn_job("write-back", parts, write_back::run);
     tasks.spawn_job("mailbox-documents", parts, documents::run);
+    tasks.spawn_job("spam-retraining", parts, spam_retraining::run);
     tasks.spawn_job("snooze", parts, snooze::run);
     tasks.spawn_job("team-assignments", parts, team_inboxes::release_assignments);
     tasks.spawn_job("team-notes", parts, team_inboxes::erase_notes);

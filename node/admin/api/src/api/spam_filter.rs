@@ -4,7 +4,7 @@ use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_directory::{BayesModel, Change, Directory, SettingChange, name};
+use posthouse_directory::{Change, Directory, SettingChange, name};
 use posthouse_filter::{
     api::{
         DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
@@ -196,14 +196,14 @@ async fn training_states(directory: &Directory) -> Result<Vec<SpamTrainingState>
     for domain in directory.domains().iter() {
         let totals = directory.bayes_totals(domain.id).await;
         let totals = totals.map_err(|error| Problem::internal(&error.to_string()))?;
-        let model = bayes::active_model(&totals);
-        let [ham, spam] = if model == Some(BayesModel::V2) { totals.v2 } else { totals.v1 };
+        let active = bayes::is_trained(totals.trained);
+        let [ham, spam] = totals.trained;
         let [marked_ham, marked_spam] = totals.marked;
         states.push(SpamTrainingState {
             domain: domain.id.0,
             name: domain.name.to_string(),
-            active: model.is_some(),
-            linear_model: model == Some(BayesModel::V2) && totals.is_linear_reliable,
+            active,
+            linear_model: active && totals.is_linear_reliable,
             ham,
             spam,
             marked_ham,

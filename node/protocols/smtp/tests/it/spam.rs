@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Actor, BACKUP_FILE, BayesModel, Directory, DirectoryOptions, init_cluster_from_backup, key,
+    Actor, BACKUP_FILE, Directory, DirectoryOptions, init_cluster_from_backup, key,
 };
 use posthouse_filter::{
     bayes::{self, MIN_HAM, MIN_SPAM},
-    bayes_training::{salt, training_changes, training_samples},
+    bayes_training::{salt, training_changes, training_sample},
     dkim::{DkimKeys, DomainSigner},
     fuzz::{DMARC_REPORT, TLS_REPORT},
 };
@@ -164,11 +164,9 @@ async fn spoofing_is_rejected_bulk_mail_arrives_and_spam_is_explained() {
 async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let site = site().await;
     let domain = site.directory.domains()[0].id;
-    let level = site.directory.level();
     // These samples activate the Bayes filter and share no tokens with the messages below.
-    let old = (0..MIN_HAM + MIN_SPAM).flat_map(|n| {
-        training_samples(level, domain, format!("\r\nold{n}").as_bytes(), n < MIN_SPAM)
-    });
+    let old = (0..MIN_HAM + MIN_SPAM)
+        .map(|n| training_sample(domain, format!("\r\nold{n}").as_bytes(), n < MIN_SPAM));
     for change in training_changes(old.collect()) {
         site.change(change).await;
     }
@@ -180,7 +178,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
         let found = (site.inbox("anna").await.len(), site.folder("anna", "Junk").await.len());
         (reply[..3].parse::<u16>().unwrap(), found)
     };
-    let trained_counts = async || site.directory.bayes_totals(domain).await.unwrap().v2;
+    let trained_counts = async || site.directory.bayes_totals(domain).await.unwrap().trained;
     let correct = async |subject: &str, is_spam| {
         let id =
             site.wait_for_event("a@good.test", |one| one.subject == subject).await.remove(0).id;
@@ -209,7 +207,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
         Directory::open(&node, DirectoryOptions { folder, bootstrap: true }).await.unwrap();
     assert_ne!(restored.cluster_id(), site.directory.cluster_id());
     let domain = restored.domains()[0].id;
-    let table = restored.bayes_table(domain, BayesModel::V2).await.unwrap().unwrap();
+    let table = restored.bayes_table(domain).await.unwrap().unwrap();
     let odds = bayes::spam_probability(&table, offer("new").as_bytes(), &salt(domain));
     assert!(odds > Some(0.99), "{odds:?}");
 

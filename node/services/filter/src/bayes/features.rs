@@ -1,4 +1,4 @@
-//! The tokeniser of [`BayesModel::V2`]. Any change to its output needs a new model, because stored
+//! The tokeniser of the Bayes classifier. Any change to its output needs a new table, because stored
 //! counts and the undoing of training depend on it.
 //!
 //! It reads only what the author's software wrote. Trace fields, dates, recipient addresses,
@@ -6,7 +6,7 @@
 //! was collected, and they differ between the time of filtering and the time of training.
 
 use mail_parser::{Message, MessageParser, MimeHeaders, PartType, decoders::html::html_to_text};
-use posthouse_directory::BayesModel;
+use posthouse_directory::BayesTable;
 use unicode_segmentation::UnicodeSegmentation;
 
 /// Maximum number of bytes of text and HTML that are read per message.
@@ -75,7 +75,7 @@ impl Group {
 pub fn extract(message: &[u8], salt: &[u8; 32]) -> Vec<(Group, u32)> {
     let mut tokens = Tokenizer {
         salt,
-        seen: vec![0; BayesModel::V2.buckets() / 64],
+        seen: vec![0; BayesTable::BUCKETS / 64],
         counts: [0; 7],
         found: Vec::new(),
     };
@@ -233,7 +233,7 @@ impl Tokenizer<'_> {
     }
 
     fn insert(&mut self, group: Group, hash: u64) {
-        let bucket = (hash % BayesModel::V2.buckets() as u64) as u32;
+        let bucket = (hash % BayesTable::BUCKETS as u64) as u32;
         if let Some(count) = self.counts.get_mut(group as usize)
             && *count < group.limit()
             && let Some(bits) = self.seen.get_mut(bucket as usize / 64)
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn long_message_fits_into_a_training_sample() {
-        assert!(Group::ALL.map(Group::limit).iter().sum::<usize>() <= BayesModel::V2.max_tokens());
+        assert!(Group::ALL.map(Group::limit).iter().sum::<usize>() <= BayesTable::MAX_TOKENS);
         let words: String = (0..5_000).map(|number| format!("word{number} ")).collect();
         let tokens = extract(format!("{MESSAGE}{words}").as_bytes(), &[7; 32]);
         let words = tokens.iter().filter(|(group, _)| *group == Group::Word);

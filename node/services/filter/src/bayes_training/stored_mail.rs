@@ -8,7 +8,7 @@ use posthouse_directory::{
 };
 use posthouse_store::{Flags, FolderId, FolderUse, MailboxId, Query, Uid, UidSet};
 
-use super::{TrainingContext, training_changes, training_samples};
+use super::{TrainingContext, training_changes, training_sample};
 
 /// Maximum number of spam messages per run. Twice as many ham messages are used.
 const MAX_SPAM: usize = 1_000;
@@ -118,9 +118,8 @@ impl TrainingContext {
             for StoredMessage { mailbox, folder, uid, is_spam, .. } in batch.iter().copied() {
                 let uids = UidSet::from_uids([uid]);
                 for message in self.fetch_messages(mailbox, folder, uids).await {
-                    let level = self.directory.level();
-                    let tokenize = move || training_samples(level, domain, &message, is_spam);
-                    samples.extend(self.env.blocking(tokenize).await.unwrap_or_default());
+                    let tokenize = move || training_sample(domain, &message, is_spam);
+                    samples.extend(self.env.blocking(tokenize).await.ok());
                     counts[usize::from(is_spam)] += 1;
                 }
             }

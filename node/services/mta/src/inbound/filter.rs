@@ -19,7 +19,7 @@ use bytes::Bytes;
 use posthouse_directory::{DeliveryTarget, Directory, DomainId, UnreadableDocument, key, name};
 use posthouse_filter::{
     auth_results,
-    bayes_training::{BayesTableCache, TrainingQueue, training_samples},
+    bayes_training::{BayesTableCache, TrainingQueue, training_sample},
     dnsbl::{DnsblClient, DnsblKind},
     rules::{ActiveMailRules, resolved_sender_list},
     scan::{ScanRequest, ScanResult, ScannerAddress},
@@ -269,9 +269,8 @@ impl Mta {
             && !matches!(decided_by, DecidedBy::Virus(_) | DecidedBy::Attachment(_))
         {
             let (domains, message) = (domains(), message.clone());
-            let level = self.directory.level();
-            let samples = move |domain| training_samples(level, domain, &message, true);
-            let tokenise = move || domains.flat_map(samples).collect();
+            let sample = move |domain| training_sample(domain, &message, true);
+            let tokenise = move || domains.map(sample).collect();
             tracker.store_tokens(id, self.env.blocking(tokenise).await.unwrap_or_default());
         }
     }

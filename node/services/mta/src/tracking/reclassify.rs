@@ -3,7 +3,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, DeliveryTarget, DomainId, TrainingSample};
-use posthouse_filter::bayes_training::{TrainingContext, training_samples};
+use posthouse_filter::bayes_training::{TrainingContext, training_sample};
 use posthouse_store::{MailboxId, Query};
 use serde::{Deserialize, Serialize};
 
@@ -128,10 +128,9 @@ async fn samples_from_mailboxes(
                 continue;
             }
             if let Some(message) = training.fetch_messages(mailbox, folder.id, uids).await.pop() {
-                let level = training.directory.level();
                 let tokenise = move || {
-                    let samples = |one| training_samples(level, one, &message, true);
-                    domains.into_iter().flat_map(samples).collect()
+                    let sample = |one| training_sample(one, &message, true);
+                    domains.into_iter().map(sample).collect()
                 };
                 return training.env.blocking(tokenise).await.unwrap_or_default();
             }

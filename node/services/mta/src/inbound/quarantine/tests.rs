@@ -156,12 +156,12 @@ async fn release_after_a_crash_or_in_parallel_queues_the_original_bytes_once_and
     let directory = &quarantine.0.directory;
     let domain = directory.account(AccountId(site.anna.0)).unwrap().domain;
     let trained = async {
-        while directory.bayes_totals(domain).await.unwrap().v2 == [0, 0] {
+        while directory.bayes_totals(domain).await.unwrap().trained == [0, 0] {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
     tokio::time::timeout(Duration::from_secs(60), trained).await.unwrap();
-    assert_eq!(directory.bayes_totals(domain).await.unwrap().v2, [1, 0], "one ham, no spam");
+    assert_eq!(directory.bayes_totals(domain).await.unwrap().trained, [1, 0], "one ham, no spam");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
