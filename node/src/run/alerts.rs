@@ -3,10 +3,15 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use posthouse_alerts::{AlertMail, Alerts, AlertsContext, Dispatcher, Observation};
-use posthouse_api::{HttpContext, findings, refresh_queue_backlog};
 use posthouse_directory::Directory;
+use posthouse_health::{
+    Health,
+    findings::{findings, queue_summary},
+};
 use posthouse_jobs::{Job, Leadership, NodeState, ServiceTasks};
 use posthouse_mta::{Mta, QueueContext};
+
+use super::services::PublicUrl;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The queue is scanned less often and in its own task, because a scan waits for other nodes.
@@ -56,34 +61,41 @@ async fn send_mail(
     mta.notify(to.as_deref(), &subject, &text).await
 }
 
-pub(super) fn start(context: Arc<HttpContext>, tasks: &mut ServiceTasks) {
-    tasks.spawn_job("queue-scan", &context, scan_queue);
-    tasks.spawn_job("alerts", &context, dispatch);
+pub(super) fn start(
+    health: &Arc<Health>,
+    alerts: Alerts,
+    public_url: PublicUrl,
+    tasks: &mut ServiceTasks,
+) {
+    tasks.spawn_job("queue-scan", health, scan_queue);
+    tasks.spawn_job("alerts", health, move |health| {
+        dispatch(health, alerts.clone(), public_url.clone())
+    });
 }
 
-async fn scan_queue(context: Arc<HttpContext>) {
-    let mut job = Job::every(QUEUE_SCAN_INTERVAL, &context.env);
+async fn scan_queue(health: Arc<Health>) {
+    let mut job = Job::every(QUEUE_SCAN_INTERVAL, &health.env);
     while job.next_run().await {
-        refresh_queue_backlog(&context).await;
+        queue_summary(&health).await;
     }
 }
 
-async fn dispatch(context: Arc<HttpContext>) {
-    let HttpContext { alerts, cluster, directory, env, .. } = &*context;
-    let mut dispatcher = Dispatcher::new(alerts.clone());
+async fn dispatch(health: Arc<Health>, alerts: Alerts, public_url: PublicUrl) {
+    let Health { cluster, directory, env, node, .. } = &*health;
+    let mut dispatcher = Dispatcher::new(alerts);
     let started = env.clock.monotonic();
     let mut job = Job::every(CHECK_INTERVAL, env);
     while job.next_run().await {
-        let findings = findings(&context).await;
+        let findings = findings(&health).await;
         let reachable = cluster.peers().into_iter().filter(|peer| peer.reachable);
         let observation = Observation {
             uptime: env.clock.monotonic().saturating_sub(started),
             findings,
             has_quorum: directory.has_quorum(),
-            is_leader: Leadership::Elected.is_held(directory, alerts.node()),
+            is_leader: Leadership::Elected.is_held(directory, *node),
             reachable: reachable.map(|peer| peer.id).collect(),
         };
-        dispatcher.dispatch(observation, &context.public_url()).await;
+        dispatcher.dispatch(observation, &public_url()).await;
     }
 }
 

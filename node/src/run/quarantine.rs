@@ -2,11 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_api::HttpContext;
 use posthouse_control::cluster::Cluster;
 use posthouse_jobs::{Job, Leadership, NodeState, fail_run};
 use posthouse_mta::Quarantine;
 use posthouse_retention::catch_up;
+
+use super::services::PublicUrl;
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 
@@ -15,7 +16,7 @@ const INTERVAL: Duration = Duration::from_secs(5 * 60);
 pub(super) async fn run(
     parts: NodeState,
     cluster: Arc<Cluster>,
-    api: Arc<HttpContext>,
+    public_url: PublicUrl,
     quarantine: Quarantine,
 ) {
     let job = Job::every(INTERVAL, &parts.env);
@@ -32,7 +33,7 @@ pub(super) async fn run(
             }
         }
         if let Some(cutoff) = quarantine.digest_cutoff(cluster.median_time()) {
-            let (_, failed) = quarantine.send_digests(&mailboxes, cutoff, &api.public_url()).await;
+            let (_, failed) = quarantine.send_digests(&mailboxes, cutoff, &public_url()).await;
             if failed > 0 {
                 fail_run(format!("cannot deliver {failed} of the digests"));
             }

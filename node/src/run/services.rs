@@ -33,6 +33,9 @@ use crate::text_extraction::ChildProcessExtractor;
 /// How long services may take to close their connections at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Returns the origin of the links that this node sends to people.
+pub(super) type PublicUrl = Arc<dyn Fn() -> String + Send + Sync>;
+
 /// The resources from which the services are built.
 pub(super) struct NodeResources<'a> {
     pub(super) layout: &'a DataDirectory,
@@ -99,7 +102,7 @@ pub(super) async fn run(
     });
     tasks.spawn_job("web-push", &servers.jmap, posthouse_jmap::run_push);
     start_jobs(&node, &components, &api, &mut tasks);
-    alerts::start(api, &mut tasks);
+    alerts::start(&api.health, api.alerts.clone(), components.public_url.clone(), &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
     signals::notify_ready("serving");
     super::warn_if_web_ui_missing();
@@ -141,7 +144,7 @@ pub(super) async fn run(
 struct JobContext {
     parts: NodeState,
     cluster: Arc<posthouse_control::cluster::Cluster>,
-    api: Arc<posthouse_api::HttpContext>,
+    public_url: PublicUrl,
     mta: Arc<posthouse_mta::Mta>,
 }
 
@@ -157,7 +160,7 @@ fn start_jobs(
     let context = JobContext {
         parts: parts.clone(),
         cluster: cluster.clone(),
-        api: api.clone(),
+        public_url: components.public_url.clone(),
         mta: mta.clone(),
     };
     posthouse_maintenance::start(parts, mta, queue, components.folder_cache.clone(), tasks);
@@ -183,7 +186,7 @@ fn start_jobs(
     }
     tasks.spawn_graceful_job("dns-check", dns, |dns, stop| dns.run_daily(stop));
     tasks.spawn_job("quarantine", &context, |it| {
-        quarantine::run(it.parts, it.cluster, it.api, posthouse_mta::Quarantine::new(it.mta))
+        quarantine::run(it.parts, it.cluster, it.public_url, posthouse_mta::Quarantine::new(it.mta))
     });
     let id = parts.node;
     tasks.spawn_job("collection", collector, move |collector| collector.run_schedules(id));

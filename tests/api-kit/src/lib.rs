@@ -14,12 +14,14 @@ use posthouse_alerts::{Alerts, AlertsContext};
 use posthouse_antivirus::Antivirus;
 use posthouse_api::{Backups, HttpContext, SourceControl};
 use posthouse_api_types::LocalToken;
+use posthouse_backup::BackupPlans;
 use posthouse_calendar::CalendarService;
 use posthouse_cluster::Node;
 use posthouse_collection::Collector;
 use posthouse_control::{dns_check::DnsCheck, nodes::Nodes};
 use posthouse_datadir::DataDirectory;
 use posthouse_devices::DeviceService;
+use posthouse_health::Health;
 use posthouse_internet_calendars::InternetCalendars;
 use posthouse_jobs::NodeState;
 use posthouse_mta::{MailingLists, Mta};
@@ -41,14 +43,14 @@ pub struct ApiParts<'a> {
 impl ApiParts<'_> {
     pub fn into_context(self) -> HttpContext {
         let (alerts, nodes) = (self.alerts(), Arc::new(self.nodes()));
-        let Self { raft, state, data_dir, mta, calendar, sources, cluster } = self;
+        let health = Arc::new(self.health(&nodes));
+        let Self { state, data_dir, mta, calendar, sources, cluster, .. } = self;
         let NodeState { directory, auth, stores, env, .. } = state;
-        let devices = DeviceService::start(raft, directory.clone(), stores.clone(), auth.clone());
         let internet_calendars = InternetCalendars::new(calendar.clone(), Arc::new(NoTransport));
-        let groups = directory.clone();
         HttpContext {
             alerts,
-            devices,
+            devices: health.devices.clone(),
+            health,
             nodes,
             directory,
             auth,
@@ -69,9 +71,35 @@ impl ApiParts<'_> {
             backups: Backups::new(Arc::new(NoBackups)),
             lists: MailingLists::new(mta.clone(), || "https://web.test".to_owned()),
             collector: Collector::new(mta.clone()),
-            dns: DnsCheck::new(mta.clone()),
             mta,
             metrics: Arc::new(|| "# TYPE test counter\ntest 1\n".to_owned()),
+        }
+    }
+
+    fn health(&self, nodes: &Nodes) -> Health {
+        let NodeState { directory, auth, stores, env, node } = self.state.clone();
+        let groups = directory.clone();
+        Health {
+            devices: DeviceService::start(
+                self.raft,
+                directory.clone(),
+                stores.clone(),
+                auth.clone(),
+            ),
+            plans: BackupPlans::new(directory.clone(), auth.clone(), env.clone()),
+            directory,
+            auth,
+            stores,
+            env,
+            node,
+            host: nodes.host.clone(),
+            data_dir: self.data_dir.to_owned(),
+            tls: self.mta.tls().clone(),
+            cluster: self.cluster.clone(),
+            updates: Arc::new(NoUpdates),
+            mta: self.mta.clone(),
+            dns: DnsCheck::new(self.mta.clone()),
+            antivirus: nodes.antivirus.clone(),
             queue_backlog: Default::default(),
             groups: Arc::new(move || vec![groups.status()]),
             ready: Arc::new(|| Ok(())),

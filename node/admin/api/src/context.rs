@@ -12,12 +12,13 @@ use posthouse_api_types::LocalToken;
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_calendar::CalendarService;
 use posthouse_certificates::admin::CertificateContext;
-use posthouse_cluster::{Environment, GroupStatus, Timestamp};
+use posthouse_cluster::{Environment, Timestamp};
 use posthouse_collection::Collector;
-use posthouse_control::{dns_check::DnsCheck, nodes::Nodes};
+use posthouse_control::nodes::Nodes;
 use posthouse_devices::DeviceService;
 use posthouse_directory::Directory;
 use posthouse_documents::MailboxDocuments;
+use posthouse_health::Health;
 use posthouse_mta::{MailingLists, Mta};
 use posthouse_store::Stores;
 
@@ -52,7 +53,7 @@ pub struct HttpContext {
     pub host: String,
     /// The server version.
     pub version: String,
-    /// The directory whose free space the status reports.
+    /// The data directory.
     pub data_dir: PathBuf,
     /// When the node started.
     pub started: Timestamp,
@@ -70,21 +71,13 @@ pub struct HttpContext {
     pub mta: Arc<Mta>,
     pub lists: MailingLists,
     pub collector: Arc<Collector>,
-    pub dns: DnsCheck,
     /// The alert channels.
     pub alerts: Alerts,
     /// The ActiveSync devices.
     pub devices: Arc<DeviceService>,
-    /// The delayed mail that the last scan of the queue found.
-    pub queue_backlog: crate::QueueBacklog,
-    /// Returns the status of all Raft groups on this node.
-    pub groups: Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>,
+    pub health: Arc<Health>,
     /// Returns the metrics in Prometheus text format.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
-    /// Returns whether the node can serve requests, or the reason why it cannot.
-    pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
-    /// Returns the ports that the node has failed to bind.
-    pub unbound_ports: Arc<dyn Fn() -> Vec<UnboundPort> + Send + Sync>,
 }
 
 impl HttpContext {

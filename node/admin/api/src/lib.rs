@@ -13,7 +13,6 @@ mod caller;
 mod context;
 mod cookie;
 mod csrf;
-mod gauges;
 mod health;
 mod help_desk;
 mod ignored_fields;
@@ -26,7 +25,6 @@ mod web_ui;
 
 #[doc(hidden)]
 pub use api::fuzz_table;
-pub use api::{QueueBacklog, findings, refresh_queue_backlog};
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

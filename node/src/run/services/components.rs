@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use posthouse_antivirus::Antivirus;
+use posthouse_backup::BackupPlans;
 use posthouse_collection::Collector;
 use posthouse_control::{
     cluster::{Cluster, ClusterSources, UpdateManager},
@@ -14,13 +15,18 @@ use posthouse_control::{
 use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
+use posthouse_health::Health;
 use posthouse_jobs::NodeState;
 use posthouse_mailbox::FolderCache;
 use posthouse_mta::{MailingLists, Mta, QueueContext};
 use posthouse_net::dns::{BuiltinResolver, Resolver};
 use tokio_util::sync::CancellationToken;
 
-use super::{NodeResources, port_status::BoundPorts};
+use super::{
+    NodeResources, PublicUrl,
+    port_status::BoundPorts,
+    readiness::{except_directory_on_full_disk, groups, ready},
+};
 
 /// The components that the protocol servers and the background jobs share.
 pub(super) struct ServiceComponents {
@@ -37,6 +43,7 @@ pub(super) struct ServiceComponents {
     pub(super) devices: Arc<DeviceService>,
     pub(super) folder_cache: FolderCache,
     pub(super) bound: BoundPorts,
+    pub(super) public_url: PublicUrl,
 }
 
 impl ServiceComponents {
@@ -82,10 +89,12 @@ impl ServiceComponents {
         }
         let mta = Arc::new(mta);
         let bound = BoundPorts::default();
-        let lists = MailingLists::new(mta.clone(), {
+        let public_url: PublicUrl = Arc::new({
             let (directory, host, bound) = (directory.clone(), host.clone(), bound.clone());
             move || directory.public_url(&host, bound.https_port())
         });
+        let origin = public_url.clone();
+        let lists = MailingLists::new(mta.clone(), move || origin());
         let queue = queue.with_mailing_lists(lists.clone());
         let (listening, config) = (bound.clone(), node.config.clone());
         let unbound = node.open.unbound.clone();
@@ -117,7 +126,35 @@ impl ServiceComponents {
             ),
             folder_cache: FolderCache::new(env.clone(), node.layout.folder_cache()),
             bound,
+            public_url,
         })
+    }
+
+    pub(super) fn health(&self, resources: &NodeResources<'_>) -> Health {
+        let parts = &resources.open.parts;
+        let NodeState { directory, auth, stores, env, node } = parts.clone();
+        let (groups, unbound) = (groups(parts), resources.open.unbound.clone());
+        Health {
+            plans: BackupPlans::new(directory.clone(), auth.clone(), env.clone()),
+            directory,
+            auth,
+            stores,
+            env,
+            node,
+            host: resources.config.host.clone(),
+            data_dir: resources.layout.data.clone(),
+            tls: resources.tls.clone(),
+            cluster: self.cluster.control(),
+            updates: self.updates.control(),
+            mta: self.mta.clone(),
+            dns: self.dns.clone(),
+            antivirus: self.nodes.antivirus.clone(),
+            devices: self.devices.clone(),
+            queue_backlog: Default::default(),
+            ready: ready(parts, except_directory_on_full_disk(groups.clone())),
+            groups,
+            unbound_ports: Arc::new(move || unbound.problems()),
+        }
     }
 }
 

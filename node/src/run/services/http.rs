@@ -25,7 +25,6 @@ use tokio_util::sync::CancellationToken;
 use super::{
     NodeResources,
     components::{ServiceComponents, zones},
-    readiness::{except_directory_on_full_disk, groups, ready},
 };
 use crate::{
     run::{
@@ -147,8 +146,7 @@ pub(super) fn api_context(
     let NodeState { directory, auth, stores, env, .. } = parts.clone();
     let token =
         LocalToken::create(&node.layout.data).context("the data directory is not writable")?;
-    let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
-    let unbound = node.open.unbound.clone();
+    let (metrics, tls) = (node.metrics.clone(), node.tls.clone());
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     let calendar = calendar_service(node, &components.mta);
     let transport = Arc::new(HttpTransport::new(components.resolver.clone()));
@@ -173,7 +171,6 @@ pub(super) fn api_context(
         mta: components.mta.clone(),
         lists: components.lists.clone(),
         collector: components.collector.clone(),
-        dns: components.dns.clone(),
         nodes: components.nodes.clone(),
         alerts: alerts::service(
             parts,
@@ -183,14 +180,11 @@ pub(super) fn api_context(
             &components.queue,
         ),
         devices: components.devices.clone(),
-        queue_backlog: Default::default(),
-        ready: ready(&node.open.parts, except_directory_on_full_disk(groups.clone())),
-        groups,
+        health: Arc::new(components.health(node)),
         metrics: Arc::new(move || {
             record_certificate_expiry(&tls);
             metrics.render()
         }),
-        unbound_ports: Arc::new(move || unbound.problems()),
     })
 }
 

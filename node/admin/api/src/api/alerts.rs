@@ -14,10 +14,10 @@ use posthouse_alerts::{
 use posthouse_api_macros::operation;
 use posthouse_api_types::AlertView;
 use posthouse_directory::{Change, new_id};
+use posthouse_health::findings::findings;
 use uuid::Uuid;
 
 use super::{
-    findings::findings,
     relay::{apply_audited, is_ascii_recipient},
     status::status_problem,
 };
@@ -34,7 +34,7 @@ async fn list_alerts(State(context): State<Arc<HttpContext>>) -> Json<Vec<AlertV
         silenced: silences.iter().any(|(_, silence)| silence.covers(&finding, now)),
         problem: status_problem(finding),
     };
-    Json(findings(&context).await.into_iter().map(view).collect())
+    Json(findings(&context.health).await.into_iter().map(view).collect())
 }
 
 /// Lists the kinds of findings.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ClockConfirmation, ClockView};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::GuardedTime;
+use posthouse_health::findings;
 use posthouse_mime::utc;
 
 use super::relay::apply_audited;
@@ -15,8 +15,6 @@ use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum difference between the clock and the time that an administrator confirms.
 const CONFIRMATION_TOLERANCE_MS: u64 = 3_600_000;
-const REMEDY: &str = "Correct the clock. If it is correct, as after a long shutdown or a restore, \
-    confirm it on the Retention page or with posthouse clock confirm.";
 
 fn view(context: &HttpContext) -> ClockView {
     let status = context.directory.clock_status();
@@ -86,27 +84,10 @@ fn most_clocks_agree(differences_ms: &[i64]) -> bool {
     differences_ms.is_empty() || agreeing.count() * 2 > differences_ms.len()
 }
 
-fn pause_reason(context: &HttpContext) -> Option<String> {
-    let status = context.directory.clock_status();
-    status.is_paused().then(|| {
-        format!(
-            "expiry is paused, because the clock of {} shows {} and the last trusted date is {}",
-            context.host,
-            date(status.clock),
-            date(status.guarded_time())
-        )
-    })
-}
-
 /// Fails while expiry is paused.
 pub(super) fn check_not_paused(context: &HttpContext) -> Result<(), Problem> {
-    let Some(reason) = pause_reason(context) else { return Ok(()) };
-    Err(Problem::new(StatusCode::CONFLICT, "expiry_paused", reason).remedy(REMEDY.to_owned()))
-}
-
-pub(super) fn finding(context: &HttpContext) -> Option<Finding> {
-    let finding = Finding::new(kind::CLOCK_JUMP, &context.host, pause_reason(context)?, REMEDY);
-    Some(finding.on_node(context.alerts.node()))
+    let Some(paused) = findings::expiry_paused(&context.health) else { return Ok(()) };
+    Err(Problem::new(StatusCode::CONFLICT, "expiry_paused", paused.message).remedy(paused.remedy))
 }
 
 #[cfg(test)]

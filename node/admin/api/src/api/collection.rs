@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::collection::{
     CollectionAccountInput, CollectionAccountView, CollectionRun, CollectionTestInput,
@@ -133,28 +132,6 @@ async fn test_collection_account(
 ) -> Result<Json<CollectionTest>, Problem> {
     let account = validate(&context, input.id, input.account)?;
     Ok(Json(context.collector.test(&account).await))
-}
-
-/// Reports the enabled accounts whose last run failed or skipped messages.
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let mut all = Vec::new();
-    for CollectionAccountView { settings, last_result, .. } in accounts(context) {
-        let Some(result) = last_result.filter(|_| !settings.disabled) else { continue };
-        let label = settings.label();
-        if !result.error.is_empty() {
-            let message = format!("mail collection from {label} failed: {}", result.error);
-            let remedy = "Open Mail flow › Mail collection, and test the connection.";
-            all.push(Finding::new(kind::COLLECTION_FAILED, &label, message, remedy));
-        }
-        if let Some(first) = result.skipped_messages.first() {
-            let (count, reason) = (result.skipped, &first.reason);
-            let message = format!("messages of {label} cannot be collected ({count}): {reason}");
-            let remedy = "See the reasons under Mail flow › Mail collection. Correct the cause, or \
-                read and delete the messages at the provider.";
-            all.push(Finding::new(kind::COLLECTION_SKIPPED, &label, message, remedy));
-        }
-    }
-    all
 }
 
 /// Names the accounts that use a schedule.

@@ -1,28 +1,13 @@
-//! The results of background jobs, and the findings about failing jobs and panics.
+//! The results of background jobs.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_alerts::{Finding, PANICS, kind};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{BackgroundJobList, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB};
-use posthouse_cluster::env::JobStatus;
+use posthouse_api_types::BackgroundJobList;
 use posthouse_control::nodes::{Answers, diagnostics::Jobs};
 
-use super::findings::own;
 use crate::HttpContext;
-
-/// Shorter series of failures are normal while a leader changes or a node restarts.
-const LASTING_FAILURE: Duration = Duration::from_secs(5 * 60);
-/// The failures of these jobs have their own findings, with more specific remedies.
-const JOBS_WITH_OWN_FINDING: [&str; 2] = [UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB];
-const JOB_REMEDY: &str = "See the error under System › Background jobs, or with posthouse job \
-    list, and remove its cause. The job is retried automatically.";
-const PANIC_REMEDY: &str = "This is a fault in Posthouse. Create a support bundle and report it. \
-    The finding ends when the node has run for 24 hours without this error.";
 
 /// Lists the background jobs of all nodes with their last results.
 #[operation(GET "/jobs", Read, tag = "status")]
@@ -30,23 +15,4 @@ async fn list_background_jobs(State(context): State<Arc<HttpContext>>) -> Json<B
     let Answers { mut items, silent } = context.nodes.ask_all(Jobs).await;
     items.sort_by_cached_key(|job| (job.error.is_none(), job.name.clone(), job.node.clone()));
     Json(BackgroundJobList { items, silent })
-}
-
-/// The findings omit the error of a job, which may name a user, because alerts leave the server.
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let host = &context.host;
-    let mut all = Vec::new();
-    for JobStatus { name, failure, .. } in context.env.jobs.statuses() {
-        if failure.is_some_and(|failure| failure.duration >= LASTING_FAILURE)
-            && !JOBS_WITH_OWN_FINDING.contains(&name.as_str())
-        {
-            let message = format!("the background job {name} keeps failing on {host}");
-            all.push(own(context, kind::JOB_FAILED, &name, message, JOB_REMEDY));
-        }
-    }
-    for location in PANICS.recent(Instant::now()) {
-        let message = format!("an internal error (panic) occurred on {host} at {location}");
-        all.push(own(context, kind::PANIC, &location, message, PANIC_REMEDY));
-    }
-    all
 }

@@ -214,5 +214,5 @@ async fn domain_records(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<DnsRecords>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(Json(DnsRecords { items: context.dns.records(&domain).await }))
+    Ok(Json(DnsRecords { items: context.health.dns.records(&domain).await }))
 }

@@ -3,11 +3,10 @@
 use std::{fmt::Write, sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode, response::Response};
-use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_devices::{
-    AccessState, DeviceError, DeviceId, DeviceKey, DeviceStatus, LoopingDevice, MAX_TRACE_DURATION,
-    Requester, Trace, WipeKind,
+    AccessState, DeviceError, DeviceId, DeviceKey, DeviceStatus, MAX_TRACE_DURATION, Requester,
+    Trace, WipeKind,
     api::{
         ActiveSyncAccessInput, DeviceAccessInput, DeviceTraceInput, DeviceWipeInput,
         DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
@@ -115,29 +114,6 @@ fn managed_device(
 
 fn own_device(caller: &Caller, device: Uuid) -> Result<DeviceKey, Problem> {
     Ok((caller_account(caller)?.id, DeviceId(device)))
-}
-
-/// Reports the devices that loop, and those that wait in quarantine.
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let looping = |LoopingDevice { key, device, command }| {
-        let user = context.devices.user_name(key.0);
-        let message = format!(
-            "the device {} ({}) of {user} repeats {command} without progress and is throttled",
-            device.client_id, device.device_type
-        );
-        let remedy = "Record a protocol trace of the user to find the cause. Removing the \
-            account from the device and adding it again usually ends the loop.";
-        Finding::new(kind::DEVICE_LOOPING, &format!("{user} {}", device.client_id), message, remedy)
-    };
-    let mut all: Vec<_> = context.devices.looping_devices().into_iter().map(looping).collect();
-    let message = match context.devices.quarantined_count() {
-        0 => return all,
-        1 => "1 device is in quarantine".to_owned(),
-        count => format!("{count} devices are in quarantine"),
-    };
-    let remedy = "Allow or block each quarantined device in the list of devices.";
-    all.push(Finding::new(kind::DEVICE_QUARANTINED, "", message, remedy));
-    all
 }
 
 /// The devices to list.

@@ -1,15 +1,13 @@
-//! Finds the accounts on which mail flow rules and journaling depend, and the rules whose recipient
-//! is gone.
+//! Finds the accounts on which mail flow rules and journaling depend.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{Json, extract::State};
-use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::RuleTarget;
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory, UnreadableDocument};
 use posthouse_filter::rules::{MailRule, mail_rules};
-use posthouse_mta::{Journaling, is_dead_address};
+use posthouse_mta::Journaling;
 
 use crate::{Caller, HttpContext, Problem};
 
@@ -38,21 +36,6 @@ async fn list_rule_targets(
         );
     }
     Ok(Json(targets))
-}
-
-/// Returns a finding for each address of a rule that no longer has a recipient.
-pub(super) fn findings(directory: &Directory) -> Vec<Finding> {
-    let remedy = "Change the rule under Mail flow › Mail flow rules, or restore the account.";
-    let rules = sending_rules(directory).unwrap_or_default();
-    let addresses: BTreeSet<String> = rules.into_iter().map(|rule| rule.address).collect();
-    let finding = |address: &String| {
-        let message = format!(
-            "A mail flow rule sends mail to {address}, which has no recipient. The postmaster \
-             receives that mail instead."
-        );
-        Finding::new(kind::RULE_TARGET_MISSING, address, message, remedy)
-    };
-    addresses.iter().filter(|address| is_dead_address(directory, address)).map(finding).collect()
 }
 
 fn sending_rules(directory: &Directory) -> Result<Vec<MailRule>, UnreadableDocument> {

@@ -106,14 +106,6 @@ async fn train_spam_filter(
     Ok(Json(FolderTrainingResult { ham, spam, total, next_offset: (end < total).then_some(end) }))
 }
 
-/// Returns whether a list is in use, or an administrator has decided against lists.
-pub(super) fn has_decided_on_lists(directory: &Directory) -> bool {
-    ScoringConfig::load(directory).is_ok_and(|config| {
-        let is_used = |kind| !config.enabled_zones(directory, kind).is_empty();
-        config.lists_declined || DnsblKind::ALL.into_iter().any(is_used)
-    })
-}
-
 /// Records the options of the lists, and returns the changes that add new zones to the settings.
 fn set_lists(
     directory: &Directory,

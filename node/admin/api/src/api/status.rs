@@ -7,31 +7,31 @@ use posthouse_alerts::{Finding, Severity};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{Counts, RaftGroup, Status, StatusProblem};
 use posthouse_directory::AccountFilter;
-
-use super::{
+use posthouse_health::{
     checklist,
-    findings::{findings, free_space, outages, queue_summary},
+    findings::{findings, outages, queue_summary},
 };
+
 use crate::HttpContext;
 
 /// Returns the status of the node.
 #[operation(GET "/status", Read, tag = "status")]
 pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     // The queue is read first, because the findings use the result.
-    let queued = queue_summary(&context).await;
-    let problems = findings(&context).await.into_iter().map(status_problem).collect();
+    let queued = queue_summary(&context.health).await;
+    let problems = findings(&context.health).await.into_iter().map(status_problem).collect();
     let certificate = context.tls.certificate_info();
     Json(Status {
         version: context.version.clone(),
         host: context.host.clone(),
         now: context.env.clock.now().0,
         started: context.started.0,
-        ready: outages(&context).is_empty(),
-        disk_free: free_space(&context).await,
+        ready: outages(&context.health).is_empty(),
+        disk_free: context.health.free_space().await,
         counts: counts(&context, queued.count),
-        groups: (context.groups)().into_iter().map(RaftGroup::from).collect(),
+        groups: (context.health.groups)().into_iter().map(RaftGroup::from).collect(),
         problems,
-        checklist: checklist::items(&context),
+        checklist: checklist::items(&context.health),
         oldest_queued: queued.oldest,
         queue_incomplete: queued.is_incomplete,
         last_backup: last_backup(&context),

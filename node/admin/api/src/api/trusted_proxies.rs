@@ -1,9 +1,6 @@
-//! Validates the settings for trusted proxies, and reports proxies that they do not cover.
-
-use std::net::IpAddr;
+//! Validates the settings for trusted proxies.
 
 use axum::http::StatusCode;
-use posthouse_alerts::{Finding, kind};
 use posthouse_directory::{key, parse_networks, proxy_services};
 
 use crate::{Caller, HttpContext, Problem};
@@ -74,20 +71,4 @@ fn check_lockout(
     Err(Problem::new(StatusCode::CONFLICT, "would_lock_out", message).remedy(
         "List only your proxies, or make the change over a connection that bypasses the proxy.",
     ))
-}
-
-/// Reports the private addresses that appear to pass on mail from the Internet.
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let remedy = "If the address belongs to a load balancer or proxy, enable the PROXY protocol on \
-        it and under System › Services. If it belongs to a mail server or gateway, add it to the \
-        trusted inbound gateways under Mail flow › Spam and antivirus. If it belongs to a \
-        firewall, turn off source NAT for port 25.";
-    let finding = |address: IpAddr| {
-        let message = format!(
-            "the private address {address} delivers mail for many external domains, and this mail \
-             bypasses the spam filter, DMARC and the attachment filter"
-        );
-        Finding::new(kind::HIDDEN_PROXY, &address.to_string(), message, remedy)
-    };
-    context.mta.hidden_proxies().into_iter().map(finding).collect()
 }

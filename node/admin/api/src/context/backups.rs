@@ -1,7 +1,7 @@
 //! Backups that administrators download as a single file.
 
 use std::{
-    sync::{Arc, OnceLock},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -53,20 +53,18 @@ struct DownloadTicket {
 pub struct Backups {
     pub control: Arc<dyn BackupControl>,
     pending: Mutex<Option<DownloadTicket>>,
-    plans: OnceLock<BackupPlans>,
 }
 
 impl super::HttpContext {
     /// Returns the backup plans.
     pub fn plans(&self) -> &BackupPlans {
-        let new = || BackupPlans::new(self.directory.clone(), self.auth.clone(), self.env.clone());
-        self.backups.plans.get_or_init(new)
+        &self.health.plans
     }
 }
 
 impl Backups {
     pub fn new(control: Arc<dyn BackupControl>) -> Self {
-        Self { control, pending: Mutex::default(), plans: OnceLock::new() }
+        Self { control, pending: Mutex::default() }
     }
 
     /// Returns an id with which the backup can be downloaded once, within a minute. It replaces any

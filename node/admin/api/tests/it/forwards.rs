@@ -119,7 +119,7 @@ async fn target_of_a_rule_is_listed_before_its_removal_and_raises_a_finding_afte
         assert!(targets.as_array().unwrap().contains(&target), "{targets}");
     }
     let is_raised = async || {
-        let findings = posthouse_api::findings(&node.context).await;
+        let findings = posthouse_health::findings::findings(&node.context.health).await;
         findings
             .iter()
             .any(|one| one.message.contains("audit@example.test, which has no recipient"))

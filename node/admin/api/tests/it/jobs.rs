@@ -36,7 +36,7 @@ async fn only_a_lasting_failure_is_a_finding() {
         let listed = list["items"].as_array().unwrap().iter().find(|job| job["name"] == "example");
         assert_eq!(listed.unwrap()["state"], state);
         assert_eq!(list["items"][0]["error"] == "no mailbox for anna", state == "failed");
-        let mut findings = posthouse_api::findings(&node.context).await;
+        let mut findings = posthouse_health::findings::findings(&node.context.health).await;
         findings.retain(|finding| finding.kind == kind::JOB_FAILED);
         assert_eq!(findings.len(), finding_count, "{failures:?}");
         assert!(!format!("{findings:?}").contains("anna"));

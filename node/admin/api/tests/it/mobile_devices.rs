@@ -87,7 +87,7 @@ async fn quarantined_device_is_listed_and_reported_as_a_finding() {
     for (access, count) in [("quarantined", 1), ("blocked", 0)] {
         admin.send("PUT", &path, Some(json!({ "access": access }))).await;
         assert_eq!(admin.get("/api/v1/devices?access=quarantined").await.json()["total"], count);
-        let findings = posthouse_api::findings(&node.context).await;
+        let findings = posthouse_health::findings::findings(&node.context.health).await;
         assert_eq!(
             findings.iter().filter(|one| one.kind.name == "device_quarantined").count(),
             count

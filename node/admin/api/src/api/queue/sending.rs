@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ForwardingForm, ForwardingModeName, SendingPatch, SendingView};
 use posthouse_directory::Change;
@@ -21,18 +20,12 @@ use crate::{
     validate,
 };
 
-pub(in crate::api) fn gate(context: &HttpContext) -> SendingGate<'_> {
+pub(super) fn gate(context: &HttpContext) -> SendingGate<'_> {
     SendingGate::load(&context.directory, context.env.clock.now())
 }
 
 fn is_held(context: &HttpContext) -> bool {
     OutboundPolicy::load(&context.directory).is_ok_and(|policy| policy.held)
-}
-
-pub(in crate::api) fn hold_finding(context: &HttpContext) -> Option<Finding> {
-    let message = "the queue is on hold, so no mail is sent to other servers";
-    let remedy = "Release the queue under Mail flow › Queue, or with posthouse queue release.";
-    is_held(context).then(|| Finding::new(kind::QUEUE_HELD, "", message, remedy))
 }
 
 /// Returns the policies that refer to a schedule.

@@ -2,11 +2,11 @@
 
 use posthouse_accounts::groups;
 use posthouse_alerts::{Finding, kind};
-use posthouse_auth::membership::HealthProblem;
+use posthouse_auth::membership::{HealthProblem, Membership};
 use posthouse_control::cluster::describe_block;
 use posthouse_directory::SourceSpec;
 
-use crate::{HttpContext, api::domain_join};
+use crate::Health;
 
 /// The maximum number of sync conflicts that are reported individually for one source.
 const MAX_CONFLICTS: usize = 5;
@@ -15,9 +15,9 @@ const MAX_GROUPS: usize = 5;
 /// The maximum number of pending blocks that are reported individually.
 const MAX_BLOCKS: usize = 20;
 
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let mut all = pending_blocks(context);
-    let sources = context.directory.sources();
+pub(super) fn findings(health: &Health) -> Vec<Finding> {
+    let mut all = pending_blocks(health);
+    let sources = health.directory.sources();
     for source in sources.iter().filter(|source| source.enabled) {
         if !source.problem.is_empty() {
             // This is critical, because users who were removed from the directory can still log in
@@ -26,17 +26,17 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
             let remedy = "Open the connection under Authentication › Directories and test it.";
             all.push(Finding::new(kind::DIRECTORY_SYNC_FAILED, &source.name, message, remedy));
         }
-        all.extend(sync_conflicts(context, source));
-        all.extend(incomplete_groups(context, source));
+        all.extend(sync_conflicts(health, source));
+        all.extend(incomplete_groups(health, source));
     }
     for HealthProblem { subject, critical, message, remedy } in
-        domain_join::open_membership(context).problems()
+        Membership::new(health.auth.clone(), health.directory.clone()).problems()
     {
         let finding = Finding::new(kind::DOMAIN_MEMBERSHIP, &subject, message, &remedy);
         all.push(finding.critical_if(critical));
     }
-    for (rule, group) in groups::access_rules(&context.directory) {
-        if !rule.disabled && context.directory.account(group).is_none() {
+    for (rule, group) in groups::access_rules(&health.directory) {
+        if !rule.disabled && health.directory.account(group).is_none() {
             let message = format!(
                 "the access rule {:?} refers to a deleted group and has no effect",
                 rule.name
@@ -45,7 +45,7 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
             all.push(Finding::new(kind::ACCESS_RULE_ORPHANED, &rule.name, message, remedy));
         }
     }
-    if !context.directory.ldap_sources().is_empty() && context.auth.keytab().is_empty() {
+    if !health.directory.ldap_sources().is_empty() && health.auth.keytab().is_empty() {
         let message = "no keytab is installed, so users cannot sign in with Kerberos";
         let remedy =
             "Create a keytab in the directory, and upload it under Authentication › Kerberos.";
@@ -56,15 +56,15 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
 
 /// Reports the blocks that are in force on this node and not yet in the directory. The findings
 /// share a subject, so they raise one alert.
-fn pending_blocks(context: &HttpContext) -> Vec<Finding> {
+fn pending_blocks(health: &Health) -> Vec<Finding> {
     let remedy = "The block applies only on the nodes that have received it, until the cluster has a \
         quorum and has synchronised the account. To lift it, enable the user.";
     let finding = |message: String| Finding::new(kind::BLOCK_PENDING, "", message, remedy);
-    let mut blocks = context.auth.blocks().list();
+    let mut blocks = health.auth.blocks().list();
     blocks.retain(|block| block.lifted_by.is_none());
     let listed = blocks.iter().take(MAX_BLOCKS);
     let mut all: Vec<_> =
-        listed.map(|block| finding(describe_block(&context.directory, block))).collect();
+        listed.map(|block| finding(describe_block(&health.directory, block))).collect();
     if blocks.len() > MAX_BLOCKS {
         all.push(finding(format!("{} more blocks are pending", blocks.len() - MAX_BLOCKS)));
     }
@@ -73,12 +73,12 @@ fn pending_blocks(context: &HttpContext) -> Vec<Finding> {
 
 /// Reports the accounts that lack a name or address which their source assigns to them. The
 /// findings share a subject, so they raise one alert.
-fn sync_conflicts(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
+fn sync_conflicts(health: &Health, source: &SourceSpec) -> Vec<Finding> {
     let finding = |text: &str, remedy: &str| {
         let message = format!("directory connection {}: {text}", source.name);
         Finding::new(kind::DIRECTORY_CONFLICT, &source.name, message, remedy)
     };
-    let mut conflicts = context.directory.conflicts(source.id);
+    let mut conflicts = health.directory.conflicts(source.id);
     conflicts.retain(|conflict| !conflict.decided_by_source);
     let listed = conflicts.iter().take(MAX_CONFLICTS);
     let mut all: Vec<_> = listed.map(|one| finding(&one.message, &one.remedy)).collect();
@@ -99,12 +99,12 @@ fn sync_conflicts(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
 
 /// Reports the groups that do not reach all the members that they have in their source. The
 /// findings share a subject, so they raise one alert.
-fn incomplete_groups(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
+fn incomplete_groups(health: &Health, source: &SourceSpec) -> Vec<Finding> {
     let finding = |text: &str, remedy: &str| {
         let message = format!("directory connection {}: {text}", source.name);
         Finding::new(kind::DIRECTORY_GROUP_INCOMPLETE, &source.name, message, remedy)
     };
-    let mut problems = context.directory.sync_omissions(source.id).group_problems();
+    let mut problems = health.directory.sync_omissions(source.id).group_problems();
     problems.retain(|problem| problem.is_finding);
     let listed = problems.iter().take(MAX_GROUPS);
     let mut all: Vec<_> = listed.map(|one| finding(&one.message, one.remedy)).collect();

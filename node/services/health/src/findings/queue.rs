@@ -6,9 +6,10 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::key;
+use posthouse_mta::queue::SendingGate;
 use posthouse_store::{RecipientKind, SpoolEntry, SpoolId};
 
-use crate::{HttpContext, api::queue::sending};
+use crate::Health;
 
 /// The timeout for reading the queue of one store.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -61,29 +62,24 @@ impl QueueBacklog {
 }
 
 #[derive(Default)]
-pub(in crate::api) struct QueueSummary {
+pub struct QueueSummary {
     /// The number of messages, up to [`MAX_COUNTED_QUEUE`].
-    pub(in crate::api) count: usize,
+    pub count: usize,
     /// When the oldest message was accepted.
-    pub(in crate::api) oldest: Option<u64>,
+    pub oldest: Option<u64>,
     /// Whether a store did not respond.
-    pub(in crate::api) is_incomplete: bool,
-}
-
-/// Scans the queue to update the finding about delayed mail. It waits for unreachable stores.
-pub async fn refresh_queue_backlog(context: &HttpContext) {
-    queue_summary(context).await;
+    pub is_incomplete: bool,
 }
 
 /// Queries each store separately, so that a long queue in one store cannot hide an older message
 /// in another. It also updates the [`QueueBacklog`].
-pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary {
-    let (stores, all) = (context.stores.with_timeout(QUEUE_TIMEOUT), context.stores.all());
-    let (backlog, now) = (&context.queue_backlog, context.env.clock.now());
+pub async fn queue_summary(health: &Health) -> QueueSummary {
+    let (stores, all) = (health.stores.with_timeout(QUEUE_TIMEOUT), health.stores.all());
+    let (backlog, now) = (&health.queue_backlog, health.env.clock.now());
     backlog.delayed.lock().retain(|store, _| all.contains(store));
     backlog.journal_errors.lock().retain(|store, _| all.contains(store));
-    let gate = sending::gate(context);
-    let lifetime = Duration::from_secs(context.directory.integer(key::QUEUE_LIFETIME_HOURS) * 3600);
+    let gate = SendingGate::load(&health.directory, now);
+    let lifetime = Duration::from_secs(health.directory.integer(key::QUEUE_LIFETIME_HOURS) * 3600);
     // Mail that waits by policy counts only after the queue lifetime, because it never expires.
     let counts = |entry: &&SpoolEntry| !gate.holds(entry) || now.since(entry.accepted) > lifetime;
     let mut summary = QueueSummary::default();

@@ -4,31 +4,31 @@
 use posthouse_alerts::{Finding, kind};
 use posthouse_directory::key;
 
-use super::checklist::internal_ca_name;
-use crate::HttpContext;
+use crate::Health;
+use crate::checklist::internal_ca_name;
 
-pub(super) fn finding(context: &HttpContext) -> Option<Finding> {
-    match context.directory.client_host_name() {
-        Some(name) => missing_from_certificate(context, &name),
-        None => missing_in_cluster(context),
+pub(super) fn finding(health: &Health) -> Option<Finding> {
+    match health.directory.client_host_name() {
+        Some(name) => missing_from_certificate(health, &name),
+        None => missing_in_cluster(health),
     }
 }
 
-fn missing_in_cluster(context: &HttpContext) -> Option<Finding> {
-    let members = context.directory.nodes().iter().filter(|node| node.is_member()).count();
+fn missing_in_cluster(health: &Health) -> Option<Finding> {
+    let members = health.directory.nodes().iter().filter(|node| node.is_member()).count();
     let message = "the cluster has no client host name, so automatically configured clients depend on one node";
     let remedy = "Create a DNS name that reaches the cluster, and enter it under System › Services \
         (clients.host_name).";
     (members > 1).then(|| Finding::new(kind::CLIENT_NAME_MISSING, "", message, remedy))
 }
 
-fn missing_from_certificate(context: &HttpContext, name: &str) -> Option<Finding> {
-    let presented = context.tls.certificate_info().filter(|found| !found.matches_host(name))?;
+fn missing_from_certificate(health: &Health, name: &str) -> Option<Finding> {
+    let presented = health.tls.certificate_info().filter(|found| !found.matches_host(name))?;
     // The node reissues a certificate of the built-in CA by itself within seconds.
-    if internal_ca_name(context).is_some_and(|issuer| issuer == presented.issuer) {
+    if internal_ca_name(health).is_some_and(|issuer| issuer == presented.issuer) {
         return None;
     }
-    let remedy = if context.directory.flag(key::ACME) {
+    let remedy = if health.directory.flag(key::ACME) {
         "The next ACME order adds the name if it is in public DNS. If tls.acme.names is set, add \
          the name to it under System › TLS certificate."
     } else {
