@@ -230,6 +230,13 @@ impl TestNode {
         &self.data
     }
 
+    /// Deletes a space from the directory of the stopped node, as in data from before it existed.
+    pub fn delete_documents(&self, space: posthouse_directory::DocumentSpace) -> Result<()> {
+        let db = rusqlite::Connection::open(self.data.join("domain/directory.sqlite"))?;
+        db.execute("delete from document where space = ?", [space.key()])?;
+        Ok(())
+    }
+
     /// Returns a temporary directory for the test's other files.
     pub fn scratch(&self) -> &Path {
         self.folder.path()

@@ -75,9 +75,7 @@ pub struct ValidationInfo {
     pub account_control: u32,
     /// The session base key of the response.
     pub session_key: Key,
-    /// The account's SID in binary format. It is absent in the response from a node that runs an
-    /// older release.
-    #[serde(default)]
+    /// The account's SID in binary format, if the controller has sent it.
     pub sid: Option<Vec<u8>>,
 }
 

@@ -63,8 +63,7 @@ pub struct ConnectionList {
     pub items: Vec<ConnectionView>,
     /// The number of matching connections.
     pub total: usize,
-    /// The host names of nodes that did not report their connections, because they are unreachable
-    /// or run an older version.
+    /// The host names of nodes that did not report their connections.
     pub silent: Vec<String>,
 }
 

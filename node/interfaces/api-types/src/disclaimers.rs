@@ -18,7 +18,6 @@ pub struct DisclaimerForm {
     pub external_only: bool,
     /// The users and groups whose mail gets no disclaimer, as far as they are visible to the caller.
     /// If a request omits the field, they are unchanged. A response omits it if there are none.
-    // Earlier releases of the command line reject unknown fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exempt_senders: Option<Vec<Uuid>>,
     /// The names of `exempt_senders`, in the same order. The field is ignored in a request.

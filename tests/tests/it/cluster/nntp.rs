@@ -346,20 +346,3 @@ fn busy_nntp_port_is_reported_but_does_not_affect_readiness() -> Result<()> {
     drop(occupant);
     wait(TIMEOUT, || Client::greet(LineStream::plain(address(&node, "nntp")?)?).map(drop))
 }
-
-#[test]
-fn nothing_about_nntp_is_stored_below_its_level() -> Result<()> {
-    let node_toml = Some("max_level = 23\n".to_owned());
-    let node = TestNode::with(NodeOptions { node_toml, ..NodeOptions::default() })?;
-    run(&node, "public-folder add News")?;
-    for command in [
-        "setting set nntp.enabled true",
-        "newsgroup allow-anonymous example.test.news",
-        "auth access add office --service nntp --network 192.0.2.0/24",
-        "auth app-password add anna reader --service nntp",
-    ] {
-        let error = run(&node, command).unwrap_err().to_string();
-        assert!(error.to_lowercase().contains("update all nodes"), "{error}");
-    }
-    Ok(())
-}

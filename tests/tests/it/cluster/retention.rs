@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::ensure;
+use posthouse_directory::DocumentSpace;
 use posthouse_tests::{
     cluster::{TIMEOUT, TestCluster, wait},
     node::{NodeOptions, PASSWORD, TestNode},
@@ -108,8 +109,7 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
 
 #[test]
 fn mailbox_left_by_older_release_is_found_and_retention_runs() {
-    let environment = vec![("POSTHOUSE_MAX_LEVEL".to_owned(), "11".to_owned())];
-    let mut node = TestNode::with(NodeOptions { environment, ..NodeOptions::default() }).unwrap();
+    let mut node = TestNode::start().unwrap();
     let message = "From: x@far.example\r\nTo: anna@example.test\r\nSubject: left\r\n\r\nText\r\n";
     let reply =
         Smtp::connect(node.port("smtp")).unwrap().deliver("anna@example.test", message).unwrap();
@@ -120,9 +120,8 @@ fn mailbox_left_by_older_release_is_found_and_retention_runs() {
     })
     .unwrap();
     json(&node, "user remove anna");
-    assert_output(&node, "retention set --trash 30", false, "level");
     node.stop().unwrap();
-    node.options_mut().environment.clear();
+    node.delete_documents(DocumentSpace::RetainedMailbox).unwrap();
     node.spawn().unwrap();
     let list = wait_for_retained(&node, &["anna@example.test"]);
     assert_eq!((&list[0]["removed"], &list[0]["messages"]), (&Value::Null, &json!(1)));

@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use posthouse_directory::DocumentSpace;
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     nemesis::faketime_wrapper,
@@ -30,16 +31,12 @@ pub(crate) struct SkewedNode {
 
 impl SkewedNode {
     pub(crate) fn install(days: i64) -> Result<Self> {
-        Self::with_config(days, None)
-    }
-
-    fn with_config(days: i64, node_toml: Option<String>) -> Result<Self> {
         let offset = NamedTempFile::new()?;
         fs::write(&offset, format!("{days:+}d"))?;
         let mut wrapper = faketime_wrapper(offset.path());
         wrapper.push("NO_FAKE_STAT=1".into());
         Ok(Self {
-            node: TestNode::with(NodeOptions { wrapper, node_toml, ..NodeOptions::default() })?,
+            node: TestNode::with(NodeOptions { wrapper, ..NodeOptions::default() })?,
             offset,
         })
     }
@@ -253,10 +250,11 @@ fn mail_flows_on_time_while_the_guarded_time_is_ahead() -> Result<()> {
 fn first_start_after_an_update_pauses_expiry_only_under_a_wrong_clock() -> Result<()> {
     for (days, is_paused) in [(0, false), (400, true)] {
         // The last audit entry is 100 days old, but the file system dates the shutdown today.
-        let mut server = SkewedNode::with_config(-100, Some("max_level = 29\n".into()))?;
-        let path = server.node.data().join("node.toml");
-        fs::write(&path, fs::read_to_string(&path)?.replace("max_level = 29", ""))?;
-        server.restart(days)?;
+        let mut server = SkewedNode::install(-100)?;
+        server.node.stop()?;
+        server.node.delete_documents(DocumentSpace::GuardedTime)?;
+        fs::write(&server.offset, format!("{days:+}d"))?;
+        server.node.spawn()?;
         assert_eq!(server.reports(PAUSED)?, is_paused, "{days}");
     }
     Ok(())

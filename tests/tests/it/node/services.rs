@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context, Result};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
-    node::{NodeOptions, TestNode},
+    node::TestNode,
     wire::LineStream,
 };
 use serde_json::Value;
@@ -106,14 +106,5 @@ fn autoconfig_follows_the_services() -> Result<()> {
     let text = String::from_utf8(Command::new("curl").args(["--silent", &url]).output()?.stdout)?;
     assert!(text.contains(&format!("<port>{port}</port>")), "{text}");
     assert!(text.contains("<port>465</port>") && !text.contains("pop3"), "{text}");
-    Ok(())
-}
-
-#[test]
-fn services_cannot_be_changed_below_their_level() -> Result<()> {
-    let node_toml = Some("max_level = 54\n".to_owned());
-    let node = TestNode::with(NodeOptions { node_toml, ..NodeOptions::default() })?;
-    let error = run(&node, "service disable pop3").unwrap_err().to_string();
-    assert!(error.to_lowercase().contains("update all nodes"), "{error}");
     Ok(())
 }

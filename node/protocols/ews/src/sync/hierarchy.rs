@@ -67,7 +67,7 @@ pub(crate) async fn sync_folder_hierarchy(session: &Session, request: &Element) 
         // The digest also covers properties outside the shape, because Thunderbird requests only
         // ids and then fetches the folders that have changed.
         let folder = folders::describe(session, node, &shape).await?;
-        // A placeholder never changes, and an older node could not read a state that lists it.
+        // A placeholder never changes, so the state does not list it.
         if Placeholder::of(node.key()).is_some() {
             changes.extend(is_first.then(|| t("Create").with(fields::arrange(folder, &shape))));
             continue;

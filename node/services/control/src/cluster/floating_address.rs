@@ -26,7 +26,7 @@ use super::{Cluster, requests::NodeRequest};
 use crate::listen::UnboundPorts;
 
 /// A request to a node of a site. It is sent only if a floating address is configured or about to
-/// be, so nodes of earlier releases receive no lease traffic.
+/// be.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum FloatingRequest {
     /// Reports to the leader of `group`, which responds with a [`Verdict`].
