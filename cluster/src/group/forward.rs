@@ -19,10 +19,9 @@ use crate::{
 const VERSION: u8 = 1;
 const SUBMIT: u8 = 1;
 const READ_INDEX: u8 = 2;
-/// Asks whether the node would accept leadership. Earlier releases do not support this request.
+/// Asks whether the node would accept leadership.
 const TAKE_OVER: u8 = 3;
-/// Tells a member that it has lost acknowledged entries. Earlier releases refuse this request, which
-/// the sender ignores.
+/// Tells a member that it has lost acknowledged entries.
 const REVERTED: u8 = 4;
 const HEADER_LEN: usize = 10;
 
@@ -85,8 +84,7 @@ fn encode_response(outcome: Result<(u64, Bytes), ProposeError>) -> Bytes {
             bytes.put_u8(STORAGE);
             bytes.put_slice(reason.as_bytes());
         }
-        // A full disk is sent as a storage error, because earlier releases have no separate code
-        // for it.
+        // The format has no separate code for a full disk.
         Err(ProposeError::DiskFull) => {
             bytes.put_u8(STORAGE);
             bytes.put_slice(super::DISK_FULL.as_bytes());
@@ -154,18 +152,9 @@ impl RequestHandler for GroupService {
 /// Returns whether `node` responds and would accept leadership.
 pub(super) async fn accepts_leadership(group: &Group, node: NodeId) -> bool {
     let timeout = group.inner.timing.read().lease();
-    let request = |kind| {
-        let payload = encode_request(kind, group.inner.spec.id, &Bytes::new());
-        group.inner.network.request(node, Service::GROUP, payload, timeout)
-    };
-    match request(TAKE_OVER).await {
-        Ok(response) => decode_response(&response).is_ok(),
-        // Either the group does not run there, or the node's release predates `TAKE_OVER`.
-        // `READ_INDEX` distinguishes the two, because every release responds to it if, and only if,
-        // it runs the group.
-        Err(LinkError::Refused(..)) => request(READ_INDEX).await.is_ok(),
-        Err(LinkError::Unreachable(..) | LinkError::Lost(..)) => false,
-    }
+    let payload = encode_request(TAKE_OVER, group.inner.spec.id, &Bytes::new());
+    let response = group.inner.network.request(node, Service::GROUP, payload, timeout).await;
+    response.is_ok_and(|response| decode_response(&response).is_ok())
 }
 
 /// Tells `node` in the background that it has lost acknowledged entries. Its refill does not depend

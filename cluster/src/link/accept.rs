@@ -35,7 +35,7 @@ const IDLE_TIMEOUT_FACTOR: u32 = 6;
 struct InboundConnection {
     node: NodeId,
     class: TrafficClass,
-    instance: Option<u64>,
+    instance: u64,
     certificate: CertificateDer<'static>,
     stream: TlsStream<TcpStream>,
 }
@@ -161,11 +161,11 @@ async fn accept_peer(
                 from: inner.trust.id.0,
                 to: node.0,
                 class: theirs.class,
-                instance: Some(inner.instances.own()),
+                instance: inner.instances.own(),
             };
             hello::send(&mut stream, FrameKind::Hello, &ours.encode()).await.ok()?;
             inner.peer_connected(node, theirs.level);
-            let instance = theirs.instance.map(|instance| instance.id);
+            let instance = theirs.instance.id;
             Some(InboundConnection { node, class, instance, certificate, stream })
         }
         Err(reason) => {

@@ -52,7 +52,7 @@ const SLOW_PING_FACTOR: u32 = 5;
 struct OutboundConnection {
     stream: TlsStream<TcpStream>,
     certificate: CertificateDer<'static>,
-    instance: Option<u64>,
+    instance: u64,
 }
 
 /// The reason why a connection attempt failed.
@@ -385,12 +385,12 @@ impl Dialer {
             }
             other => DialError::new(other.to_string()),
         })?;
-        // A peer of an earlier release accepts a duplicate.
+        // Another peer may have refused this process during the handshake.
         if inner.instances.own().is_duplicate {
             return Err(DialError::new(DUPLICATE_CODE));
         }
         self.peer.level.store(theirs.level, Ordering::Relaxed);
-        let instance = theirs.instance.map(|instance| instance.id);
+        let instance = theirs.instance.id;
         Ok(OutboundConnection { stream, certificate, instance })
     }
 
@@ -401,7 +401,7 @@ impl Dialer {
             from: self.inner.trust.id.0,
             to: self.peer.node.0,
             class: hello::encode_class(self.class),
-            instance: Some(self.inner.instances.own()),
+            instance: self.inner.instances.own(),
         };
         // If the peer refuses the connection, its reason can be read even if sending failed.
         let sent = hello::send(stream, FrameKind::Hello, &ours.encode()).await;

@@ -91,7 +91,7 @@ pub(crate) enum FrameError {
     Inconsistent,
     #[error("too many concurrent messages")]
     TooManyIncomplete,
-    #[error("malformed hello message")]
+    #[error("malformed hello message; if the peer runs a much older release, update it")]
     BadHello,
 }
 
@@ -167,8 +167,8 @@ pub(crate) struct Hello {
     pub(crate) to: u64,
     /// The traffic class of the connection.
     pub(crate) class: u8,
-    /// The sender's process. Earlier releases omit it.
-    pub(crate) instance: Option<Instance>,
+    /// The sender's process.
+    pub(crate) instance: Instance,
 }
 
 /// One process that runs with a node's identity.
@@ -196,10 +196,8 @@ impl Hello {
         bytes.extend_from_slice(&self.from.to_be_bytes());
         bytes.extend_from_slice(&self.to.to_be_bytes());
         bytes.push(self.class);
-        if let Some(instance) = self.instance {
-            bytes.extend_from_slice(&instance.id.to_be_bytes());
-            bytes.push(instance.is_duplicate.into());
-        }
+        bytes.extend_from_slice(&self.instance.id.to_be_bytes());
+        bytes.push(self.instance.is_duplicate.into());
         bytes
     }
 
@@ -214,7 +212,7 @@ impl Hello {
             from: number(&level[4..12]),
             to: number(&level[12..20]),
             class,
-            instance: bytes.get(HELLO_LEN..).and_then(Instance::decode),
+            instance: bytes.get(HELLO_LEN..).and_then(Instance::decode).ok_or(FrameError::BadHello)?,
         })
     }
 }

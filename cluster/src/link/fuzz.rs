@@ -73,7 +73,7 @@ mod tests {
             id,
             payload: vec![7; size].into(),
         };
-        let instance = Some(crate::link::frame::Instance { id: 7, is_duplicate: false });
+        let instance = crate::link::frame::Instance { id: 7, is_duplicate: false };
         let hello = Hello { version: 1, level: 2, from: 1, to: 2, class: 1, instance };
         let large = encode_message(&message(FrameKind::Request, 1, 70_000));
         let mixed: Vec<u8> = [

@@ -76,24 +76,22 @@ impl LinksInner {
     pub(super) async fn admit_instance(
         &self,
         node: NodeId,
-        instance: Option<Instance>,
+        instance: Instance,
         address: IpAddr,
     ) -> Result<(), &'static str> {
         if self.instances.own().is_duplicate {
             return Err("the process at this address is a refused copy of the node");
         }
-        let id = instance.map(|instance| instance.id);
-        if !instance.is_some_and(|instance| instance.is_duplicate) {
-            let Some(rival) = self.registry.rival_of(node, id) else { return Ok(()) };
+        if !instance.is_duplicate {
+            let Some(rival) = self.registry.rival_of(node, instance.id) else { return Ok(()) };
             let has_answered = self.probe(node).await;
-            match self.registry.rival_of(node, id) {
-                None => return Ok(()),
-                Some(current) if current != rival || !has_answered => return Err(OTHER_INSTANCE),
+            return match self.registry.rival_of(node, instance.id) {
+                None => Ok(()),
+                Some(current) if current != rival || !has_answered => Err(OTHER_INSTANCE),
                 // The hello may be the last act of a process that has since been restarted. A real
-                // duplicate is reported when it confirms the refusal, which earlier releases cannot.
-                Some(_) if instance.is_some() => return Err(DUPLICATE_CODE),
-                Some(_) => {}
-            }
+                // duplicate is reported when it confirms the refusal.
+                Some(_) => Err(DUPLICATE_CODE),
+            };
         }
         let duplicate = DuplicateInstance { node, address: address.to_canonical() };
         if self.instances.seen.lock().insert(duplicate, self.env.clock.monotonic()).is_none() {

@@ -26,8 +26,8 @@ const MAX_INBOUND_PER_CLASS: usize = 4;
 pub(crate) struct LiveConnection {
     pub(crate) node: NodeId,
     pub(crate) class: TrafficClass,
-    /// The id of the peer's process, unless it runs an earlier release.
-    pub(crate) instance: Option<u64>,
+    /// The id of the peer's process.
+    pub(crate) instance: u64,
     /// The certificate that the peer presented.
     pub(crate) certificate: CertificateDer<'static>,
     pub(crate) control: Arc<ConnectionControl>,
@@ -118,16 +118,16 @@ impl ConnectionRegistry {
     }
 
     /// Returns the process that answers requests at the address of `node`, unless it is `instance`.
-    pub(crate) fn rival_of(&self, node: NodeId, instance: Option<u64>) -> Option<u64> {
+    pub(crate) fn rival_of(&self, node: NodeId, instance: u64) -> Option<u64> {
         let all = self.live.lock();
         let dialled = all.values().rfind(|live| {
             live.node == node && live.renew.is_some() && live.class == TrafficClass::Request
         })?;
-        dialled.instance.filter(|id| Some(*id) != instance)
+        Some(dialled.instance).filter(|id| *id != instance)
     }
 
     /// Closes the connections of all processes of `node` except `instance`.
-    pub(crate) fn abort_other_instances(&self, node: NodeId, instance: Option<u64>, reason: &str) {
+    pub(crate) fn abort_other_instances(&self, node: NodeId, instance: u64, reason: &str) {
         for live in self.live.lock().values() {
             if live.node == node && live.instance != instance {
                 live.control.abort(reason);

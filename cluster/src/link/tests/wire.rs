@@ -82,7 +82,7 @@ async fn replayed_traffic_is_rejected() {
 
 /// Opens a connection from node 1 to node 2 on which the test writes the frames itself.
 async fn raw_connection(nodes: &[TestNode], greeting: &Hello) -> TlsStream<TcpStream> {
-    let instance = Some(nodes[0].links.inner.instances.own());
+    let instance = nodes[0].links.inner.instances.own();
     connect_with_hello(nodes, &Hello { instance, ..*greeting }).await
 }
 
@@ -99,7 +99,8 @@ async fn connect_with_hello(nodes: &[TestNode], greeting: &Hello) -> TlsStream<T
 }
 
 fn greeting() -> Hello {
-    Hello { version: VERSION, level: 2, from: 1, to: 2, class: 1, instance: None }
+    let instance = crate::link::frame::Instance { id: 7, is_duplicate: false };
+    Hello { version: VERSION, level: 2, from: 1, to: 2, class: 1, instance }
 }
 
 /// Reads the next frame that is not a keepalive.
@@ -119,7 +120,7 @@ async fn next_frame(stream: &mut TlsStream<TcpStream>) -> Option<(FrameKind, u64
 async fn unknown_frame_kind_is_reported_and_connection_survives() {
     let nodes = nodes(&authority(), 2).await;
     let mut stream = raw_connection(&nodes, &greeting()).await;
-    let instance = Some(nodes[1].links.inner.instances.own());
+    let instance = nodes[1].links.inner.instances.own();
     assert_eq!(
         hello::receive(&mut stream).await.unwrap(),
         Hello { from: 2, to: 1, instance, ..greeting() }

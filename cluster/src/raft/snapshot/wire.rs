@@ -11,7 +11,6 @@ const VERSION: u8 = 1;
 const BEGIN: u8 = 1;
 const CHUNK: u8 = 2;
 const END: u8 = 3;
-// Earlier releases do not support the request kinds `FETCH` and `READ`.
 const FETCH: u8 = 4;
 const READ: u8 = 5;
 
@@ -27,9 +26,7 @@ pub(crate) struct BeginRequest {
     /// Raft's own state, as in [`crate::AppliedPosition`].
     pub opaque: Vec<u8>,
     pub files: Vec<SnapshotFile>,
-    /// See [`crate::SchemaVersion::needed`]. It is encoded after the other fields, so that earlier
-    /// releases can ignore or omit it.
-    #[serde(skip)]
+    /// See [`crate::SchemaVersion::needed`].
     pub schema: u32,
 }
 
@@ -113,7 +110,7 @@ fn encode_postcard(kind: u8, value: &impl Serialize) -> Result<Bytes, String> {
 impl SnapshotRequest {
     pub(super) fn encode(&self) -> Result<Bytes, String> {
         match self {
-            Self::Begin(begin) => encode_postcard(BEGIN, &(begin, begin.schema)),
+            Self::Begin(begin) => encode_postcard(BEGIN, begin),
             Self::End(end) => encode_postcard(END, end),
             Self::Fetch(fetch) => encode_postcard(FETCH, fetch),
             Self::Read(read) => encode_postcard(READ, read),
@@ -137,11 +134,7 @@ impl SnapshotRequest {
             return Err(format!("unsupported snapshot request version {version}"));
         }
         match bytes.try_get_u8().map_err(short)? {
-            BEGIN => {
-                let (begin, rest) = postcard::take_from_bytes(&bytes).map_err(|_| MALFORMED)?;
-                let schema = postcard::from_bytes(rest).unwrap_or_default();
-                Ok(Self::Begin(BeginRequest { schema, ..begin }))
-            }
+            BEGIN => from_bytes(&bytes).map(Self::Begin),
             END => from_bytes(&bytes).map(Self::End),
             FETCH => from_bytes(&bytes).map(Self::Fetch),
             READ => from_bytes(&bytes).map(Self::Read),
@@ -183,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn schema_field_is_compatible_with_earlier_releases() {
+    fn begin_request_keeps_its_encoding() {
         let (opaque, files) = (vec![1, 2], Vec::new());
         let begin = BeginRequest {
             group: GroupId(3),
@@ -199,14 +192,6 @@ mod tests {
             panic!()
         };
         assert_eq!((decoded.index, decoded.schema), (70, 300));
-        // This is what an earlier release decodes, and what it sends.
-        let old: BeginRequest = from_bytes(&bytes[2..]).unwrap();
-        assert_eq!((old.index, old.schema), (70, 0));
-        let Ok(SnapshotRequest::Begin(decoded)) =
-            SnapshotRequest::decode(encode_postcard(BEGIN, &old).unwrap())
-        else {
-            panic!()
-        };
-        assert_eq!((decoded.index, decoded.schema), (70, 0));
+        assert_eq!(bytes[..], [1, 1, 3, 9, 2, 70, 2, 1, 2, 0, 172, 2]);
     }
 }
