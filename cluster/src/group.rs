@@ -40,7 +40,6 @@ pub(crate) mod checkpoint;
 mod divergence;
 mod failover;
 mod forward;
-mod granted_lease;
 mod latency_jump;
 pub(crate) mod leader_change;
 mod membership;
@@ -55,7 +54,6 @@ pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
 pub(crate) use divergence::DivergenceState;
 pub(crate) use failover::watch_peer_deaths as watch_leader_deaths;
 pub(crate) use forward::GroupService;
-pub(crate) use granted_lease::GrantedLease;
 pub use membership::MembershipError;
 pub(crate) use peers::PeerFactory;
 pub(crate) use refill::{RefillMarker, RefillState};
@@ -129,7 +127,6 @@ pub(crate) struct GroupInner {
     pub network: Arc<dyn Network>,
     /// The Raft instance, which is restarted when the timings change.
     pub raft: RwLock<Raft>,
-    pub granted_lease: Mutex<GrantedLease>,
     pub timing: RwLock<RaftTiming>,
     pub log: RaftLog,
     pub machine: MachineHandle,

@@ -130,7 +130,6 @@ impl Group {
         let old = inner.raft();
         let started = async {
             let _ = old.shutdown().await;
-            inner.granted_lease.lock().on_raft_stopped();
             inner.log.flush().await.map_err(|error| error.to_string())?;
             if let Some(last) = purge {
                 let purged = inner.log.clone().purge(last).await;

@@ -7,7 +7,7 @@
 use std::{sync::Weak, time::Duration};
 
 use super::{Group, GroupInner, failover::ROUNDING_MARGIN};
-use crate::raft::election_timing::{NO_VOTE_PERIOD, RPC_TIMEOUT_FACTOR, TOLERANT_TIMING};
+use crate::raft::election_timing::{RPC_TIMEOUT_FACTOR, TOLERANT_TIMING};
 
 /// The time between the two checks that must both find high latency. It exceeds the ping interval,
 /// so that a fresh measurement supersedes the pings that were queued during an outage.
@@ -55,14 +55,21 @@ impl Group {
 
     /// Changes to tolerant timings, and campaigns without waiting for their election timeout.
     pub(super) async fn tolerate_latency(&self) -> Result<(), String> {
+        let led = self.inner.raft().is_leader();
         self.change_timing(TOLERANT_TIMING).await?;
-        // Raft ignores a campaign at the very instant of its start, so the wait is never zero.
-        let silence = self.last_contact().unwrap_or(NO_VOTE_PERIOD);
-        self.inner.env.clock.sleep(NO_VOTE_PERIOD.saturating_sub(silence) + ROUNDING_MARGIN).await;
-        let heard_leader = self.last_contact().is_some_and(|ago| ago < NO_VOTE_PERIOD);
+        let raft = self.inner.raft();
+        let vote = raft.with_raft_state(|state| *state.vote_ref()).await;
+        // A restarted member honours a full lease, because it may have granted one. The leader that
+        // held the lease is exempt, but only in an election without a pre-vote.
+        let was_leader = led && vote.is_ok_and(|vote| vote.leader_id.node_id == self.inner.node.0);
+        let lease = TOLERANT_TIMING.lease();
+        if !was_leader {
+            self.inner.env.clock.sleep(lease + ROUNDING_MARGIN).await;
+        }
+        let heard_leader = self.last_contact().is_some_and(|ago| ago < lease);
         if !heard_leader && self.refill_target().is_none() {
-            // The election begins with a pre-vote. An error means that the group is stopping.
-            let _ = self.inner.raft().trigger().elect(true).await;
+            // An error means that the group is stopping.
+            let _ = raft.trigger().elect(!was_leader).await;
         }
         Ok(())
     }

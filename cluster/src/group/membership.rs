@@ -218,6 +218,9 @@ impl Group {
             // These errors are not expected for the changes that this module requests. They are
             // reported as `InProgress`, so that the caller retries with the current membership.
             ChangeMembershipError::UnsupportedMembershipTransition(_)
+            | ChangeMembershipError::UnprovenReadWriteIntersection(_)
+            | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+            | ChangeMembershipError::UserDefined(_)
             | ChangeMembershipError::NodeMetadataChanged(_) => MembershipError::InProgress,
         }
     }

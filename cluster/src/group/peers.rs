@@ -1,7 +1,5 @@
 //! The openraft network adapter, through which a group reaches its peers.
 
-mod probe_shortcut;
-
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -12,7 +10,7 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
@@ -26,10 +24,9 @@ use crate::{
         election_timing::RPC_TIMEOUT_FACTOR,
         machine::SnapshotData,
         snapshot::SnapshotTransfers,
-        wire::{self, RaftRequest},
+        wire::{self, RaftRequest, SentEntries},
     },
 };
-use probe_shortcut::ProbeShortcut;
 
 /// The timeout for a member to write appended entries. A shorter one would cause retries that add
 /// load to a slow disk, and a broken connection is detected sooner anyway.
@@ -49,18 +46,13 @@ pub(crate) struct PeerFactory {
 pub(crate) struct RaftClient {
     peers: PeerFactory,
     to: NodeId,
-    shortcut: ProbeShortcut,
 }
 
 impl RaftNetworkFactory<Types> for PeerFactory {
     type Network = RaftClient;
 
     async fn new_client(&mut self, target: u64, _: &openraft::BasicNode) -> RaftClient {
-        let shortcut = self
-            .registry
-            .get(self.group)
-            .map_or(ProbeShortcut::Off, |group| ProbeShortcut::new(&group));
-        RaftClient { peers: self.clone(), to: NodeId(target), shortcut }
+        RaftClient { peers: self.clone(), to: NodeId(target) }
     }
 }
 
@@ -84,26 +76,6 @@ fn timeout_of(option: &RPCOption) -> Duration {
 }
 
 impl RaftClient {
-    async fn append(
-        &self,
-        mut request: AppendEntriesRequest<Types>,
-        timeout: Duration,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        // A leader without a quorum still sends heartbeats. It announces no commit position in them,
-        // so that its followers do not take them for a sign that the group is working.
-        if !self.peers.registry.get(self.peers.group).is_ok_and(|group| group.has_quorum()) {
-            request.leader_commit = None;
-        }
-        let vote = request.vote;
-        let prev = request.prev_log_id;
-        let response = self.call(&RaftRequest::Append(request), timeout).await?;
-        let response = wire::decode_append_response(response).map_err(unreachable_error)?;
-        if let Some(missing) = prev.filter(|_| response.is_conflict()) {
-            self.detect_revert(vote, missing);
-        }
-        Ok(response)
-    }
-
     /// Reports a revert if the peer has acknowledged the entry that it now lacks. Each heartbeat
     /// names the last acknowledged entry, so this also works in an idle group.
     fn detect_revert(&self, vote: Vote, missing: LogId) {
@@ -117,12 +89,8 @@ impl RaftClient {
         }
     }
 
-    async fn wait_until_free_to_vote(
-        &self,
-        request: &VoteRequest<Types>,
-    ) -> Result<(), RPCError<Types>> {
+    fn check_own_log(&self, request: &VoteRequest<Types>) -> Result<(), RPCError<Types>> {
         let group = self.peers.registry.get(self.peers.group).map_err(unreachable_error)?;
-        group.wait_until_free_to_vote(request).await;
         group.check_candidate_log(request).map_err(unreachable_error)
     }
 
@@ -143,17 +111,25 @@ impl RaftNetworkV2<Types> for RaftClient {
 
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<Types>,
+        mut request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let timeout = match request.entries.is_empty() {
             true => timeout_of(&option),
             false => APPEND_TIMEOUT.max(timeout_of(&option)),
         };
-        match self.shortcut_probe(&request, timeout).await? {
-            Some(response) => Ok(response),
-            None => self.append(request, timeout).await,
+        // A leader without a quorum still sends heartbeats. It announces no commit position in them,
+        // so that its followers do not take them for a sign that the group is working.
+        if !self.peers.registry.get(self.peers.group).is_ok_and(|group| group.has_quorum()) {
+            request.leader_commit = None;
         }
+        let (vote, sent) = (request.vote, SentEntries::of(&request));
+        let response = self.call(&RaftRequest::Append(request), timeout).await?;
+        let response = wire::decode_append_response(response, sent).map_err(unreachable_error)?;
+        if let Err(AppendError::Conflict { log_id, .. }) = &response {
+            self.detect_revert(vote, *log_id);
+        }
+        Ok(response)
     }
 
     async fn vote(
@@ -161,8 +137,10 @@ impl RaftNetworkV2<Types> for RaftClient {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.wait_until_free_to_vote(&request).await?;
-        let response = self.call(&RaftRequest::Vote(request), timeout_of(&option)).await?;
+        self.check_own_log(&request)?;
+        let is_transfer = request.leadership_transfer_from.is_some();
+        let request = RaftRequest::Vote { request, is_transfer };
+        let response = self.call(&request, timeout_of(&option)).await?;
         wire::decode_vote_response(response).map_err(unreachable_error)
     }
 
@@ -171,7 +149,7 @@ impl RaftNetworkV2<Types> for RaftClient {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.wait_until_free_to_vote(&request).await?;
+        self.check_own_log(&request)?;
         let response = self.call(&RaftRequest::PreVote(request), timeout_of(&option)).await?;
         wire::decode_vote_response(response).map_err(unreachable_error)
     }

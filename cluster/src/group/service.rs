@@ -3,7 +3,10 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
-use openraft::{async_runtime::WatchReceiver, raft::VoteRequest};
+use openraft::{
+    async_runtime::WatchReceiver,
+    raft::{AppendError, VoteRequest},
+};
 
 use super::{Group, WeakGroupRegistry, failover::ROUNDING_MARGIN};
 use crate::{
@@ -42,7 +45,6 @@ impl RequestHandler for SnapshotService {
             if let snapshot::SnapshotRequest::Begin(begin) = &request {
                 group.check_snapshot_divergence(from, begin).await?;
             }
-            group.extend_granted_lease();
             let group = group.inner;
             let next = group.applied.borrow().next;
             group.snapshots.handle_request(&group.raft, next, from, request).await
@@ -75,19 +77,20 @@ async fn handle_raft_request(
                 }
             }
             group.check_divergence(&raft, &request).await?;
-            group.extend_granted_lease();
             let response = raft.append_entries(request).await.map_err(|error| failed(&error))?;
-            if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_)) {
+            if !matches!(response, Err(AppendError::HigherVote(_))) {
                 let now = group.inner.env.clock.monotonic().max(Duration::from_millis(1));
                 group.inner.leader_heard_ms.store(now.as_millis() as u64, Ordering::Relaxed);
             }
             Ok(wire::encode_append_response(&response))
         }
-        RaftRequest::Vote(request) => {
+        RaftRequest::Vote { mut request, is_transfer } => {
             check_sender(from, &request.vote)?;
             check_candidate(&raft, from, &request)?;
-            group.wait_until_free_to_vote(&request).await;
-            wait_for_lease_expiry(group, &request).await;
+            match is_transfer {
+                true => request.leadership_transfer_from = transferring_leader(&raft, &request),
+                false => wait_for_lease_expiry(group).await,
+            }
             group.check_candidate_log(&request)?;
             let response = raft.vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
@@ -95,8 +98,7 @@ async fn handle_raft_request(
         RaftRequest::PreVote(request) => {
             check_sender(from, &request.vote)?;
             check_candidate(&raft, from, &request)?;
-            group.wait_until_free_to_vote(&request).await;
-            wait_for_lease_expiry(group, &request).await;
+            wait_for_lease_expiry(group).await;
             group.check_candidate_log(&request)?;
             let response = raft.pre_vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
@@ -112,18 +114,24 @@ async fn handle_raft_request(
     }
 }
 
+/// Returns the leader whose lease a transfer election may override. The request does not name it,
+/// but its successor campaigns in the next term, so a delayed request cannot displace a leader of a
+/// later term.
+fn transferring_leader(raft: &Raft, request: &VoteRequest<Types>) -> Option<Vote> {
+    let own = raft.server_metrics().borrow_watched().vote;
+    (own.leader_id.term.checked_add(1) == Some(request.vote.leader_id.term)).then_some(own)
+}
+
 /// Delays a vote request that arrives just before the leader's lease expires. A member that heard
 /// from the dead leader slightly later than the candidate would otherwise refuse, and the election
 /// would restart after a full round of timeouts. A live leader renews its lease during the delay,
 /// and the candidate is refused as usual.
-async fn wait_for_lease_expiry(group: &Group, request: &VoteRequest<Types>) {
+async fn wait_for_lease_expiry(group: &Group) {
     let inner = &group.inner;
     let timing = *inner.timing.read();
     let heard = Duration::from_millis(inner.leader_heard_ms.load(Ordering::Relaxed));
     let left = (heard + timing.lease()).saturating_sub(inner.env.clock.monotonic());
-    let would_refuse =
-        !request.leadership_transfer && inner.granted_lease.lock().is_known_to_raft();
-    if would_refuse && !left.is_zero() && left <= timing.heartbeat * 2 {
+    if !left.is_zero() && left <= timing.heartbeat * 2 {
         inner.env.clock.sleep(left + ROUNDING_MARGIN).await;
     }
 }

@@ -170,7 +170,7 @@ impl Group {
         Members {
             changing: sets.iter().filter(|_| sets.len() > 1).map(numbers).collect(),
             voters: membership.voter_ids().map(NodeId).collect(),
-            learners: membership.membership().learner_ids().map(NodeId).collect(),
+            learners: membership.membership().non_write_voter_ids().map(NodeId).collect(),
         }
     }
 

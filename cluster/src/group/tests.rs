@@ -288,19 +288,23 @@ async fn learners_are_promoted_and_members_are_removed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn interrupted_joint_consensus_is_completed() {
     let (switch, members) = start_voters(1).await;
-    let second = Member::start(&switch, 2).await;
+    let others = [Member::start(&switch, 2).await, Member::start(&switch, 3).await];
     let lead = &members[0].group;
-    lead.add_learner(NodeId(2)).await.unwrap();
-    let cut_link = |cut| [(1, 2), (2, 1)].map(|(from, to)| switch.cut(from, to, cut));
-    cut_link(true);
-    let both = BTreeSet::from([1, 2].map(NodeId));
-    assert_eq!(lead.set_voters(both.clone()).await, Err(MembershipError::Unavailable));
+    for node in [2, 3] {
+        lead.add_learner(NodeId(node)).await.unwrap();
+    }
+    let cut_links =
+        |cut| [(1, 2), (2, 1), (1, 3), (3, 1)].map(|(from, to)| switch.cut(from, to, cut));
+    cut_links(true);
+    // One further voter needs no joint consensus, because the old and new quorums intersect.
+    let all = BTreeSet::from([1, 2, 3].map(NodeId));
+    assert_eq!(lead.set_voters(all.clone()).await, Err(MembershipError::Unavailable));
     assert!(lead.joint_change().is_some(), "{:?}", lead.members());
-    cut_link(false);
+    cut_links(false);
     wait_until("the old voters count no more", async || {
-        [lead, &second.group]
+        [lead, &others[0].group, &others[1].group]
             .iter()
-            .all(|group| group.joint_change().is_none() && group.members().voters == both)
+            .all(|group| group.joint_change().is_none() && group.members().voters == all)
     })
     .await;
 }
@@ -325,6 +329,26 @@ async fn sole_voter_is_replaced_by_learner() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn transfer_overrides_only_the_lease_of_the_preceding_term() {
+    let (_switch, members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
+    let term = members[0].group.status().term;
+    let last = Some(LogId::new(LeaderId { term, node_id: 1 }, 1_000));
+    for (term, is_transfer, is_granted) in
+        [(term, true, false), (term + 1, false, false), (term + 1, true, true)]
+    {
+        let vote = Vote { leader_id: LeaderId { term, node_id: 3 }, committed: false };
+        let request = RaftRequest::Vote { request: VoteRequest::new(vote, last), is_transfer };
+        let bytes = request.encode(GROUP).unwrap();
+        let network = &members[2].group.inner.network;
+        let response =
+            network.request(NodeId(2), Service::RAFT, bytes, TEST_TIMEOUT).await.unwrap();
+        let response = crate::raft::wire::decode_vote_response(response).unwrap();
+        assert_eq!(response.vote_granted, is_granted, "term {term}, transfer: {is_transfer}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn non_member_is_refused_and_cannot_raise_term() {
     let (switch, members) = start_voters(3).await;
     members[0].group.submit(command("one")).await.unwrap();
@@ -332,13 +356,15 @@ async fn non_member_is_refused_and_cannot_raise_term() {
     let non_member = switch.port(7);
     let vote = |node_id| Vote { leader_id: LeaderId { term: 99, node_id }, committed: false };
     let old = Some(LogId::new(LeaderId { term: 1, node_id: 1 }, 1));
-    let mut transfer = VoteRequest::new(vote(7), old);
-    transfer.leadership_transfer = true;
+    let ask = |node, is_transfer| RaftRequest::Vote {
+        request: VoteRequest::new(vote(node), old),
+        is_transfer,
+    };
     let requests = [
-        (RaftRequest::Vote(VoteRequest::new(vote(7), old)), "is not a voter"),
+        (ask(7, false), "is not a voter"),
         (RaftRequest::PreVote(VoteRequest::new(vote(7), old)), "is not a voter"),
-        (RaftRequest::Vote(transfer), "is not a voter"),
-        (RaftRequest::Vote(VoteRequest::new(vote(2), old)), "in the name of node 2"),
+        (ask(7, true), "is not a voter"),
+        (ask(2, false), "in the name of node 2"),
     ];
     for (request, reason) in requests {
         let bytes = request.encode(GROUP).unwrap();

@@ -212,7 +212,10 @@ impl Hello {
             from: number(&level[4..12]),
             to: number(&level[12..20]),
             class,
-            instance: bytes.get(HELLO_LEN..).and_then(Instance::decode).ok_or(FrameError::BadHello)?,
+            instance: bytes
+                .get(HELLO_LEN..)
+                .and_then(Instance::decode)
+                .ok_or(FrameError::BadHello)?,
         })
     }
 }

@@ -10,7 +10,7 @@ use openraft::{
 use super::Node;
 use crate::{
     GroupId, NodeId,
-    raft::{Entry, LogId, Proposal, Vote, codec, storage::RaftLog},
+    raft::{Entry, LogId, Vote, codec, storage::RaftLog},
 };
 
 /// Describes what may have been lost by [`Node::force_members`].
@@ -105,8 +105,7 @@ impl Node {
         let nodes = std::collections::BTreeMap::from([(me, BasicNode::new(""))]);
         let members = openraft::Membership::new(vec![BTreeSet::from([me])], nodes)
             .map_err(|error| ForceError::Storage(error.to_string()))?;
-        let payload: EntryPayload<Proposal, u64, BasicNode> = EntryPayload::Membership(members);
-        let entry = Entry { log_id, payload };
+        let entry = Entry { log_id, payload: EntryPayload::Membership(members) };
         let bytes = codec::encode_entry(&entry)?;
         let (done, written) = tokio::sync::oneshot::channel();
         let done = Box::new(move |outcome| drop(done.send(outcome)));

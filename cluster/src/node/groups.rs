@@ -18,8 +18,7 @@ use super::Node;
 use crate::{
     Group, GroupId, GroupSpec, NodeId, OpenError, StateMachine,
     group::{
-        DivergenceState, GrantedLease, PeerFactory, RefillMarker, RefillState, WeakGroupRegistry,
-        checkpoint,
+        DivergenceState, PeerFactory, RefillMarker, RefillState, WeakGroupRegistry, checkpoint,
     },
     log::LogError,
     raft::{
@@ -113,7 +112,6 @@ impl Node {
                     env: inner.env.clone(),
                     network,
                     raft: RwLock::new(raft),
-                    granted_lease: Mutex::new(GrantedLease::new(inner.env.clock.monotonic())),
                     timing: RwLock::new(timing),
                     leader_heard_ms: AtomicU64::new(0),
                     quorum_seen: None.into(),

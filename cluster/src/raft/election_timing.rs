@@ -20,9 +20,9 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// The factor by which openraft's request timeouts are extended. It would otherwise discard the
-/// response to a heartbeat once the next one is due, and a leader would lose its quorum to a
-/// latency that its lease easily covers.
+/// The factor by which openraft's proposed request timeouts are extended. A heartbeat would otherwise
+/// fail once the next one is due, and a leader would lose its quorum to a latency that its lease
+/// easily covers.
 pub(crate) const RPC_TIMEOUT_FACTOR: u32 = 3;
 
 /// All timing classes, in order of increasing latency. The election timeout exceeds the three round
@@ -39,10 +39,6 @@ pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
 /// acknowledged. This is shorter than the lease of every timing class, because members may use
 /// different classes. The difference is a margin for clock drift.
 pub(crate) const READ_LEASE: Duration = ms(340);
-
-/// How long a member refuses to vote after an earlier Raft instance may have acknowledged a
-/// leader. This covers [`READ_LEASE`], which is the only promise that the leader relies on.
-pub(crate) const NO_VOTE_PERIOD: Duration = TIMING_CLASSES[0].election.1;
 
 /// The slowest class that is selected without sustained measurements. It can elect a leader at
 /// twice its round-trip time, and still replaces a failed one within three seconds.

@@ -5,7 +5,6 @@ use std::{future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend, impls::TokioRuntime};
 
-use super::election_timing::RPC_TIMEOUT_FACTOR;
 use crate::env::seeded_rng::SeedableThreadRng;
 
 #[derive(Debug)]
@@ -45,8 +44,7 @@ impl AsyncRuntime for RaftRuntime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        // openraft has no setting for the timeouts of its requests, and applies them here.
-        TokioRuntime::timeout(duration * RPC_TIMEOUT_FACTOR, future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

@@ -8,8 +8,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::{
     entry::RaftEntry,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-        VoteResponse,
+        AppendEntriesRequest, AppendError, AppendResult, ConflictHint, TransferLeaderRequest,
+        VoteRequest, VoteResponse,
     },
     vote::leader_id_adv::LeaderId,
 };
@@ -27,8 +27,8 @@ const MAX_ENTRIES: u32 = 1 << 16;
 pub(crate) enum RaftRequest {
     /// Log entries or a heartbeat.
     Append(AppendEntriesRequest<Types>),
-    /// Requests a vote.
-    Vote(VoteRequest<Types>),
+    /// Requests a vote. In a transfer, the previous leader has given up its lease for the candidate.
+    Vote { request: VoteRequest<Types>, is_transfer: bool },
     /// Asks whether a vote would be granted.
     PreVote(VoteRequest<Types>),
     /// Asks the receiver to take over leadership.
@@ -98,7 +98,7 @@ impl RaftRequest {
     pub(crate) fn encode(&self, group: GroupId) -> Result<Bytes, String> {
         let mut out = BytesMut::with_capacity(128);
         out.put_u8(VERSION);
-        let (kind, request) = match self {
+        let (kind, request, is_transfer) = match self {
             Self::Append(request) => {
                 out.put_u8(APPEND);
                 out.put_u64_le(group.0);
@@ -113,14 +113,14 @@ impl RaftRequest {
                 put_log_id(&mut out, request.last_log_id());
                 return Ok(out.freeze());
             }
-            Self::Vote(request) => (VOTE, request),
-            Self::PreVote(request) => (PRE_VOTE, request),
+            Self::Vote { request, is_transfer } => (VOTE, request, *is_transfer),
+            Self::PreVote(request) => (PRE_VOTE, request, false),
         };
         out.put_u8(kind);
         out.put_u64_le(group.0);
         put_vote(&mut out, &request.vote);
         put_log_id(&mut out, request.last_log_id.as_ref());
-        out.put_u8(u8::from(request.leadership_transfer));
+        out.put_u8(u8::from(is_transfer));
         Ok(out.freeze())
     }
 
@@ -134,8 +134,15 @@ impl RaftRequest {
         let group = GroupId(get_u64(bytes)?);
         let request = match kind {
             APPEND => Self::Append(get_append(bytes)?),
-            VOTE => Self::Vote(get_vote_request(bytes)?),
-            PRE_VOTE => Self::PreVote(get_vote_request(bytes)?),
+            VOTE | PRE_VOTE => {
+                let request = VoteRequest::new(vote(bytes)?, log_id(bytes)?);
+                let is_transfer = get_flag(bytes)?;
+                if kind == VOTE {
+                    Self::Vote { request, is_transfer }
+                } else {
+                    Self::PreVote(request)
+                }
+            }
             TRANSFER => {
                 let (from, to) = (vote(bytes)?, get_u64(bytes)?);
                 Self::Transfer(TransferLeaderRequest::new(from, to, log_id(bytes)?))
@@ -147,12 +154,6 @@ impl RaftRequest {
         }
         Ok((group, request))
     }
-}
-
-fn get_vote_request(bytes: &mut Bytes) -> Result<VoteRequest<Types>, DecodeError> {
-    let mut request = VoteRequest::new(vote(bytes)?, log_id(bytes)?);
-    request.leadership_transfer = get_flag(bytes)?;
-    Ok(request)
 }
 
 /// The size of the length and index that precede an entry on the wire.
@@ -208,21 +209,37 @@ fn entry(index: u64, bytes: &Bytes) -> Result<Entry, DecodeError> {
 }
 
 const SUCCESS: u8 = 0;
-const PARTIAL: u8 = 1;
 const CONFLICT: u8 = 2;
 const HIGHER_VOTE: u8 = 3;
 
-/// Encodes the response to [`RaftRequest::Append`].
-pub(crate) fn encode_append_response(response: &AppendEntriesResponse<Types>) -> Bytes {
+/// The range of an append request, which its response does not repeat.
+#[derive(Clone, Copy)]
+pub(crate) struct SentEntries {
+    previous: Option<LogId>,
+    last: Option<LogId>,
+}
+
+impl SentEntries {
+    pub(crate) fn of(request: &AppendEntriesRequest<Types>) -> Self {
+        Self { previous: request.prev_log_id, last: request.last_log_id() }
+    }
+}
+
+/// Encodes the response to [`RaftRequest::Append`]. A conflict may be followed by samples of the
+/// follower's log, ended by an absent one. Without them, the leader bisects its log.
+pub(crate) fn encode_append_response(response: &AppendResult<Types>) -> Bytes {
     let mut out = BytesMut::with_capacity(32);
     match response {
-        AppendEntriesResponse::Success => out.put_u8(SUCCESS),
-        AppendEntriesResponse::PartialSuccess(upto) => {
-            out.put_u8(PARTIAL);
-            put_log_id(&mut out, upto.as_ref());
+        Ok(_) => out.put_u8(SUCCESS),
+        Err(AppendError::Conflict { log_id: _, hint }) => {
+            out.put_u8(CONFLICT);
+            if let Some(hint) = hint {
+                for sample in hint.log_ids.iter().map(Some).chain([None]) {
+                    put_log_id(&mut out, sample);
+                }
+            }
         }
-        AppendEntriesResponse::Conflict => out.put_u8(CONFLICT),
-        AppendEntriesResponse::HigherVote(vote) => {
+        Err(AppendError::HigherVote(vote)) => {
             out.put_u8(HIGHER_VOTE);
             put_vote(&mut out, vote);
         }
@@ -232,16 +249,24 @@ pub(crate) fn encode_append_response(response: &AppendEntriesResponse<Types>) ->
 
 pub(crate) fn decode_append_response(
     mut bytes: Bytes,
-) -> Result<AppendEntriesResponse<Types>, DecodeError> {
+    sent: SentEntries,
+) -> Result<AppendResult<Types>, DecodeError> {
     let bytes = &mut bytes;
-    match bytes.try_get_u8() {
-        Ok(SUCCESS) => Ok(AppendEntriesResponse::Success),
-        Ok(PARTIAL) => Ok(AppendEntriesResponse::PartialSuccess(log_id(bytes)?)),
-        Ok(CONFLICT) => Ok(AppendEntriesResponse::Conflict),
-        Ok(HIGHER_VOTE) => Ok(AppendEntriesResponse::HigherVote(vote(bytes)?)),
-        Ok(_) => Err("unsupported Raft response type"),
-        Err(_) => Err(TRUNCATED),
+    match bytes.try_get_u8().map_err(|_| TRUNCATED)? {
+        SUCCESS => Ok(Ok(sent.last)),
+        CONFLICT => {
+            let log_id = sent.previous.ok_or("the start of the log cannot conflict")?;
+            let hint = bytes.has_remaining().then(|| conflict_hint(bytes)).transpose()?;
+            Ok(Err(AppendError::Conflict { log_id, hint }))
+        }
+        HIGHER_VOTE => Ok(Err(AppendError::HigherVote(vote(bytes)?))),
+        _ => Err("unsupported Raft response type"),
     }
+}
+
+fn conflict_hint(bytes: &mut Bytes) -> Result<ConflictHint<Types>, DecodeError> {
+    let samples = std::iter::from_fn(|| log_id(bytes).transpose());
+    samples.collect::<Result<_, _>>().map(ConflictHint::new)
 }
 
 /// Encodes the response to [`RaftRequest::Vote`] or [`RaftRequest::PreVote`].
@@ -267,6 +292,14 @@ mod tests {
     use super::*;
     use crate::raft::Proposal;
 
+    fn at_index(index: u64) -> LogId {
+        LogId::new(LeaderId { term: 2, node_id: 1 }, index)
+    }
+
+    fn sent() -> SentEntries {
+        SentEntries { previous: Some(at_index(4)), last: Some(at_index(8)) }
+    }
+
     fn sample_requests() -> Vec<RaftRequest> {
         let leader_id = LeaderId { term: 3, node_id: 1 };
         let vote = Vote { leader_id, committed: true };
@@ -281,7 +314,6 @@ mod tests {
             })
             .collect();
         let (prev_log_id, leader_commit) = (Some(at(4)), Some(at(3)));
-        let transferred = VoteRequest { leadership_transfer: true, ..VoteRequest::new(vote, None) };
         vec![
             RaftRequest::Append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }),
             RaftRequest::Append(AppendEntriesRequest {
@@ -290,8 +322,8 @@ mod tests {
                 entries: Vec::new(),
                 leader_commit: None,
             }),
-            RaftRequest::Vote(VoteRequest::new(vote, Some(at(7)))),
-            RaftRequest::PreVote(transferred),
+            RaftRequest::Vote { request: VoteRequest::new(vote, Some(at(7))), is_transfer: true },
+            RaftRequest::PreVote(VoteRequest::new(vote, None)),
             RaftRequest::Transfer(TransferLeaderRequest::new(vote, 2, Some(at(8)))),
         ]
     }
@@ -326,7 +358,7 @@ mod tests {
                 }
             }
             let bytes = Bytes::from(bytes);
-            let _ = decode_append_response(bytes.clone());
+            let _ = decode_append_response(bytes.clone(), sent());
             let _ = decode_vote_response(bytes.clone());
             if let Ok((group, request)) = RaftRequest::decode(bytes.clone()) {
                 read += 1;
@@ -339,17 +371,21 @@ mod tests {
     #[test]
     fn responses_round_trip() {
         let vote = Vote { leader_id: LeaderId { term: 3, node_id: 1 }, committed: false };
-        let at = Some(LogId::new(LeaderId { term: 2, node_id: 1 }, 4));
-        for response in [
-            AppendEntriesResponse::Success,
-            AppendEntriesResponse::PartialSuccess(at),
-            AppendEntriesResponse::Conflict,
-            AppendEntriesResponse::HigherVote(vote),
+        let at = Some(at_index(4));
+        let conflict = |samples: Option<Vec<LogId>>| {
+            Err(AppendError::Conflict { log_id: at_index(4), hint: samples.map(ConflictHint::new) })
+        };
+        // The previous release reads only the first byte of a success or a conflict.
+        for (kind, response) in [
+            (0, Ok(Some(at_index(8)))),
+            (2, conflict(None)),
+            (2, conflict(Some(Vec::new()))),
+            (2, conflict(Some(vec![at_index(1), at_index(3)]))),
+            (3, Err(AppendError::HigherVote(vote))),
         ] {
-            assert_eq!(
-                decode_append_response(encode_append_response(&response)).unwrap(),
-                response
-            );
+            let bytes = encode_append_response(&response);
+            assert_eq!(bytes[0], kind);
+            assert_eq!(decode_append_response(bytes, sent()).unwrap(), response);
         }
         for granted in [true, false] {
             let response = VoteResponse::new(vote, at, granted);

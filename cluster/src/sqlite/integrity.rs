@@ -24,7 +24,7 @@ const MAX_SLEEP: Duration = Duration::from_millis(100);
 pub fn check_integrity(path: &Path) -> Result<Option<String>, MachineError> {
     let _file = file_handle::file(path)?;
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let db = Connection::open_with_flags(path, flags)?;
+    let mut db = Connection::open_with_flags(path, flags)?;
     super::configure_connection(&db)?;
     let mut last = Instant::now();
     let throttle = move || {

@@ -2,11 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::{
-    NodeId,
-    raft::election_timing::{NO_VOTE_PERIOD, TIMING_CLASSES},
-    sim::CrashKind,
-};
+use crate::{NodeId, raft::election_timing::TIMING_CLASSES, sim::CrashKind};
 
 use super::{SimCluster, ms};
 
@@ -71,7 +67,7 @@ fn live_leader_survives_refused_connections() {
     }
 }
 
-/// The leader's lease rests on one follower, whose Raft instance restarts and so forgets the lease.
+/// The leader's lease rests on one follower, whose Raft instance restarts.
 /// The other follower would vote for it at once.
 #[test]
 fn restarted_member_is_not_elected_during_the_lease_that_it_granted() {
@@ -96,6 +92,6 @@ fn restarted_member_is_not_elected_during_the_lease_that_it_granted() {
             cluster.step();
         }
         let took = cluster.world.now() - granted;
-        assert!(took >= NO_VOTE_PERIOD, "seed {seed}: a second leader after {took:?}");
+        assert!(took >= near.lease(), "seed {seed}: a second leader after {took:?}");
     }
 }

@@ -173,17 +173,18 @@ impl InvariantChecker {
             (vote.leader_id.term, vote.leader_id.node_id, vote.committed)
         };
         match request {
-            RaftRequest::Vote(request) => {
+            RaftRequest::Vote { request, .. } => {
                 let response = wire::decode_vote_response(exchange.response.clone());
                 if response.is_ok_and(|response| response.vote_granted) {
                     promise.vote = promise.vote.max(as_tuple(&request.vote));
                 }
             }
             RaftRequest::Append(request) => {
-                use openraft::{entry::RaftEntry, raft::AppendEntriesResponse};
-                let response = wire::decode_append_response(exchange.response.clone());
+                use openraft::entry::RaftEntry;
+                let sent = wire::SentEntries::of(&request);
+                let response = wire::decode_append_response(exchange.response.clone(), sent);
                 let last = request.entries.last().map(|entry| entry.index());
-                if let (Ok(AppendEntriesResponse::Success), Some(last)) = (response, last) {
+                if let (Ok(Ok(_)), Some(last)) = (response, last) {
                     let vote = as_tuple(&request.vote);
                     promise.vote = promise.vote.max(vote);
                     match &mut promise.log {
