@@ -1,4 +1,4 @@
-//! Fuzzes the parser of user import files. See [`posthouse_api::fuzz_table`].
+//! Fuzzes the parser of user import files. See [`posthouse_table_import::fuzz_table`].
 #![no_main]
 
 const SEEDS: &[&[u8]] = &[
@@ -8,5 +8,5 @@ const SEEDS: &[&[u8]] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    posthouse_api::fuzz_table(data)
+    posthouse_table_import::fuzz_table(data)
 });

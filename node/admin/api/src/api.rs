@@ -20,8 +20,6 @@ mod connections;
 mod contacts;
 mod credentials;
 mod demo;
-mod demo_names;
-mod demo_objects;
 mod devices;
 mod disclaimers;
 mod disks;
@@ -113,8 +111,6 @@ use crate::{HttpContext, access, ignored_fields, operation};
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
-#[doc(hidden)]
-pub use imports::fuzz_table;
 pub(crate) use mailing_lists::links::one_click_router;
 pub(crate) use session::login_error;
 

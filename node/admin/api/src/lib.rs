@@ -23,8 +23,6 @@ mod path_params;
 mod problem;
 mod web_ui;
 
-#[doc(hidden)]
-pub use api::fuzz_table;
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

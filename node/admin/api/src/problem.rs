@@ -35,9 +35,6 @@ pub struct Problem {
     /// The request field that caused the error, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// The address that another account already has, for `address_taken`. It is not sent to the client.
-    #[serde(skip)]
-    pub(crate) taken_address: Option<Box<str>>,
 }
 
 impl Problem {
@@ -49,7 +46,6 @@ impl Problem {
             message: message.into(),
             remedy: String::new(),
             field: None,
-            taken_address: None,
         }
     }
 
@@ -171,11 +167,9 @@ impl From<ChangeRefusedError> for Problem {
         let message = refusal.to_string();
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match refusal {
-            ChangeRefusedError::AddressTaken { address, .. } => {
-                Self { taken_address: Some(address.into()), ..conflict("address_taken") }.remedy(
-                    "Choose another name or address, or remove it from its current owner first.",
-                )
-            }
+            ChangeRefusedError::AddressTaken { .. } => conflict("address_taken").remedy(
+                "Choose another name or address, or remove it from its current owner first.",
+            ),
             ChangeRefusedError::DomainTaken(_) => conflict("domain_taken").field("name"),
             ChangeRefusedError::BadName(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_name", message)

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use posthouse_api_types::{AccountInput, PersonView, validate};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, ChangeRefusedError,
-    Directory, DomainId, MailLimits, Person, Rights, SendAs, User, key, name, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change,
+    ChangeRefusedError, Directory, DomainId, MailLimits, Person, Rights, SendAs, User, key, name,
+    new_id,
 };
 use posthouse_smtp_proto::Address;
 use uuid::Uuid;
@@ -261,6 +262,15 @@ pub(crate) fn mail_limit_changes(
 /// Returns `name@domain`, for the audit log.
 pub fn qualified_name(directory: &Directory, account: &Account) -> String {
     format!("{}@{}", account.name, domain_name(directory, account.domain))
+}
+
+/// Returns the name of an actor as the audit log and the server log show it.
+pub fn actor_name(directory: &Directory, actor: &Actor) -> String {
+    actor.describe(|id| {
+        let account = directory.account(id);
+        let address = account.and_then(|account| directory.address_of(&account));
+        address.unwrap_or_else(|| format!("deleted account {}", id.0))
+    })
 }
 
 /// Returns the changes that grant or revoke the members' permission to send as the group and write

@@ -28,7 +28,7 @@ pub struct Administrator {
 }
 
 impl Administrator {
-    pub(crate) fn can_see(&self, domain: DomainId) -> bool {
+    pub fn can_see(&self, domain: DomainId) -> bool {
         self.domain_scope.is_none_or(|own| own == domain)
     }
 

@@ -8,6 +8,7 @@
 pub mod account;
 pub mod aliases;
 mod context;
+pub mod demo;
 pub mod directory_state;
 pub mod dynamic_groups;
 mod error;
@@ -20,6 +21,7 @@ pub mod memberships;
 pub mod procedures;
 pub mod removal;
 mod resource_managers;
+pub mod resources;
 pub mod restoration;
 pub mod restrictions;
 mod rights;
@@ -29,6 +31,7 @@ pub mod templates;
 #[cfg(test)]
 mod tests;
 pub mod user_patch;
+pub mod user_rules;
 pub mod user_state;
 pub mod users;
 

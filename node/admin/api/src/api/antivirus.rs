@@ -8,7 +8,7 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AntivirusStatus, NodeAntivirus};
+use posthouse_api_types::AntivirusStatus;
 use posthouse_control::nodes::{Answers, diagnostics::VirusScanners};
 use posthouse_directory::key;
 
@@ -77,7 +77,7 @@ pub(super) fn check_mirror(text: &str) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_api_types::AntivirusRequirement;
+    use posthouse_api_types::{AntivirusRequirement, NodeAntivirus};
 
     use super::*;
 

@@ -10,6 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
+use posthouse_accounts::account::actor_name;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AuditChange, AuditLine, AuditRevert, format_utc};
 use posthouse_directory::{Actor, AuditEntry, ChangeError, Difference, ValueChange};
@@ -114,7 +115,7 @@ impl AuditSearch {
         let authors = RefCell::new(HashMap::new());
         let is_match = move |entry: &AuditEntry| {
             let has_text = |text: String| text.to_lowercase().contains(&search.text);
-            let is_named = || has_text(actor_name(&search.context, &entry.actor));
+            let is_named = || has_text(actor_name(&search.context.directory, &entry.actor));
             let is_by_actor = || match &entry.actor {
                 Actor::Account(id) => *authors.borrow_mut().entry(*id).or_insert_with(is_named),
                 Actor::System(_) | Actor::ApiToken { .. } => is_named(),
@@ -144,7 +145,7 @@ fn csv_record(context: &HttpContext, entry: &AuditEntry) -> String {
     csv::line([
         entry.sequence.to_string().as_str(),
         format_utc(entry.at.0).as_str(),
-        actor_name(context, &entry.actor).as_str(),
+        actor_name(&context.directory, &entry.actor).as_str(),
         object.unwrap_or_default(),
         entry.text.as_str(),
         entry.details.describe_changes().as_str(),
@@ -168,7 +169,7 @@ fn view(context: &HttpContext, entry: AuditEntry) -> AuditLine {
     AuditLine {
         sequence: entry.sequence,
         at: entry.at.0,
-        who: actor_name(context, &entry.actor),
+        who: actor_name(&context.directory, &entry.actor),
         text,
         action: entry.text,
         objects: entry.details.objects.into_iter().map(|object| object.name).collect(),
@@ -207,13 +208,4 @@ async fn export_audit(
         (header::CONTENT_DISPOSITION, "attachment; filename=\"audit-log.csv\""),
     ];
     Ok((headers, Body::from_stream(stream::iter([Ok(heading)]).chain(records))).into_response())
-}
-
-/// Returns the name of an actor as the audit log and the server log show it.
-pub(super) fn actor_name(context: &HttpContext, actor: &Actor) -> String {
-    actor.describe(|id| {
-        let account = context.directory.account(id);
-        let address = account.and_then(|account| context.directory.address_of(&account));
-        address.unwrap_or_else(|| format!("deleted account {}", id.0))
-    })
 }

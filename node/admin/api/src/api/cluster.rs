@@ -66,7 +66,7 @@ pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
 /// action is recorded only in the node's log. Otherwise a command that restores a lost quorum could
 /// never run.
 pub(super) async fn audit(context: &HttpContext, caller: &Caller, text: String) {
-    let who = crate::api::audit::actor_name(context, &caller.actor);
+    let who = posthouse_accounts::account::actor_name(&context.directory, &caller.actor);
     tracing::info!(target: "operation", %who, what = ?text, "cluster operation");
     if context.cluster.writable().is_err() {
         return;

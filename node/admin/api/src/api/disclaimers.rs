@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::resources::validate_principals;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
 use posthouse_directory::{AccountId, Change, Disclaimer, Person};
@@ -12,7 +13,7 @@ use posthouse_mta::disclaimer::{
 };
 use uuid::Uuid;
 
-use super::{domains, relay::apply_audited, resources::validate_principals};
+use super::{domains, relay::apply_audited};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 const MAX_TEMPLATE_BYTES: usize = 16 << 10;
@@ -55,7 +56,8 @@ fn exempt_senders(
     wanted: Option<&[Uuid]>,
 ) -> Result<Vec<AccountId>, Problem> {
     let Some(wanted) = wanted else { return Ok(before.exempt_senders.clone()) };
-    validate_principals(context, caller, "exempt_senders", &before.exempt_senders, wanted)
+    let admin = context.admin(caller);
+    Ok(validate_principals(&admin, "exempt_senders", &before.exempt_senders, wanted)?)
 }
 
 fn disclaimer_form(context: &HttpContext, caller: &Caller, stored: Disclaimer) -> DisclaimerForm {

@@ -4,14 +4,12 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_accounts::account;
+use posthouse_accounts::{account, user_rules::store_rules};
 use posthouse_api_macros::operation;
 use posthouse_directory::{Account, Actor, Change, DocumentSpace};
 use posthouse_filter::{
     api::{MailRuleUse, UserRulesView},
-    rules::{
-        self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
-    },
+    rules::{self, MAX_RULES, MailRule, SenderList, UserRules, WEB_UI_SCRIPT},
 };
 use posthouse_mailbox::MailboxView;
 use posthouse_smtp_proto::Address;
@@ -275,66 +273,14 @@ pub(super) async fn set_user_rules(
     set_mailbox_rules(context, actor, &mailbox, wanted).await
 }
 
-/// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
-/// kept.
 pub(super) async fn set_mailbox_rules(
     context: &HttpContext,
     actor: Actor,
     mailbox: &MailboxView,
-    mut wanted: UserRules,
+    wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
-    let account = &*mailbox.owner;
-    let documents = context.documents(account.id);
-    let all = rules::user_scripts(documents).await?;
-    let stored = rules::out_of_office(&all);
-    wanted.away.reconcile_html(&stored);
-    wanted.away.reconcile_period(&stored).map_err(|error| Problem::invalid("rules", &error))?;
-    let owner = account.id.0;
-    let is_empty = wanted == UserRules::default();
-    let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;
-    mailbox
-        .check_rules(&all, &wanted)
-        .and_then(|()| mailbox.check_forwards(&context.directory, &all, &text))
-        .map_err(|error| Problem::invalid("rules", error.to_string()))?;
-    if let Some(reason) = rules::policy_violation(&context.directory, account.id, &all, &text) {
-        return Err(Problem::invalid("rules", reason));
-    }
-    let others = all.iter().filter(|script| script.active && script.name != WEB_UI_SCRIPT);
-    let mut changes: Vec<Change> =
-        others.map(|script| StoredScript { active: false, ..script.clone() }.put(owner)).collect();
-    let before = all.iter().find(|script| script.name == WEB_UI_SCRIPT);
-    let by_hand =
-        before.filter(|one| UserRules::from_script(&one.text).is_none() && !one.text.is_empty());
-    if (before.is_none() || by_hand.is_some()) && all.len() >= MAX_SCRIPTS {
-        let text = format!(
-            "the limit of {MAX_SCRIPTS} Sieve scripts is reached, and manually written scripts \
-             are never overwritten"
-        );
-        let remedy = "Delete a script with your Sieve client.";
-        return Err(Problem::invalid("rules", text).remedy(remedy));
-    }
-    if let Some(script) = by_hand {
-        let mut names = (1..=MAX_SCRIPTS).map(|number| match number {
-            1 => format!("{WEB_UI_SCRIPT} (manual)"),
-            _ => format!("{WEB_UI_SCRIPT} (manual, {number})"),
-        });
-        let name = names.find(|name| all.iter().all(|script| script.name != *name));
-        let name =
-            name.ok_or_else(|| Problem::internal("no unused Sieve script name is available"))?;
-        changes.push(StoredScript { name, active: false, ..script.clone() }.put(owner));
-    }
-    let forwards = wanted.forwarding_addresses();
-    let script = StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active: !is_empty };
-    changes.push(script.put(owner));
-    if !forwards.is_empty() {
-        let suffix = accounts::qualified_name(context, account);
-        let text = format!("the mail rules of {suffix} forward mail to {}", forwards.join(", "));
-        let name = crate::api::audit::actor_name(context, &actor);
-        tracing::info!(target: "security", actor = %name, "{text}");
-        changes.push(Change::Audit(text));
-    }
-    documents.change(actor, Change::All(changes)).await?;
-    rules_view(context, account).await
+    store_rules(&context.directory, &context.stores, actor, mailbox, wanted).await?;
+    rules_view(context, &mailbox.owner).await
 }
 
 /// Returns the caller's mail rules and out-of-office reply.

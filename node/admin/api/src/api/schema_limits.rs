@@ -1,9 +1,9 @@
 //! Length and range limits of request fields, for the OpenAPI document. The handlers enforce them.
 
+use posthouse_accounts::demo::{MAX_DEMO_OBJECTS, MAX_DEMO_USERS};
 use posthouse_api_types::NewInvite;
 use serde_json::{Value, json};
 
-use super::demo::{MAX_DEMO_OBJECTS, MAX_DEMO_USERS};
 use crate::validate::{MAX_LINE_BYTES, MAX_LIST_LEN, MAX_TEXT_BYTES};
 
 /// Single-line strings and lists of them, by schema.

@@ -284,7 +284,7 @@ pub(crate) async fn start_session(
 /// Writes a login to the audit log. Without a quorum, or on a full disk, the login succeeds and
 /// only the node's log records it.
 async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
-    let who = crate::api::audit::actor_name(context, &caller.actor);
+    let who = posthouse_accounts::account::actor_name(&context.directory, &caller.actor);
     tracing::info!(target: "security", %who, what = ?text, "administrative action");
     if context.directory.read_only_reason().is_some() {
         return Ok(());

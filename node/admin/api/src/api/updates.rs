@@ -32,7 +32,7 @@ pub(crate) struct Reverted {
 
 /// Records a request in the audit log.
 pub(super) async fn audit(context: &HttpContext, caller: &Caller, text: String) {
-    let who = crate::api::audit::actor_name(context, &caller.actor);
+    let who = posthouse_accounts::account::actor_name(&context.directory, &caller.actor);
     tracing::info!(target: "operation", %who, what = ?text, "update operation");
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
         tracing::warn!(target: "warning", %error, "cannot write to the audit log");

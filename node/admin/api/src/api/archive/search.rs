@@ -87,7 +87,7 @@ pub(crate) fn authorize_search(
         (None, None) => None,
     };
     account.and_then(|id| archive(context).searcher(caller.actor.clone(), id)).ok_or_else(|| {
-        let actor = crate::api::audit::actor_name(context, &caller.actor);
+        let actor = posthouse_accounts::account::actor_name(&context.directory, &caller.actor);
         tracing::warn!(target: "security", %actor, "archive search denied: permission missing");
         Problem::forbidden("you do not have permission to search the archive")
             .remedy("A full administrator can grant this permission to individual users.")

@@ -6,9 +6,10 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{MigrationUserPreview, MigrationUserRow, MigrationUserTable};
 use posthouse_migration::NewMigrationUser;
+use posthouse_table_import::login_table::LoginTable;
 use uuid::Uuid;
 
-use super::{MAX_TABLE_BYTES, login_table::LoginTable};
+use super::MAX_TABLE_BYTES;
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::{

@@ -2,19 +2,19 @@
 //! disabled state of a row.
 
 use posthouse_accounts::{
-    account,
+    AccountError, AdminContext, account,
     user_patch::{self, UserChange},
 };
 use posthouse_api_types::{ImportRow, ImportSettings, RowState};
 use posthouse_directory::{Account, AccountState};
+use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{self, UserRule, UserRules, WEB_UI_SCRIPT};
 use serde_json::json;
 
-use crate::{Caller, HttpContext, Problem, api::mail_rules::set_user_rules};
+use super::{forwarding, invalid};
 
 pub(super) struct ExistingUser<'a> {
-    pub(super) context: &'a HttpContext,
-    pub(super) caller: &'a Caller,
+    pub(super) context: &'a AdminContext,
     pub(super) account: &'a Account,
 }
 
@@ -25,7 +25,7 @@ impl ExistingUser<'_> {
         &self,
         row: &mut ImportRow,
         is_preview: bool,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), AccountError> {
         self.remove_present(&mut row.settings);
         let rules = self.plan_forwarding(row).await?;
         let ImportSettings { disabled, quota_bytes, quota_items, .. } = row.settings;
@@ -33,8 +33,7 @@ impl ExistingUser<'_> {
         if !changes_account && rules.is_none() {
             return Ok(());
         }
-        let admin = self.context.admin(self.caller);
-        account::check_can_modify(&admin, self.account)?;
+        account::check_can_modify(self.context, self.account)?;
         if is_preview {
             row.state = RowState::Outdated;
             return Ok(());
@@ -44,12 +43,11 @@ impl ExistingUser<'_> {
             let change =
                 json!({"enabled": enabled, "quota_bytes": quota_bytes, "quota_items": quota_items});
             let change: UserChange = serde_json::from_value(change)
-                .map_err(|error| Problem::invalid("text", error.to_string()))?;
-            user_patch::apply(&admin, self.account.id.0, &change).await?;
+                .map_err(|error| invalid("text", error.to_string()))?;
+            user_patch::apply(self.context, self.account.id.0, &change).await?;
         }
         if let Some(rules) = rules {
-            let actor = self.caller.actor.clone();
-            drop(set_user_rules(self.context, actor, self.account, rules).await?);
+            forwarding::store(self.context, self.account, rules).await?;
         }
         row.state = RowState::Updated;
         Ok(())
@@ -67,7 +65,10 @@ impl ExistingUser<'_> {
 
     /// Returns the user's rules with the row's forwarding as the first one. If it is not added, it
     /// is removed from the row.
-    async fn plan_forwarding(&self, row: &mut ImportRow) -> Result<Option<UserRules>, Problem> {
+    async fn plan_forwarding(
+        &self,
+        row: &mut ImportRow,
+    ) -> Result<Option<UserRules>, AccountError> {
         if row.settings.forward_to.is_empty() {
             return Ok(None);
         }
@@ -90,8 +91,10 @@ impl ExistingUser<'_> {
     }
 
     /// Returns the rules, or `None` if storing them would turn a script on or off.
-    async fn stored_rules(&self) -> Result<Option<UserRules>, Problem> {
-        let scripts = rules::user_scripts(self.context.documents(self.account.id)).await?;
+    async fn stored_rules(&self) -> Result<Option<UserRules>, AccountError> {
+        let AdminContext { directory, stores, .. } = self.context;
+        let documents = MailboxDocuments::new(directory, stores, self.account.id);
+        let scripts = rules::user_scripts(documents).await?;
         if scripts.iter().any(|script| script.active && script.name != WEB_UI_SCRIPT) {
             return Ok(None);
         }

@@ -1,8 +1,12 @@
 //! Converts the forwarding of an imported user to a mail rule, which the user can change later.
 
-use posthouse_directory::{Directory, DomainId};
+use std::sync::Arc;
+
+use posthouse_accounts::{AccountError, AdminContext, user_rules::store_rules};
+use posthouse_directory::{Account, Directory, DomainId};
 use posthouse_filter::rules::{self, UserRule, UserRules};
 use posthouse_import::accounts::Forwarding;
+use posthouse_mailbox::MailboxView;
 
 /// The number of addresses to which delivery redirects one message.
 const MAX_TARGETS: usize = 5;
@@ -30,4 +34,15 @@ pub(super) fn check(
         return Err(format!("a rule can forward to at most {MAX_TARGETS} addresses: use a group"));
     }
     to_rules(forwarding).to_script().map(drop)
+}
+
+/// Replaces the rules of an account, with the rights of its owner.
+pub(super) async fn store(
+    context: &AdminContext,
+    account: &Account,
+    rules: UserRules,
+) -> Result<(), AccountError> {
+    let mailbox = MailboxView::for_owner(Arc::new(account.clone()));
+    let actor = context.caller.actor.clone();
+    store_rules(&context.directory, &context.stores, actor, &mailbox, rules).await
 }

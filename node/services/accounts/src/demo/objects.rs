@@ -13,8 +13,11 @@ use posthouse_groupware::{
 use posthouse_mime::utc;
 use posthouse_store::{MailboxId, ObjectKind, ObjectMetadata, Precondition};
 
-use super::demo_names::{EVENT_TITLES, names, pick};
-use crate::Problem;
+use super::{
+    DemoError,
+    names::{EVENT_TITLES, names, pick},
+};
+use crate::AccountError;
 
 /// The placeholder for the mailbox id in a UID.
 const OWNER_PLACEHOLDER: &str = "OWNER";
@@ -32,11 +35,11 @@ pub(super) struct ObjectTemplates(Vec<(String, ObjectMetadata)>);
 
 impl ObjectTemplates {
     /// Generates the objects, which is slow for large counts.
-    pub(super) fn new(events: u32, contacts: u32, now: Timestamp) -> Result<Self, Problem> {
-        Self::generate(events, contacts, now).map_err(|error| Problem::internal(&error.to_string()))
-    }
-
-    fn generate(events: u32, contacts: u32, now: Timestamp) -> Result<Self, InvalidObjectError> {
+    pub(super) fn new(
+        events: u32,
+        contacts: u32,
+        now: Timestamp,
+    ) -> Result<Self, InvalidObjectError> {
         let (zones, mut all) = (TimeZones::default(), Vec::new());
         let events: String = (0..events).map(|number| event(number, now)).collect();
         let file = format!("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n{events}END:VCALENDAR\r\n");
@@ -57,7 +60,7 @@ impl ObjectTemplates {
         &self,
         calendar: &Arc<CalendarService>,
         mailboxes: Vec<MailboxId>,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), DemoError> {
         if self.0.is_empty() {
             return Ok(());
         }
@@ -66,7 +69,7 @@ impl ObjectTemplates {
         let objects: Vec<PlacedObject> = objects.into_iter().flatten().collect();
         let store = |(view, object): PlacedObject| {
             let calendar = calendar.clone();
-            async move { calendar.import_object(&view, object).await.map_err(Problem::from) }
+            async move { calendar.import_object(&view, object).await.map_err(DemoError::from) }
         };
         stream::iter(objects).map(store).buffer_unordered(MAX_CONCURRENT_WRITES).try_collect().await
     }
@@ -75,7 +78,7 @@ impl ObjectTemplates {
         &self,
         calendar: &CalendarService,
         mailbox: MailboxId,
-    ) -> Result<Vec<PlacedObject>, Problem> {
+    ) -> Result<Vec<PlacedObject>, DemoError> {
         let views = calendar.own_views(AccountId(mailbox.0)).await?;
         let views: Vec<_> = views.into_iter().map(Arc::new).collect();
         let owner = mailbox.0.to_string();
@@ -91,7 +94,11 @@ impl ObjectTemplates {
             };
             Some((view.clone(), object))
         };
-        self.0.iter().map(put).collect::<Option<_>>().ok_or_else(|| Problem::not_found("calendar"))
+        self.0
+            .iter()
+            .map(put)
+            .collect::<Option<_>>()
+            .ok_or_else(|| AccountError::not_found("calendar").into())
     }
 }
 

@@ -27,19 +27,19 @@ const SOURCE_PASSWORD: &[&str] = &["sourcepassword", "quellpasswort"];
 
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Default)]
-pub(super) struct LoginRow {
-    pub(super) line: usize,
-    pub(super) user: String,
-    pub(super) login: String,
-    pub(super) password: Option<Zeroizing<String>>,
+pub struct LoginRow {
+    pub line: usize,
+    pub user: String,
+    pub login: String,
+    pub password: Option<Zeroizing<String>>,
     /// The reason why the row cannot be imported. It quotes no cell.
-    pub(super) problem: Option<&'static str>,
-    pub(super) warning: Option<&'static str>,
+    pub problem: Option<&'static str>,
+    pub warning: Option<&'static str>,
 }
 
-pub(super) struct LoginTable {
-    pub(super) unknown_columns: Vec<String>,
-    pub(super) rows: Vec<LoginRow>,
+pub struct LoginTable {
+    pub unknown_columns: Vec<String>,
+    pub rows: Vec<LoginRow>,
 }
 
 /// The positions of the columns.
@@ -127,7 +127,7 @@ fn read_plain_line(line: usize, text: &str) -> LoginRow {
 
 impl LoginTable {
     /// Parses a table with an optional header row. An error concerns the whole file.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let source = csv::Table::new(text);
         let header = source.find_row(score_header);
         match header.and_then(|row| Some((Layout::from_titles(&row.record.fields)?, row))) {

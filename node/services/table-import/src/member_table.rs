@@ -20,7 +20,7 @@ use super::{
 
 /// The reason why a row cannot be imported.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RowError {
+pub enum RowError {
     #[error("there is no valid address")]
     NoAddress,
     #[error("there are several addresses: put each on its own line, or title one column Address")]
@@ -49,19 +49,19 @@ impl RowError {
     }
 }
 
-pub(crate) struct MemberRow {
-    pub(crate) line: usize,
-    pub(crate) member: Result<ListMember, RowError>,
+pub struct MemberRow {
+    pub line: usize,
+    pub member: Result<ListMember, RowError>,
 }
 
-pub(crate) struct MemberTable {
-    pub(crate) unknown_columns: Vec<String>,
-    pub(crate) rows: Vec<MemberRow>,
+pub struct MemberTable {
+    pub unknown_columns: Vec<String>,
+    pub rows: Vec<MemberRow>,
 }
 
 impl MemberTable {
     /// Parses a table with an optional header row. An error concerns the whole file.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let source = csv::Table::new(text);
         let header = source.find_row(score_header);
         let header_index = header.as_ref().map(|row| row.index);

@@ -312,7 +312,7 @@ fn list(text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::imports::read_table;
+    use crate::read_table;
 
     #[test]
     fn heading_does_not_change_the_detected_format() {

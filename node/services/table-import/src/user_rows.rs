@@ -7,31 +7,29 @@ use std::{
 };
 
 use posthouse_accounts::{
-    account,
+    AccountError, AdminContext, account, resources,
     users::{self, GroupCache},
 };
 use posthouse_api_types::{
     ImportInput, ImportRow, ImportSettings, ResourceInput, RowKind, RowState, UserInput,
 };
-use posthouse_directory::{Account, AccountKind, Change, DomainId, name};
+use posthouse_directory::{
+    Account, AccountKind, Change, ChangeError, ChangeRefusedError, DomainId, name,
+};
 use posthouse_import::accounts::Forwarding;
 use serde_json::json;
 
 use super::{
+    Explain,
     existing_users::ExistingUser,
-    forwarding,
-    lists::describe,
+    forwarding, invalid,
     table::{ImportTable, UserRow},
-};
-use crate::{
-    Caller, HttpContext, Problem,
-    api::{mail_rules::set_user_rules, resources::plan_resource},
 };
 
 /// Processes the user rows of a table in order.
 pub(super) struct UserImporter<'a> {
-    context: &'a HttpContext,
-    caller: &'a Caller,
+    context: &'a AdminContext,
+    explain: Explain,
     input: &'a ImportInput,
     table: &'a ImportTable,
     domain: DomainId,
@@ -66,15 +64,15 @@ fn new_row(user: &UserRow) -> ImportRow {
 
 impl<'a> UserImporter<'a> {
     pub(super) fn new(
-        context: &'a HttpContext,
-        caller: &'a Caller,
+        context: &'a AdminContext,
+        explain: Explain,
         input: &'a ImportInput,
         table: &'a ImportTable,
         domain: DomainId,
     ) -> Self {
         let (group_cache, names, addresses) =
             (GroupCache::default(), HashSet::new(), HashMap::new());
-        Self { context, caller, input, table, domain, group_cache, names, addresses }
+        Self { context, explain, input, table, domain, group_cache, names, addresses }
     }
 
     /// Validates a row without importing it.
@@ -101,7 +99,7 @@ impl<'a> UserImporter<'a> {
         }
         self.check(user, &resolved)?;
         let planned = self.plan(user, &resolved).await;
-        let addresses = planned.map_err(|problem| self.explain(user, &problem))?;
+        let addresses = planned.map_err(|problem| self.explain_row(user, problem))?;
         let taken = addresses.iter().find_map(|one| Some((one, *self.addresses.get(one)?)));
         if let Some((address, line)) = taken {
             let column = self.column_of(user, address);
@@ -115,21 +113,24 @@ impl<'a> UserImporter<'a> {
     }
 
     /// Returns the addresses that the account will have.
-    async fn plan(&mut self, user: &UserRow, resolved: &RowName) -> Result<Vec<String>, Problem> {
+    async fn plan(
+        &mut self,
+        user: &UserRow,
+        resolved: &RowName,
+    ) -> Result<Vec<String>, AccountError> {
         let body = self.body(user, resolved, None)?;
         if user.is_resource() {
             let (account, _) = self.plan_resource(user, body)?;
             return Ok(self.context.directory.validate_new_account(&account)?);
         }
-        let admin = self.context.admin(self.caller);
-        Ok(users::plan(&admin, body, &user.groups, &mut self.group_cache).await?.1)
+        Ok(users::plan(self.context, body, &user.groups, &mut self.group_cache).await?.1)
     }
 
     fn plan_resource(
         &self,
         user: &UserRow,
         body: UserInput,
-    ) -> Result<(Account, Vec<Change>), Problem> {
+    ) -> Result<(Account, Vec<Change>), AccountError> {
         let mut account = body.account;
         // Unlike a user's name, that of a resource is not an address by itself.
         if account.addresses.is_empty() {
@@ -142,7 +143,7 @@ impl<'a> UserImporter<'a> {
             site: body.site,
             ..ResourceInput::default()
         };
-        plan_resource(self.context, self.caller, &input)
+        resources::plan(self.context, &input)
     }
 
     /// Fills in the settings that the account gets, and warns of those that it cannot have.
@@ -192,7 +193,7 @@ impl<'a> UserImporter<'a> {
         let generate = self.input.generate_passwords && user.password.is_none() && can_sign_in;
         let password = generate.then(posthouse_auth::generate_password);
         let stored = self.store(user, &resolved, password.as_ref()).await;
-        let account = stored.map_err(|problem| self.explain(user, &problem))?;
+        let account = stored.map_err(|problem| self.explain_row(user, problem))?;
         row.state = RowState::Made;
         row.password = password;
         self.plan_settings(user, resolved.domain, row);
@@ -205,18 +206,17 @@ impl<'a> UserImporter<'a> {
         user: &UserRow,
         resolved: &RowName,
         generated: Option<&String>,
-    ) -> Result<Arc<Account>, Problem> {
-        let admin = self.context.admin(self.caller);
+    ) -> Result<Arc<Account>, AccountError> {
         let body = self.body(user, resolved, generated)?;
         Ok(match user.settings.kind {
             RowKind::Room | RowKind::Equipment => {
                 let (account, changes) = self.plan_resource(user, body)?;
-                account::put_with(&admin, account, changes).await?
+                account::put_with(self.context, account, changes).await?
             }
             RowKind::SharedMailbox => {
-                users::create_shared_mailbox(&admin, body, &user.groups).await?
+                users::create_shared_mailbox(self.context, body, &user.groups).await?
             }
-            _ => users::create(&admin, body, &user.groups).await?,
+            _ => users::create(self.context, body, &user.groups).await?,
         })
     }
 
@@ -228,11 +228,13 @@ impl<'a> UserImporter<'a> {
         }
         let skips_mailbox = row.settings.forward_only;
         let rules = forwarding::to_rules(&Forwarding { targets, skips_mailbox });
-        let actor = self.caller.actor.clone();
-        if let Err(problem) = set_user_rules(self.context, actor, account, rules).await {
+        if let Err(problem) = forwarding::store(self.context, account, rules).await {
             let targets = std::mem::take(&mut row.settings.forward_to).join(", ");
             row.settings.forward_only = false;
-            row.warnings.push(format!("forwarding to {targets} is not set: {}", describe(problem)));
+            row.warnings.push(format!(
+                "forwarding to {targets} is not set: {}",
+                (self.explain)(problem).text()
+            ));
         }
     }
 
@@ -253,9 +255,11 @@ impl<'a> UserImporter<'a> {
             return Ok(());
         };
         self.plan_settings(user, resolved.domain, row);
-        let existing =
-            ExistingUser { context: self.context, caller: self.caller, account: &account };
-        existing.update(row, self.input.make.is_empty()).await.map_err(describe)
+        let existing = ExistingUser { context: self.context, account: &account };
+        existing
+            .update(row, self.input.make.is_empty())
+            .await
+            .map_err(|error| (self.explain)(error).text())
     }
 
     fn exists(&self, user: &UserRow, resolved: &RowName) -> bool {
@@ -339,7 +343,7 @@ impl<'a> UserImporter<'a> {
     /// Looks up a domain that is visible to the caller.
     fn domain_named(&self, host: &str) -> Option<DomainId> {
         let found = self.context.directory.domain_by_name(&name::domain(host)?)?;
-        self.caller.can_see(found.id).then_some(found.id)
+        self.context.caller.can_see(found.id).then_some(found.id)
     }
 
     fn body(
@@ -347,7 +351,7 @@ impl<'a> UserImporter<'a> {
         user: &UserRow,
         resolved: &RowName,
         generated: Option<&String>,
-    ) -> Result<UserInput, Problem> {
+    ) -> Result<UserInput, AccountError> {
         let is_user = user.settings.kind == RowKind::User;
         let body = json!({
             "name": resolved.name,
@@ -363,7 +367,7 @@ impl<'a> UserImporter<'a> {
             "person": user.person,
             "site": user.site,
         });
-        serde_json::from_value(body).map_err(|error| Problem::invalid("text", error.to_string()))
+        serde_json::from_value(body).map_err(|error| invalid("text", error.to_string()))
     }
 
     /// Returns the title of the column that fills `field`.
@@ -394,16 +398,18 @@ impl<'a> UserImporter<'a> {
     }
 
     /// Formats an error with its column and remedy.
-    fn explain(&self, user: &UserRow, problem: &Problem) -> String {
-        let column = match (&problem.field, &problem.taken_address) {
+    fn explain_row(&self, user: &UserRow, error: AccountError) -> String {
+        let problem = (self.explain)(error.clone());
+        let column = match (&problem.field, error) {
             (Some(field), _) if field == "password" => "password".to_owned(),
             (Some(field), _) => self.title(field),
-            (None, Some(address)) => self.column_of(user, address),
-            (None, None) => return format!("{}. {}", problem.message, problem.remedy),
+            (None, AccountError::Directory(ChangeError::Refused(refusal))) => match refusal {
+                ChangeRefusedError::AddressTaken { address, .. } => self.column_of(user, &address),
+                _ => return problem.text(),
+            },
+            (None, _) => return problem.text(),
         };
-        format!("{column}: {}. {}", problem.message, problem.remedy)
-            .trim_end_matches([' ', '.'])
-            .to_owned()
+        format!("{column}: {}", problem.text())
     }
 }
 

@@ -3,13 +3,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use posthouse_accounts::{account, aliases};
+use posthouse_accounts::{AccountError, AdminContext, account, aliases};
 use posthouse_api_types::{AccountInput, RowKind, RowState};
 use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, name};
 use posthouse_import::accounts::ImportedList;
 
-use super::table::ImportTable;
-use crate::{Caller, HttpContext, Problem, api::accounts};
+use super::{Explain, table::ImportTable};
 
 /// The maximum depth of group nesting that [`sort_by_dependency`] takes into account.
 const MAX_DEPTH: usize = 20;
@@ -65,8 +64,8 @@ pub(super) fn add_missing_groups(table: &mut ImportTable, exists: impl Fn(&str) 
 
 /// Processes the groups and aliases of a file in order.
 pub(super) struct ListImporter<'a> {
-    pub(super) context: &'a HttpContext,
-    pub(super) caller: &'a Caller,
+    pub(super) context: &'a AdminContext,
+    pub(super) explain: Explain,
     pub(super) domain: DomainId,
     /// The names and addresses of earlier valid rows, and whether each can be a group member.
     pub(super) pending: HashMap<(DomainId, String), bool>,
@@ -93,12 +92,6 @@ fn group_of(members: &[ResolvedMember]) -> AccountKind {
     AccountKind::Group(GroupInfo { members, ..GroupInfo::default() })
 }
 
-/// Formats a problem and its remedy for the report.
-pub(super) fn describe(error: impl Into<Problem>) -> String {
-    let problem: Problem = error.into();
-    format!("{}. {}", problem.message, problem.remedy).trim_end_matches([' ', '.']).to_owned()
-}
-
 impl ListImporter<'_> {
     /// Returns the domain and local part of a name, if the domain is visible to the caller.
     pub(super) fn split_name(&self, name: &str, within: DomainId) -> Option<(DomainId, String)> {
@@ -106,7 +99,7 @@ impl ListImporter<'_> {
             return Some((within, name.to_lowercase()));
         };
         let found = self.context.directory.domain_by_name(&name::domain(host)?)?;
-        self.caller.can_see(found.id).then(|| (found.id, local.to_lowercase()))
+        self.context.caller.can_see(found.id).then(|| (found.id, local.to_lowercase()))
     }
 
     /// Records a valid row, so that later rows can refer to it.
@@ -162,7 +155,7 @@ impl ListImporter<'_> {
             ));
         }
         let Some(key) = self.split_name(member, within) else { return Ok(ResolvedMember::Address) };
-        let address = format!("{}@{}", key.1, accounts::domain_name(self.context, key.0));
+        let address = format!("{}@{}", key.1, account::domain_name(&self.context.directory, key.0));
         let holder =
             self.context.directory.address_owner(&address).map(std::sync::Arc::unwrap_or_clone);
         match (holder.or_else(|| self.named(key.0, &key.1).pop()), self.pending.get(&key)) {
@@ -182,7 +175,8 @@ impl ListImporter<'_> {
         if let Some(problem) = &list.problem {
             return Err(problem.clone());
         }
-        let (context, caller) = (self.context, self.caller);
+        let context = self.context;
+        let describe = |error: AccountError| (self.explain)(error).text();
         let (domain, local) = self
             .split_name(&list.name, self.domain)
             .ok_or("its domain does not exist on this server: create the domain first")?;
@@ -234,18 +228,12 @@ impl ListImporter<'_> {
                 );
             }
             AccountKind::Alias(AliasInfo {
-                targets: aliases::validate_targets(
-                    &context.admin(caller),
-                    domain,
-                    &list.members,
-                    None,
-                )
-                .map_err(describe)?,
+                targets: aliases::validate_targets(context, domain, &list.members, None)
+                    .map_err(describe)?,
             })
         };
-        let account =
-            account::build(&context.admin(caller), None, &input, account_kind).map_err(describe)?;
-        context.directory.validate_new_account(&account).map_err(describe)?;
+        let account = account::build(context, None, &input, account_kind).map_err(describe)?;
+        context.directory.validate_new_account(&account).map_err(|error| describe(error.into()))?;
         Ok(Some(account))
     }
 
@@ -260,12 +248,10 @@ impl ListImporter<'_> {
         let (state, problem) = match self.plan(list, &mut kind) {
             Err(problem) => (RowState::Bad, problem),
             Ok(None) => (RowState::Exists, String::new()),
-            Ok(Some(account)) if create => {
-                match account::put(&self.context.admin(self.caller), account).await {
-                    Ok(_) => (RowState::Made, String::new()),
-                    Err(error) => (RowState::Bad, Problem::from(error).message),
-                }
-            }
+            Ok(Some(account)) if create => match account::put(self.context, account).await {
+                Ok(_) => (RowState::Made, String::new()),
+                Err(error) => (RowState::Bad, (self.explain)(error).message),
+            },
             Ok(Some(_)) => {
                 self.add_pending(&list.name, &list.addresses, kind == RowKind::Group);
                 (RowState::New, String::new())
