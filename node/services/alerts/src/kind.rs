@@ -204,6 +204,8 @@ kinds! {
         Warning, Local, DAY, &[CLOCK_JUMP];
     PANIC: "panic", "Internal error", "/log",
         Warning, Local, AT_ONCE, &[];
+    TRACKING_REPLACED: "tracking_replaced", "Message tracking data lost", "/log",
+        Warning, Local, AT_ONCE, &[];
     JOB_FAILED: "job_failed", "Background job keeps failing", "/jobs",
         Warning, Local, FIVE_MINUTES, LOST_NODE_OR_DISK;
     LOG_ENTRY_FAILED: "log_entry_failed", "Log entry cannot be applied", "/cluster",

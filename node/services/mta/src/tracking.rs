@@ -7,6 +7,7 @@
 
 mod database;
 mod discard;
+mod file;
 mod group_use;
 mod reclassify;
 #[cfg(test)]
@@ -22,7 +23,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory, TrainingSample};
 use posthouse_filter::{
@@ -33,7 +33,8 @@ use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, SpoolEntry, Su
 use serde::{Deserialize, Serialize};
 
 use crate::{folder_selector::FolderSelector, message::log_id, queue::delivery_id::delivery};
-use database::{EVENT_RETENTION, STATS_RETENTION, TrackingDb};
+use database::{EVENT_RETENTION, STATS_RETENTION};
+use file::TrackingFile;
 
 pub use discard::DiscardReason;
 pub use group_use::GroupUse;
@@ -310,33 +311,29 @@ enum TrackingRecord {
 #[derive(Clone)]
 pub struct MessageTracker {
     sender: SyncSender<TrackingRecord>,
-    reader: Arc<Mutex<TrackingDb>>,
+    file: Arc<TrackingFile>,
 }
 
 impl MessageTracker {
-    /// Opens or creates the database in `folder`. An unreadable database is replaced with an empty
+    /// Opens or creates the database in `folder`. A damaged database is replaced with an empty
     /// one. Records expire by the guarded time of `directory`.
     pub fn open(folder: &Path, directory: Directory) -> Result<Self, String> {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
-        let path = folder.join("history.sqlite");
-        let table = match TrackingDb::open(&path) {
-            Ok(table) => table,
-            Err(error) => {
-                tracing::warn!(target: "warning", %error, "cannot open the message tracking database; creating a new one");
-                let _ = std::fs::remove_file(&path);
-                TrackingDb::open(&path).map_err(|error| error.to_string())?
-            }
-        };
-        if let Err(error) = table.start_group_use(directory.clock_status().stamp()) {
-            tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
-        }
-        let reader = TrackingDb::open(&path).map_err(|error| error.to_string())?;
+        let clock = directory.clone();
+        let file = TrackingFile::open(folder.join("history.sqlite"), move || clock.clock_status().stamp());
+        let file = Arc::new(file.map_err(|error| error.to_string())?);
+        let writer = file.clone();
         let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
         std::thread::Builder::new()
             .name("history".to_owned())
-            .spawn(move || run_writer(table, &receiver, &directory))
+            .spawn(move || run_writer(&writer, &receiver, &directory))
             .map_err(|error| error.to_string())?;
-        Ok(Self { sender, reader: Arc::new(Mutex::new(reader)) })
+        Ok(Self { sender, file })
+    }
+
+    /// Returns how long ago this process replaced a damaged database.
+    pub fn since_replacement(&self) -> Option<Duration> {
+        self.file.since_replacement()
     }
 
     /// Records an event. The event is dropped if the writer's channel is full.
@@ -402,7 +399,7 @@ impl MessageTracker {
     /// Returns the name of each mail rule that has matched on this node, with the time of its last
     /// match in milliseconds since the Unix epoch. This call blocks.
     pub fn rule_use(&self) -> rusqlite::Result<Vec<(String, u64)>> {
-        self.reader.lock().rule_use()
+        self.file.read(|db| db.rule_use())
     }
 
     /// Records a DMARC or TLS report from another server.
@@ -419,23 +416,23 @@ impl MessageTracker {
     /// Returns the events of the newest matching messages, grouped by message, newest message
     /// first. This call blocks.
     pub fn find(&self, search: &TrackingQuery) -> rusqlite::Result<Vec<TrackingEvent>> {
-        self.reader.lock().find(search)
+        self.file.read(|db| db.find(search))
     }
 
     /// Returns all events of the messages with these log ids. This call blocks.
     pub fn events_of(&self, ids: &[String]) -> rusqlite::Result<Vec<TrackingEvent>> {
-        self.reader.lock().events_of_all(ids)
+        self.file.read(|db| db.events_of_all(ids))
     }
 
     /// Returns the aggregated rows of the DMARC and TLS reports since `since`, in seconds since the
     /// Unix epoch. This call blocks.
     pub fn reports(&self, since: u64) -> rusqlite::Result<Vec<ReportRow>> {
-        self.reader.lock().reports(since)
+        self.file.read(|db| db.reports(since))
     }
 
     /// Returns the daily totals from day `since` onwards. This call blocks.
     pub fn counts(&self, since: u64) -> rusqlite::Result<Vec<DailyCount>> {
-        self.reader.lock().counts(since)
+        self.file.read(|db| db.counts(since))
     }
 }
 
@@ -450,7 +447,7 @@ fn poll_until(receiver: &Receiver<TrackingRecord>, until: Instant) -> Option<Tra
     }
 }
 
-fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>, directory: &Directory) {
+fn run_writer(file: &TrackingFile, receiver: &Receiver<TrackingRecord>, directory: &Directory) {
     let mut next_expiry = Instant::now() + EXPIRY_INTERVAL;
     while let Ok(first) = receiver.recv() {
         let status = directory.clock_status();
@@ -473,17 +470,22 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>, direct
                 }
             }
         }
-        // The tokens are written first, so that they are available as soon as the event is visible.
-        let written = table.write_tokens(&tokens).and_then(|()| table.write(&events));
-        let written = written.and_then(|()| table.write_rule_use(&rule_use));
-        let written = written.and_then(|()| table.write_group_use(&group_use));
-        if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
+        let written = file.write(|db| {
+            // The tokens come first, so that they are available as soon as the event is visible.
+            db.write_tokens(&tokens)?;
+            db.write(&events)?;
+            db.write_rule_use(&rule_use)?;
+            db.write_group_use(&group_use)?;
+            db.write_reports(&reports)
+        });
+        if let Err(error) = written {
             tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
         }
-        let mut expired = table.expire_events(status.expiry_time_for(EVENT_RETENTION));
+        let mut expired = file.write(|db| db.expire_events(status.expiry_time_for(EVENT_RETENTION)));
         if Instant::now() >= next_expiry {
             next_expiry = Instant::now() + EXPIRY_INTERVAL;
-            expired = expired.and(table.expire_statistics(status.expiry_time_for(STATS_RETENTION)));
+            let now = status.expiry_time_for(STATS_RETENTION);
+            expired = expired.and(file.write(|db| db.expire_statistics(now)));
         }
         if let Err(error) = expired {
             tracing::warn!(target: "warning", %error, "cannot delete expired message tracking records");

@@ -1,6 +1,7 @@
-//! The findings about filters, DNS records, rules, proxies, mail collection and a held queue.
+//! The findings about filters, DNS records, rules, proxies, mail collection, message tracking and a
+//! held queue.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use posthouse_alerts::{Finding, kind};
 use posthouse_collection::{CollectionAccount, CollectionResult};
@@ -9,6 +10,21 @@ use posthouse_filter::rules::mail_rules;
 use posthouse_mta::{is_dead_address, queue::OutboundPolicy};
 
 use crate::Health;
+
+/// How long the loss of a node's tracking data is reported.
+const TRACKING_LOSS_PERIOD: Duration = Duration::from_secs(24 * 3600);
+
+pub(super) fn tracking_replaced(health: &Health) -> Option<Finding> {
+    health.mta.tracker()?.since_replacement().filter(|age| *age < TRACKING_LOSS_PERIOD)?;
+    let message = format!(
+        "the message tracking database of {} was damaged and has been replaced, so its earlier \
+         events and statistics are lost",
+        health.host
+    );
+    let remedy = "No mail is affected. Search the mail log for earlier messages, and check the \
+        node's data disk.";
+    Some(super::own(health, kind::TRACKING_REPLACED, "", message, remedy))
+}
 
 pub(super) fn filters_and_dns(health: &Health) -> Vec<Finding> {
     let mut all = Vec::new();

@@ -27,7 +27,7 @@ const MAX_SOURCES: usize = 5_000;
 
 const SCHEMA: &str = "
     pragma journal_mode = wal;
-    pragma synchronous = off;
+    pragma synchronous = normal;
     create table if not exists event (sequence integer primary key, at integer not null, id text not null, data text not null);
     create index if not exists event_id on event (id);
     create index if not exists event_at on event (at);

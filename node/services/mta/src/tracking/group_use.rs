@@ -41,6 +41,6 @@ impl MessageTracker {
 
     /// Returns this node's record. This call blocks.
     pub fn group_use(&self) -> rusqlite::Result<GroupUse> {
-        self.reader.lock().group_use()
+        self.file.read(|db| db.group_use())
     }
 }

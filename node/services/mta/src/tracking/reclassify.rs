@@ -40,7 +40,7 @@ impl MessageTracker {
         let (tracker, log_id) = (self.clone(), id.to_owned());
         let read = move || -> rusqlite::Result<_> {
             let events = tracker.events_of(std::slice::from_ref(&log_id))?;
-            Ok((events, tracker.reader.lock().tokens(&log_id).unwrap_or_default()))
+            Ok((events, tracker.file.read(|db| db.tokens(&log_id))?))
         };
         let (events, stored_tokens) =
             training.env.blocking(read).await?.map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-use super::*;
+use super::{database::TrackingDb, *};
 
 const DAY: u64 = 24 * 3600 * 1000;
 

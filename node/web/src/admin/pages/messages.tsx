@@ -103,7 +103,7 @@ function Results({ found: { items, silent, partial = [] }, onOpen, onRemove }: {
         <Group><Button variant="default" onClick={() => onRemove(removable)}>{plural(removable.length, "Remove {n} message from all mailboxes…", "Remove {n} messages from all mailboxes…")}</Button></Group>
       )}
       {groups.length === 0 ? (
-        <Empty title={t("No messages found")}>{t("No tracked message matches this search. Try a shorter text, other dates or fewer filters. Mail that was rejected before its content was sent has no subject, so search for its sender.")}</Empty>
+        silent.length === 0 && <Empty title={t("No messages found")}>{t("No tracked message matches this search. Try a shorter text, other dates or fewer filters. Mail that was rejected before its content was sent has no subject, so search for its sender.")}</Empty>
       ) : (
         <Sortable label={t("Messages")} rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={onOpen} choice={rights.full ? choice : undefined}
           columns={[

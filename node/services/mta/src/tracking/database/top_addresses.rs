@@ -20,12 +20,12 @@ impl MessageTracker {
     /// Returns the `limit` senders with the most messages since `since`, in milliseconds since the
     /// Unix epoch. This call blocks.
     pub fn top_senders(&self, since: u64, limit: u32) -> Result<Vec<AddressCount>> {
-        self.reader.lock().rank(SENDERS, since, limit)
+        self.file.read(|db| db.rank(SENDERS, since, limit))
     }
 
     /// Works like [`Self::top_senders`] for recipients.
     pub fn top_recipients(&self, since: u64, limit: u32) -> Result<Vec<AddressCount>> {
-        self.reader.lock().rank(RECIPIENTS, since, limit)
+        self.file.read(|db| db.rank(RECIPIENTS, since, limit))
     }
 }
 
