@@ -377,7 +377,9 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         say!("No tracked message matches. Tracking covers at most the last {TRACKED_DAYS} days.");
     }
     for host in &found.silent {
-        say!("{host} did not respond, or cannot read its tracking data; its events are not listed.");
+        say!(
+            "{host} did not respond, or cannot read its tracking data; its events are not listed."
+        );
     }
     for host in &found.partial {
         say!("{host} answered only in part; some of its events may be missing.");

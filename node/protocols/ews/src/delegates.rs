@@ -250,10 +250,10 @@ impl<'a> Mailbox<'a> {
                 Some("Editor") => Some(Write),
                 // An Author may change only their own items, which a share cannot express.
                 // A change that takes access away is not refused.
-                Some("Author") if current <= Some(Read) => return Err(Error::parsed(AUTHOR)),
+                Some("Author") if current <= Some(Read) => return Err(Error::from(AUTHOR)),
                 Some("Author" | "Reviewer") => Some(Read),
                 Some("None") => None,
-                Some(_) => return Err(user.invalid()),
+                Some(_) => return Err(user.invalid().into()),
             };
             changes.push((folder, access));
         }

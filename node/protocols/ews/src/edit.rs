@@ -58,7 +58,7 @@ impl<'a> Edit<'a> {
             let holder = update.children().find(|child| !is_path(child));
             let value = holder.and_then(|holder| holder.children().next());
             if value.is_none() && !update.local_name().starts_with("Delete") {
-                return Err(update.invalid());
+                return Err(update.invalid().into());
             }
             edit.push(path, value, update.local_name().starts_with("AppendTo"));
         }
@@ -88,6 +88,6 @@ fn path_of(element: &Element) -> Result<PropertyPath> {
         "ExtendedFieldURI" => {
             Error::of("ErrorInvalidExtendedProperty", "An extended property is not valid.")
         }
-        _ => element.invalid(),
+        _ => element.invalid().into(),
     })
 }

@@ -2,10 +2,14 @@
 
 use std::borrow::Cow;
 
+use posthouse_calendar::CalendarError;
+use posthouse_directory::ChangeError;
 use posthouse_ews_types::ParseError;
+use posthouse_exchange::{appointment::AppointmentError, merge::MergeError};
 use posthouse_groupware::js::MAX_ATTACHMENT_BYTES;
 use posthouse_items::{CalendarDenial, ItemError};
-use posthouse_store::SubmissionError;
+use posthouse_mailbox::MailboxError;
+use posthouse_store::{CallError, Refusal, StoreError, SubmissionError};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -43,10 +47,6 @@ impl Error {
         Self { code, text: text.into() }
     }
 
-    pub(crate) fn parsed(ParseError { code, text }: ParseError) -> Self {
-        Self { code, text }
-    }
-
     pub(crate) fn invalid_request(text: impl Into<Cow<'static, str>>) -> Self {
         Self::new("ErrorInvalidRequest", text)
     }
@@ -57,9 +57,29 @@ impl Error {
     }
 }
 
-impl<E: Into<ItemError>> From<E> for Error {
-    fn from(error: E) -> Self {
-        match error.into() {
+impl From<ParseError> for Error {
+    fn from(ParseError { code, text }: ParseError) -> Self {
+        Self { code, text }
+    }
+}
+
+/// Converts errors by way of [`ItemError`]. A blanket implementation would exclude [`ParseError`].
+macro_rules! from_item_error {
+    ($($source:ty),*) => {$(
+        impl From<$source> for Error {
+            fn from(error: $source) -> Self {
+                ItemError::from(error).into()
+            }
+        }
+    )*};
+}
+
+from_item_error!(AppointmentError, CalendarError, CallError, ChangeError, MailboxError);
+from_item_error!(MergeError, Refusal, StoreError, SubmissionError);
+
+impl From<ItemError> for Error {
+    fn from(error: ItemError) -> Self {
+        match error {
             ItemError::Unavailable(reason) => {
                 tracing::warn!(target: "warning", reason, "cannot execute an EWS request");
                 Self::BUSY

@@ -138,7 +138,7 @@ fn merge(stored: &OutOfOffice, settings: &Element) -> Result<OutOfOffice> {
             let end = if is_open { OPEN_END } else { end.time_value()? };
             schedule(&mut reply, start, end).map_err(|_| INVALID_PERIOD)?;
         }
-        _ => return Err(state.invalid()),
+        _ => return Err(state.invalid().into()),
     }
     match settings.text_of("ExternalAudience").as_deref() {
         Some("Known") if reply.enabled => {

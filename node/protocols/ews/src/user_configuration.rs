@@ -64,7 +64,7 @@ impl Typed {
         let kind = element.text_of("Type").unwrap_or_default();
         let values: Vec<_> = element.children_named("Value").map(|one| one.text().into()).collect();
         let is_valid = TYPES.split_whitespace().any(|known| known == kind) && !values.is_empty();
-        is_valid.then_some(Self { kind, values }).ok_or_else(|| element.invalid())
+        is_valid.then_some(Self { kind, values }).ok_or_else(|| element.invalid().into())
     }
 
     fn to_xml(&self, name: &'static str) -> Xml {

@@ -320,7 +320,8 @@ impl MessageTracker {
     pub fn open(folder: &Path, directory: Directory) -> Result<Self, String> {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
         let clock = directory.clone();
-        let file = TrackingFile::open(folder.join("history.sqlite"), move || clock.clock_status().stamp());
+        let file =
+            TrackingFile::open(folder.join("history.sqlite"), move || clock.clock_status().stamp());
         let file = Arc::new(file.map_err(|error| error.to_string())?);
         let writer = file.clone();
         let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
@@ -481,7 +482,8 @@ fn run_writer(file: &TrackingFile, receiver: &Receiver<TrackingRecord>, director
         if let Err(error) = written {
             tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
         }
-        let mut expired = file.write(|db| db.expire_events(status.expiry_time_for(EVENT_RETENTION)));
+        let mut expired =
+            file.write(|db| db.expire_events(status.expiry_time_for(EVENT_RETENTION)));
         if Instant::now() >= next_expiry {
             next_expiry = Instant::now() + EXPIRY_INTERVAL;
             let now = status.expiry_time_for(STATS_RETENTION);

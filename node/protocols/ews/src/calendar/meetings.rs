@@ -303,7 +303,7 @@ async fn cancel(
 ) -> Result<()> {
     let (item, role) = with_role(session, target).await?;
     if role == Role::Attendee {
-        return Err(Error::parsed(NOT_ORGANIZER));
+        return Err(Error::from(NOT_ORGANIZER));
     }
     if !sending.sends() {
         let text = "A cancellation cannot be saved as a draft.";

@@ -3,12 +3,7 @@
 use posthouse_ews_types::{calendar, times::RequestZones};
 use posthouse_exchange::appointment::{Appointment, AppointmentPatch};
 
-use crate::{
-    edit::Edit,
-    error::{Error, Result},
-    messages::compose::parse_attachment,
-    xml::Element,
-};
+use crate::{edit::Edit, error::Result, messages::compose::parse_attachment, xml::Element};
 
 #[rustfmt::skip]
 pub(super) const STORED: &[&str] = &[
@@ -27,7 +22,7 @@ pub(super) fn patch(
     old: Option<&Appointment>,
     now: i64,
 ) -> Result<AppointmentPatch> {
-    let mut patch = calendar::patch(edit, zones, old, now).map_err(Error::parsed)?;
+    let mut patch = calendar::patch(edit, zones, old, now)?;
     let files = edit.value("Attachments").into_iter().flat_map(Element::children);
     patch.details.attachments.added = files.map(parse_attachment).collect::<Result<_>>()?;
     Ok(patch)

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) fn header_zone(session: &Session) -> Result<Option<Zone>> {
     let definition = session.header.as_ref().and_then(|all| all.list("TimeZoneContext").next());
     let zone = definition.map(|one| Zone::parse(one, &session.service.calendar.zones));
-    zone.transpose().map_err(Error::parsed)
+    zone.transpose().map_err(Error::from)
 }
 
 /// The zones in which all-day events begin for a client.
@@ -55,7 +55,7 @@ pub(crate) async fn get_server_time_zones(session: &Session, request: &Element) 
     let is_full = request.attribute_named("ReturnFullTimeZoneData").and_then(parse_bool);
     let describe = move |service: &CalendarService| {
         let one = |name: String| {
-            let zone = || Zone::named(&name, &service.zones).ok_or(Error::parsed(UNKNOWN));
+            let zone = || Zone::named(&name, &service.zones).ok_or(Error::from(UNKNOWN));
             if is_full == Some(false) && (lists_all || zone().is_ok()) {
                 return Ok(identified("TimeZoneDefinition", &name));
             }

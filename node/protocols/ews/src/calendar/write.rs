@@ -60,8 +60,7 @@ async fn convert(
         let mut edit = Edit::default();
         edit.fields.extend(fields);
         let has_exact = exact.is_some();
-        let zones =
-            RequestZones::read(&edit, exact, header, context.model()).map_err(Error::parsed)?;
+        let zones = RequestZones::read(&edit, exact, header, context.model())?;
         match (&object, &zones.start) {
             (Some(object), _) => context = context.for_object(service, owner, object),
             // Of the zones with the same rules, the item model chooses the default one.
@@ -127,7 +126,7 @@ pub(crate) async fn update(
                 return Ok(if is_first { with_forced_invitations(&changed) } else { changed });
             };
             if edit.value("Recurrence").is_some() {
-                return Err(Error::parsed(recurrence::INVALID));
+                return Err(Error::from(recurrence::INVALID));
             }
             let old = event.occurrence(original_start).ok_or(Error::NO_SUCH_ITEM)?.appointment;
             let details = Some(parse::patch(edit, zones, Some(&old), context.now)?.details);

@@ -177,7 +177,7 @@ pub(super) fn parse(
     for entry in entries {
         let user = entry.required("UserId")?;
         let is_applicable = |level: &_| *level != Access::Busy || class == Class::Calendar;
-        let level = requested_access(entry).map_err(Error::parsed)?;
+        let level = requested_access(entry)?;
         let Some(level) = level.filter(is_applicable) else { continue };
         let access = share_access(level);
         let grantee = match user.text_of("DistinguishedUser").as_deref() {
@@ -193,7 +193,7 @@ pub(super) fn parse(
         // A change that takes access away is never refused.
         let current = existing.get(&grantee).or(default.get(&grantee));
         if let Some(error) = excess(entry, level).filter(|_| current <= Some(&access)) {
-            return Err(Error::parsed(error));
+            return Err(Error::from(error));
         }
         // The owner always has all rights.
         if grantee != owner && requested.insert(grantee, access).is_some() {

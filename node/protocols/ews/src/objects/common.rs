@@ -94,9 +94,9 @@ pub(super) fn check_supported(edit: &Edit<'_>, has_photo: bool) -> Result<()> {
 }
 
 pub(super) fn parse_mime_content(edit: &Edit<'_>) -> Result<Option<Vec<u8>>> {
-    edit.value("MimeContent").map(Element::base64_value).transpose()
+    Ok(edit.value("MimeContent").map(Element::base64_value).transpose()?)
 }
 
 pub(super) fn parse_sensitivity(edit: &Edit<'_>) -> Result<Option<Sensitivity>> {
-    common::parse_sensitivity(edit).map_err(Error::parsed)
+    common::parse_sensitivity(edit).map_err(Error::from)
 }

@@ -170,11 +170,11 @@ pub(super) fn parse(context: &Context, edit: &Edit<'_>) -> Result<Change> {
     let texts: Vec<_> = TEXTS.iter().map(|(name, _)| *name).collect();
     edit.count_unsupported(&[common::FIELDS, OTHER_FIELDS, &texts].concat());
     let mut change = CardChange::parse(edit)?;
-    parse_fields(edit, &context.client, &mut change.patch).map_err(Error::parsed)?;
+    parse_fields(edit, &context.client, &mut change.patch)?;
     let attached = edit.value("Attachments").and_then(|all| all.children().last());
     change.patch.picture = match attached.and_then(|photo| photo.child_named("Content")) {
         Some(content) => Some(Some(content.base64_value()?)),
-        None => parse_photo(edit).map_err(Error::parsed)?,
+        None => parse_photo(edit)?,
     };
     Ok(Box::new(move |context, target| {
         let empty = || ContactPatch::default().create(&target.new_uid, context.now);

@@ -102,7 +102,7 @@ struct TaskChange {
 pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -> Result<Change> {
     edit.count_unsupported(&[common::FIELDS, FIELDS].concat());
     let ParsedTask { mut patch, first, is_reminder_set } =
-        task::parse(edit, &context.client, &context.zones).map_err(Error::parsed)?;
+        task::parse(edit, &context.client, &context.zones)?;
     // What a user who does not see the reminders sends back must not remove them.
     let manages_alarms = folder.view.manages_alarms();
     patch.reminder = patch.reminder.filter(|_| manages_alarms);

@@ -65,7 +65,7 @@ async fn convert(session: &Session, source: &Element, format: &str) -> Result<Ve
         "AlternateId" => &["Id"],
         "AlternatePublicFolderId" => &["FolderId"],
         "AlternatePublicFolderItemId" => &["FolderId", "ItemId"],
-        _ => return Err(source.invalid()),
+        _ => return Err(source.invalid().into()),
     };
     let mut converted = m("AlternateId")
         .attribute("xmlns:xsi", "http://www.w3.org/2001/XMLSchema-instance")

@@ -161,7 +161,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = open(&folder.path().join("history.sqlite"));
         record(&file, "old");
-        let full = |_: &mut TrackingDb| Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None));
+        let full =
+            |_: &mut TrackingDb| Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None));
         assert!(file.write(full).is_err());
         assert_eq!(search(&file).unwrap(), ["old"]);
     }

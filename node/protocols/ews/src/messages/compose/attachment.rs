@@ -19,7 +19,7 @@ const UNSUPPORTED: Error = Error::of(
 /// Reads a `FileAttachment` or an `ItemAttachment`.
 pub(crate) fn parse_attachment(element: &Element) -> Result<NewAttachment> {
     match element.local_name() {
-        "FileAttachment" => attachment::parse_file(element).map_err(Error::parsed),
+        "FileAttachment" => attachment::parse_file(element).map_err(Error::from),
         "ItemAttachment" => {
             let (media_type, content) = attached_item(element)?;
             Ok(attachment::with_content(element, Some(media_type), content))
