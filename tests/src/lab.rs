@@ -214,20 +214,25 @@ impl AdLab {
 
     /// Returns the answers file section for a node that maps this directory and uses its keytab.
     pub fn answers(&self) -> String {
+        format!("{}keytab_file = '{}'\n", self.answers_without_keytab(), self.keytab.display())
+    }
+
+    /// Returns the answers file section for a node that only reads this directory.
+    pub fn answers_without_keytab(&self) -> String {
         let reader = self.account("posthouse-read");
         let protection = match self.has_tls {
             true => format!("ca_file = '{}'", self.ca.display()),
             false => "tls = 'kerberos'".to_owned(),
         };
         format!(
-            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\n{protection}\nbind_name = '{}'\nbind_password = '{}'\n\
-         keytab_file = '{}'\n",
-            self.dns_domain,
-            self.dc_host,
-            reader.upn,
-            reader.password,
-            self.keytab.display()
+            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\n{protection}\nbind_name = '{}'\nbind_password = '{}'\n",
+            self.dns_domain, self.dc_host, reader.upn, reader.password
         )
+    }
+
+    /// Returns the port on which a node reaches the directory: LDAPS, or LDAP with Kerberos sealing.
+    pub fn ldap_port(&self) -> u16 {
+        if self.has_tls { 636 } else { 389 }
     }
 
     /// Obtains a ticket for any principal, including enterprise names, with the given password.
@@ -300,23 +305,7 @@ where
     lab_process::run(AdLab::start_blocking(), |lab| lab.folder.clone(), test);
 }
 
-/// Works like [`run`], but with a directory in which Exchange has been in use for ten years.
-/// `tests/lab/ad-exchange.py` describes its contents.
-///
-/// # Panics
-///
-/// Panics if the lab does not start or the test fails.
-pub fn run_exchange<F, Fut>(test: F)
-where
-    F: FnOnce(AdLab) -> Fut + Send + 'static,
-    Fut: Future<Output = Result<()>>,
-{
-    let lab = AdLab::start_with(&[("LAB_KIND", "exchange")]);
-    lab_process::run(lab, |lab| lab.folder.clone(), test);
-}
-
 /// Works like [`run`], but the controller has no certificate, as after the installation of Windows.
-/// The environment variable `LAB_TLS=off` does the same to every other lab.
 ///
 /// # Panics
 ///
@@ -328,4 +317,44 @@ where
 {
     let lab = AdLab::start_with(&[("LAB_KIND", "clean"), ("LAB_TLS", "off")]);
     lab_process::run(lab, |lab| lab.folder.clone(), test);
+}
+
+/// Runs a test twice: over TLS, and over Kerberos sealing with a controller that has no certificate.
+///
+/// # Panics
+///
+/// Panics if a lab does not start or the test fails.
+pub fn run_both<F, Fut>(test: F)
+where
+    F: FnOnce(AdLab) -> Fut + Clone + Send + 'static,
+    Fut: Future<Output = Result<()>>,
+{
+    run_over_each_transport("clean", test);
+}
+
+/// Works like [`run_both`], but with a directory in which Exchange has been in use for ten years.
+/// `tests/lab/ad-exchange.py` describes its contents.
+///
+/// # Panics
+///
+/// Panics if a lab does not start or the test fails.
+pub fn run_exchange<F, Fut>(test: F)
+where
+    F: FnOnce(AdLab) -> Fut + Clone + Send + 'static,
+    Fut: Future<Output = Result<()>>,
+{
+    run_over_each_transport("exchange", test);
+}
+
+fn run_over_each_transport<F, Fut>(kind: &str, test: F)
+where
+    F: FnOnce(AdLab) -> Fut + Clone + Send + 'static,
+    Fut: Future<Output = Result<()>>,
+{
+    for (tls, transport) in [("on", "TLS"), ("off", "Kerberos sealing")] {
+        // A failed assertion does not say which run it belongs to.
+        println!("Over {transport}:");
+        let lab = AdLab::start_with(&[("LAB_KIND", kind), ("LAB_TLS", tls)]);
+        lab_process::run(lab, |lab| lab.folder.clone(), test.clone());
+    }
 }

@@ -23,7 +23,7 @@ use posthouse_tests::{
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use super::transports::{run_both, trust_answer};
+use super::transports::trust_answer;
 
 const HOST: &str = "mail.example.test";
 const CLIENT_HOST: &str = "post.example.test";
@@ -139,16 +139,8 @@ fn printed_commands(node: &TestNode, lab: &AdLab, title: &str) -> Result<Vec<Str
 
 #[test]
 fn keytab_from_printed_samba_commands_accepts_tickets() {
-    lab::run(|lab| async move {
-        let reader = lab.account("posthouse-read");
-        let extra_answers = format!(
-            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
-            lab.dns_domain,
-            lab.dc_host,
-            lab.ca.display(),
-            reader.upn,
-            reader.password
-        );
+    lab::run_both(|lab| async move {
+        let extra_answers = lab.answers_without_keytab();
         let node = node(NodeOptions { extra_answers, ..NodeOptions::default() })?;
         wait_for_mapped_user(&node, "alice").await?;
         release_spns(&lab).await?;
@@ -198,7 +190,7 @@ fn check_only_bob_is_reported(node: &TestNode) -> Result<()> {
 
 #[test]
 fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = node(NodeOptions::default())?;
         // The join fails before it creates anything, because another account has the SPNs.
         let output = join(&node, &lab, administrator(&lab), &[])?;
@@ -314,16 +306,15 @@ fn expect_join_failure(node: &TestNode, args: &[&str], parts: &[&str]) -> Result
 
 #[test]
 fn failed_join_creates_nothing_and_suggests_a_remedy() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         release_spns(&lab).await?;
         let node = node(NodeOptions::default())?;
         let good = password_file(&node, "good", &lab.admin_password)?;
         let wrong = password_file(&node, "wrong", "not the password")?;
         let alice = password_file(&node, "alice", &lab.account("alice").password)?;
-        let ca = lab.ca.display().to_string();
-        let other_ca = lab.other_ca.display().to_string();
-        let args = |domain, user, file, ca| -> Vec<String> {
-            [
+        let (ca, other_ca) = (lab.ca.display().to_string(), lab.other_ca.display().to_string());
+        let args = |domain: &str, user: &str, file: &str, ca: &str| -> Vec<String> {
+            let mut args = vec![
                 "directory",
                 "join",
                 "--domain",
@@ -332,11 +323,11 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
                 user,
                 "--password-file",
                 file,
-                "--ca-file",
-                ca,
-            ]
-            .map(str::to_owned)
-            .to_vec()
+            ];
+            if lab.has_tls {
+                args.extend(["--ca-file", ca]);
+            }
+            args.into_iter().map(str::to_owned).collect()
         };
         let domain = lab.dns_domain.as_str();
         let cases: &[(Vec<String>, &[&str], &[&str])] = &[
@@ -370,6 +361,13 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
                 &["is not responding", "firewall"],
             ),
             (
+                args(domain, "alice", &alice, &ca),
+                &["--ou", "OU=Services"],
+                &["is not permitted to create the computer account"],
+            ),
+        ];
+        let certificate_cases: &[(Vec<String>, &[&str], &[&str])] = &[
+            (
                 args(domain, "Administrator", &good, &other_ca),
                 &[],
                 &["not issued by a trusted CA", "fingerprint", "--trust"],
@@ -379,27 +377,28 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
                 &["--trust", "00:11"],
                 &["certificate does not match --trust"],
             ),
-            (
-                args(domain, "alice", &alice, &ca),
-                &["--ou", "OU=Services"],
-                &["is not permitted to create the computer account"],
-            ),
         ];
-        for (args, extra_args, parts) in cases {
+        for (args, extra_args, parts) in
+            cases.iter().chain(certificate_cases.iter().filter(|_| lab.has_tls))
+        {
             let all: Vec<&str> =
                 args.iter().map(String::as_str).chain(extra_args.iter().copied()).collect();
             expect_join_failure(&node, &all, parts)?;
         }
-        // An untrusted certificate is accepted by its fingerprint.
-        let look =
-            node.json(["directory", "discover", "--domain", domain, "--ca-file", &other_ca])?;
-        ensure!(look["trusted"] == false, "{look}");
-        let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
-        let mut all: Vec<String> = args(domain, "joiner", "", &other_ca);
         // This user may only create computers in one organizational unit.
-        let password = delegate(&lab, "joiner", "Machines").await?;
-        all[7] = password_file(&node, "joiner", &password)?;
-        all.extend(["--ou", "OU=Machines", "--trust", fingerprint].map(str::to_owned));
+        let password =
+            password_file(&node, "joiner", &delegate(&lab, "joiner", "Machines").await?)?;
+        let mut all = args(domain, "joiner", &password, &other_ca);
+        all.extend(["--ou", "OU=Machines"].map(str::to_owned));
+        if lab.has_tls {
+            // An untrusted certificate is accepted by its fingerprint.
+            let look =
+                node.json(["directory", "discover", "--domain", domain, "--ca-file", &other_ca])?;
+            ensure!(look["trusted"] == false, "{look}");
+            let fingerprint =
+                look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
+            all.extend(["--trust", fingerprint].map(str::to_owned));
+        }
         let output = node.command(&all)?;
         ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
         println!("{}", output_to_string(&output));
@@ -418,7 +417,7 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
 
 #[test]
 fn join_reports_clock_skew_before_creating_anything() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         release_spns(&lab).await?;
         let node = node(NodeOptions {
             wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
@@ -438,7 +437,7 @@ fn join_reports_clock_skew_before_creating_anything() {
 
 #[test]
 fn answers_file_joins_node_to_domain() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let answers = |password: &str| {
             format!(
                 "[directory]\ndomain = '{}'\ncontrollers = ['{}']\n{}\n[directory.join]\nuser = 'Administrator'\npassword = '{password}'\n",
@@ -580,7 +579,7 @@ fn enabled(user: &Value) -> bool {
 /// which the directory stores it.
 #[test]
 fn tickets_stay_valid_after_crash_during_key_rotation() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         release_spns(&lab).await?;
         let mut node = node(NodeOptions::default())?;
         join_as_administrator(&node, &lab, &[])?;
@@ -677,7 +676,7 @@ async fn check_client_host_name(lab: &AdLab, node: &TestNode) -> Result<()> {
 
 #[test]
 fn existing_and_new_nodes_share_one_machine_account() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut cluster = TestCluster::start(2)?;
         let shared = ["--name", "shared.example.test"];
         join_as_administrator(cluster.node(2), &lab, &shared)?;
@@ -729,7 +728,7 @@ fn existing_and_new_nodes_share_one_machine_account() {
 /// Every node stores the machine account's password and the keys of all services on its disk.
 #[test]
 fn removing_a_node_invalidates_its_domain_credentials() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut cluster = TestCluster::start(3)?;
         join_as_administrator(cluster.node(1), &lab, &["--name", "shared.example.test"])?;
         wait_for_mapped_user(cluster.node(2), "alice").await?;

@@ -18,7 +18,7 @@ use posthouse_sources::{
 use posthouse_tests::lab::{self, AdLab, AdminOp};
 use serde_json::json;
 
-use super::transports::{FragmentingProxy, run_both};
+use super::transports::FragmentingProxy;
 
 mod truncating_proxy {
     //! A proxy between a client and a controller that closes the connection after a given number of
@@ -39,8 +39,8 @@ mod truncating_proxy {
         pub(crate) remaining_bytes: Arc<AtomicU64>,
     }
 
-    pub(crate) async fn start(target: String) -> anyhow::Result<Proxy> {
-        let listener = TcpListener::bind("0.0.0.0:0").await?;
+    pub(crate) async fn listen(address: &str, target: String) -> anyhow::Result<Proxy> {
+        let listener = TcpListener::bind(address).await?;
         let port = listener.local_addr()?.port();
         let remaining_bytes = Arc::new(AtomicU64::new(u64::MAX));
         let shared = remaining_bytes.clone();
@@ -218,7 +218,7 @@ fn removed_state() -> AccountState {
 
 #[test]
 fn all_domain_accounts_are_mapped() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         let status = fixture.sync().await?;
         ensure!(status.full && status.problem.is_empty(), "{status:?}");
@@ -278,7 +278,7 @@ fn all_domain_accounts_are_mapped() {
 
 #[test]
 fn user_and_group_changes_sync_incrementally() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let tls = if lab.has_tls { SourceTls::StartTls } else { SourceTls::Kerberos };
         let fixture = SyncFixture::open(lab, |s| s.tls = tls).await?;
         fixture.sync().await?;
@@ -378,7 +378,7 @@ async fn check_address_precedence(fixture: &SyncFixture) -> Result<()> {
 
 #[test]
 fn dirsync_reports_changes_and_rejected_cookie_forces_full_sync() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let mark = || fixture.spec().watermark.as_deref().and_then(Watermark::decode);
@@ -417,7 +417,7 @@ fn dirsync_reports_changes_and_rejected_cookie_forces_full_sync() {
 
 #[test]
 fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture
             .lab
@@ -486,7 +486,7 @@ fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
 
 #[test]
 fn deletions_in_quick_succession_are_both_detected() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let (heidi, carol) = (fixture.user("heidi")?.id, fixture.user("carol")?.id);
@@ -514,7 +514,7 @@ fn deletions_in_quick_succession_are_both_detected() {
 
 #[test]
 fn group_with_5000_members_syncs_completely() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let started = std::time::Instant::now();
@@ -574,7 +574,7 @@ fn sealed_entries_arrive_complete_through_a_fragmenting_proxy() {
 
 #[test]
 fn controller_outage_disables_no_account_and_sync_catches_up() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let all = fixture.enabled();
@@ -600,16 +600,17 @@ fn controller_outage_disables_no_account_and_sync_catches_up() {
 
 #[test]
 fn sync_fails_over_to_next_controller() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let dead = format!("127.0.0.1:{}", free_port()?);
         let (first, second) = (lab.dc_host.clone(), lab.dc2_host.clone());
+        let responding = format!("{second}:{}", lab.ldap_port());
         let fixture =
             SyncFixture::open(lab, |s| s.controllers = vec![dead, second.clone(), first]).await?;
         let status = fixture.sync().await?;
-        assert_eq!(status.controller, format!("{second}:636"));
+        assert_eq!(status.controller, responding);
         // The controller that responded is tried first from now on.
         fixture.put_spec(|s| s.controllers.reverse()).await?;
-        assert_eq!(fixture.sync().await?.controller, format!("{second}:636"));
+        assert_eq!(fixture.sync().await?.controller, responding);
         Ok(())
     });
 }
@@ -620,10 +621,13 @@ fn free_port() -> Result<u16> {
 
 #[test]
 fn truncated_response_changes_nothing() {
-    lab::run(|lab| async move {
-        let proxy = truncating_proxy::start(format!("{}:636", lab.dc_ip)).await?;
+    lab::run_both(|lab| async move {
+        let target = format!("{}:{}", lab.dc_ip, lab.ldap_port());
+        let proxy = truncating_proxy::listen("0.0.0.0:0", target).await?;
         // The certificate is valid for this name, which the lab's hosts file now points at the
-        // proxy.
+        // proxy. Sealing needs a KDC at the same address.
+        let (kdc, real_kdc) = (format!("{}:88", lab.mail_ip), format!("{}:88", lab.dc_ip));
+        truncating_proxy::listen(&kdc, real_kdc).await?;
         let hosts = std::fs::read_to_string("/etc/hosts")?;
         std::fs::write("/etc/hosts", hosts.replace(&lab.dc2_ip, &lab.mail_ip))?;
         let controller = format!("{}:{}", lab.dc2_host, proxy.port);
@@ -666,7 +670,7 @@ fn truncated_response_changes_nothing() {
 
 #[test]
 fn enabled_source_syncs_automatically_and_after_correction() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |s| {
             s.enabled = true;
             s.base = "OU=Nowhere,DC=ad,DC=example,DC=test".into();
@@ -700,7 +704,7 @@ async fn wait_until(what: &str, holds: impl Fn() -> bool) -> Result<()> {
 
 #[test]
 fn a_local_account_keeps_its_name() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         let local = Account {
             id: posthouse_directory::AccountId(new_id()),
@@ -734,7 +738,7 @@ fn a_local_account_keeps_its_name() {
 
 #[test]
 fn preview_lists_accounts_or_suggests_a_remedy() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let password = reader_password(&lab);
         let good = spec(&lab, DomainId(new_id()));
         let shown = preview(&good, &SourceOptions::default(), "example.test", &password).await?;
@@ -850,7 +854,9 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
                 }),
             ),
         ];
-        for (want, adjust) in cases {
+        let concerns_tls =
+            |want: &str| ["CA", "PEM", "host name", "TLS"].iter().any(|word| want.contains(word));
+        for (want, adjust) in cases.iter().filter(|(want, _)| lab.has_tls || !concerns_tls(want)) {
             let mut spec = good.clone();
             let password = adjust(&mut spec).map_or_else(|| password.clone(), name);
             let error: SourceError =
@@ -878,7 +884,7 @@ async fn copy(from: &Path, to: &Path) -> Result<()> {
 /// numbers than those already synced.
 #[test]
 fn controller_rollback_removes_no_mailbox() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         fixture.sync().await?;
         let before = fixture.enabled();
@@ -923,7 +929,7 @@ fn controller_rollback_removes_no_mailbox() {
 
 #[test]
 fn site_rules_select_the_stores_of_new_users_and_rooms() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         let directory = &fixture.directory;
         let mut changes = Vec::new();

@@ -164,15 +164,8 @@ async fn keytab(lab: &AdLab, services: &[String], salt: &str, password: &str) ->
 
 #[test]
 fn keytab_needs_the_account_salt_and_doctor_reports_a_mismatch() {
-    lab::run(|lab| async move {
-        let (reader, password) = (lab.account("posthouse-read"), "Keys-Of-2026");
-        let extra_answers = format!(
-            "[directory]\ndomain = '{}'\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
-            lab.dns_domain,
-            lab.ca.display(),
-            reader.upn,
-            reader.password
-        );
+    lab::run_both(|lab| async move {
+        let (extra_answers, password) = (lab.answers_without_keytab(), "Keys-Of-2026");
         let node = node(NodeOptions { extra_answers, ..NodeOptions::default() })?;
         wait_for_mapped_user(&node, "alice").await?;
         release_spns(&lab).await?;

@@ -106,7 +106,7 @@ fn check_exchange(clients: &Clients<'_>, manager: &str, certificate: &str) -> Re
 
 #[test]
 fn details_from_the_directory_reach_every_protocol() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let (first, renewed) = (certificate()?, certificate()?);
         let modify = |attributes| [AdminOp::Modify { name: "dave".into(), attributes }];
         lab.admin(&modify(json!({

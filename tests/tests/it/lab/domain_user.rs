@@ -53,7 +53,7 @@ async fn imap_password(node: &TestNode, name: &str, password: &str) -> Result<St
 
 #[test]
 fn login_failures_are_explained_only_to_the_administrator() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = node(&lab, NodeOptions::default())?;
         wait_for_mapped_user(&node, "alice").await?;
         let right = |name: &str| lab.account(name).password.clone();
@@ -76,7 +76,7 @@ fn login_failures_are_explained_only_to_the_administrator() {
 
 #[test]
 fn a_user_disabled_in_the_directory_is_signed_out_of_a_running_session() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = node(&lab, NodeOptions::default())?;
         wait_for_mapped_user(&node, "alice").await?;
         node.json(["setting", "set", "sources.interval_seconds", "5"]).ok();
@@ -103,7 +103,7 @@ fn a_user_disabled_in_the_directory_is_signed_out_of_a_running_session() {
 
 #[test]
 fn clock_skew_is_reported_as_the_cause() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let options = NodeOptions {
             wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
             environment: vec![("DONT_FAKE_MONOTONIC".into(), "1".into())],
@@ -188,7 +188,7 @@ async fn web_user(node: &TestNode, ccache: &str) -> Result<String> {
 
 #[test]
 fn ticket_maps_to_account_by_sid_not_by_name() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let upn = |name: &str| format!("{name}@{}", lab.dns_domain);
         let boss = |proxy: &str| json!({ "mail": "boss@example.test", "proxyAddresses": proxy });
         lab.admin(&[
@@ -199,9 +199,6 @@ fn ticket_maps_to_account_by_sid_not_by_name() {
             new_user("chief", boss("SMTP:boss@example.test")),
         ])
         .await?;
-        // Current domain controllers refuse to create this clash, but they keep an existing one.
-        let vogel2 = format!("CN=vogel2,OU=People,{}", lab.base_dn);
-        lab.force_attribute(&vogel2, "userPrincipalName", &upn("vogel")).await?;
         let node = node(&lab, NodeOptions::default())?;
         let sync = || node.json(["source", "sync", &lab.dns_domain]);
         wait_for_mapped_user(&node, "wolf").await?;
@@ -209,6 +206,13 @@ fn ticket_maps_to_account_by_sid_not_by_name() {
         for name in ["wolf", "vogel", "vogel2"] {
             mark_mailbox(&node, name)?;
         }
+        // Current domain controllers refuse to create this clash, but they keep an existing one.
+        let vogel2 = format!("CN=vogel2,OU=People,{}", lab.base_dn);
+        lab.force_attribute(&vogel2, "userPrincipalName", &upn("vogel")).await?;
+        // An ordinary change makes the next synchronisation read the entry.
+        let attributes = json!({ "description": "changed" });
+        lab.admin(&[AdminOp::Modify { name: "vogel2".into(), attributes }]).await?;
+        sync()?;
         let mut checks = SoftAssertions::default();
         let boss = recipients(&node, "boss@example.test")?;
         checks.check(boss == ["boss@example.test"], || format!("boss@ is delivered to {boss:?}"));

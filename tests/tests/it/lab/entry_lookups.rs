@@ -48,7 +48,7 @@ async fn expiry(lab: &AdLab, node: &TestNode, name: &str, password: &str) -> Res
 
 #[test]
 fn user_with_a_ticket_learns_when_the_password_expires() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         // A fine-grained policy limits this user's password to two days.
         let (name, password) = ("oldpass", "Fresh-Pass-2027");
         lab.admin(&[AdminOp::SetPassword { name: name.into(), password: password.into() }]).await?;
@@ -65,7 +65,7 @@ fn user_with_a_ticket_learns_when_the_password_expires() {
 
 #[test]
 fn revocation_list_is_read_from_the_directory() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let (node, ca) = (node(&lab).await?, TestCa::new()?);
         let dn = format!("CN=Lab CA,CN=Services,CN=Configuration,{}", lab.base_dn);
         let file = lab.folder.join("list.crl");

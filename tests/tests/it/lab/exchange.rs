@@ -21,17 +21,10 @@ use posthouse_tests::{
 use serde_json::json;
 
 fn node(lab: &AdLab) -> Result<TestNode> {
-    let reader = lab.account("posthouse-read");
-    let extra_answers = format!(
-        "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
-         user_filter = '(memberOf=CN=Mail,OU=Groups,{})'\n",
-        lab.dns_domain,
-        lab.dc_host,
-        lab.ca.display(),
-        reader.upn,
-        reader.password,
-        lab.base_dn
-    );
+    let filter = format!("user_filter = '(memberOf=CN=Mail,OU=Groups,{})'\n", lab.base_dn);
+    // Without TLS, a password is verified with a ticket, which needs the keytab.
+    let answers = if lab.has_tls { lab.answers_without_keytab() } else { lab.answers() };
+    let extra_answers = answers + &filter;
     TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })
 }
 
@@ -111,7 +104,11 @@ fn check_login(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
         let result = imap_login(node, &format!("EXAMPLE\\{name}"), &lab.account(owner).password)?;
         Ok::<_, anyhow::Error>(result.err())
     };
-    for name in ["mueller", "mueller2", "weber", "weber2", "schmidt", "schmidt2", "hidden"] {
+    // Unlike Windows (MS-KILE §3.3.5.6.1), Samba's KDC prefers another user's UPN to a login name,
+    // so it issues no ticket to schmidt.
+    let shadowed = lab.has_tls.then_some("schmidt");
+    let names = ["mueller", "mueller2", "weber", "weber2", "schmidt2", "hidden"];
+    for name in names.into_iter().chain(shadowed) {
         let refused = try_with(name, name)?;
         checks.check(refused.is_none(), || format!("{name} cannot sign in: {refused:?}"));
     }
@@ -130,11 +127,12 @@ fn check_login(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
         checks
             .check(refused.is_none() == allowed, || format!("{name} opens {mailbox}: {refused:?}"));
     }
-    // Password login always fails for a member of Protected Users, but the reported cause must not
+    // A member of Protected Users can obtain a ticket, but cannot bind. The reported cause must not
     // be a wrong password.
     let refused = try_with("protected", "protected")?;
     let named = refused.as_deref().is_some_and(|code| code != "wrong-password");
-    checks.check(named, || format!("a member of Protected Users: {refused:?}"));
+    let is_expected = if lab.has_tls { named } else { refused.is_none() };
+    checks.check(is_expected, || format!("a member of Protected Users: {refused:?}"));
     Ok(checks)
 }
 
@@ -257,7 +255,9 @@ fn users_keep_their_exchange_addresses_logins_and_address_book() {
         checks.merge(check_login(&lab, &node));
         checks.merge(check_restrictions(&lab, &node));
         checks.merge(check_address_book(&node));
-        checks.merge(check_sha1_ca(&lab, &node).await);
+        if lab.has_tls {
+            checks.merge(check_sha1_ca(&lab, &node).await);
+        }
         checks.merge(check_directory_changes(&lab, &node).await);
         checks.finish()
     });

@@ -101,6 +101,8 @@ async fn check_passwords(
     for _ in 0..3 {
         let _ = fixture.password_login("locked", "wrong").await;
     }
+    // Samba's KDC has one code for disabled and locked accounts, and the remedy names both.
+    let locked = if lab.has_tls { "locked-out" } else { "disabled" };
     for (what, name, password, code) in [
         ("a wrong password", "alice", "wrong", "wrong-password"),
         ("a name that nobody has", "nobody", "wrong", "unknown-user"),
@@ -109,7 +111,7 @@ async fn check_passwords(
         ("an account past its end", "expired", "@expired", "expired"),
         ("a password that is too old", "oldpass", "@oldpass", "password-expired"),
         ("a password to be changed", "mustchange", "@mustchange", "password-expired"),
-        ("an account locked in the directory", "locked", "@locked", "locked-out"),
+        ("an account locked in the directory", "locked", "@locked", locked),
     ] {
         // `@name` stands for the password of that account.
         let own = password.strip_prefix('@').map(|owner| lab.account(owner).password.clone());
@@ -247,7 +249,7 @@ async fn check_spn_on_other_account(
 
 #[test]
 fn every_login_failure_has_a_code_and_a_remedy() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut fixture = start_auth_fixture(&lab).await?;
         let mut table = FailureTable::default();
         // A cached password would allow logins while the controllers are unreachable.

@@ -4,16 +4,13 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     clients::output_to_string,
     cluster::{TIMEOUT, wait},
-    lab::{AdLab, AdminOp},
+    lab::{self, AdLab, AdminOp},
     node::TestNode,
     wire::Imap,
 };
 use serde_json::{Value, json};
 
-use super::{
-    ad_join::{administrator, join, release_spns},
-    transports::run_both,
-};
+use super::ad_join::{administrator, join, release_spns};
 
 const GROUP: &str = "Pre-Windows 2000 Compatible Access";
 
@@ -49,7 +46,7 @@ fn expect(node: &TestNode, lab: &AdLab, has_alert: bool, users: &[(&str, bool)])
 
 #[test]
 fn unreadable_account_state_is_reported_and_enables_or_disables_nobody() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         release_spns(&lab).await?;
         lab.admin(&["stays", "left", "leaves"].map(add_user)).await?;
         lab.admin(&[AdminOp::Disable { name: "left".into() }]).await?;

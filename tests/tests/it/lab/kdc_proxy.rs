@@ -13,17 +13,7 @@ use tokio::{io::AsyncWriteExt, process::Command};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node(lab: &AdLab) -> Result<TestNode> {
-    let reader = lab.account("posthouse-read");
-    let extra_answers = format!(
-        "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
-         keytab_file = '{}'\n",
-        lab.dns_domain,
-        lab.dc_host,
-        lab.ca.display(),
-        reader.upn,
-        reader.password,
-        lab.keytab.display()
-    );
+    let extra_answers = lab.answers();
     TestNode::with(NodeOptions {
         extra_answers,
         listen: Some("standard"),
@@ -91,7 +81,7 @@ fn kdc_proxy_message(message: &[u8], realm: &str) -> Vec<u8> {
 
 #[test]
 fn external_client_gets_tickets_and_other_requests_are_rejected() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = node(&lab)?;
         let external = ExternalClient::new(&lab, &node)?;
         let alice = lab.account("alice");

@@ -15,7 +15,7 @@ use posthouse_tests::{
 
 #[test]
 fn ticket_authenticates_only_its_user_with_every_mechanism() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = start_auth_fixture(&lab).await?;
         for name in ["alice", "bob", "heidi"] {
             fixture.map_user(&lab, name).await?;
@@ -54,7 +54,7 @@ fn ticket_authenticates_only_its_user_with_every_mechanism() {
 
 #[test]
 fn rejected_tickets_have_correct_reason_and_explanation() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = start_auth_fixture(&lab).await?;
         let mut alice = fixture.map_user(&lab, "alice").await?;
         let ccache = lab.kinit("alice").await?;
@@ -130,7 +130,7 @@ fn rejected_tickets_have_correct_reason_and_explanation() {
 
 #[test]
 fn stale_and_rc4_tickets_are_explained() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = start_auth_fixture(&lab).await?;
         fixture.map_user(&lab, "alice").await?;
         let arguments = ["spnego", "imap@mail.example.test"];
@@ -172,7 +172,7 @@ async fn expect_no_key_error(
 
 #[test]
 fn clock_skew_replay_and_wrong_channel_binding_are_rejected() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = start_auth_fixture(&lab).await?;
         fixture.map_user(&lab, "alice").await?;
         let ccache = lab.kinit("alice").await?;
@@ -234,7 +234,7 @@ const PASSWORD_CASES: &[(&str, &str, &str, &str)] = &[
 
 #[test]
 fn controller_verifies_passwords_and_supplies_failure_reason() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut fixture = start_auth_fixture(&lab).await?;
         let mut names: Vec<_> = PASSWORD_CASES.iter().map(|(_, name, ..)| *name).collect();
         names.sort_unstable();
@@ -252,7 +252,7 @@ fn controller_verifies_passwords_and_supplies_failure_reason() {
                 let password = &lab.account(owner).password;
                 let got = fixture.password_login(name, password).await;
                 let label = got.as_ref().map_or_else(|reason| reason.label(), |_| "ok");
-                let expected = if by_kerberos { by_ticket } else { by_bind };
+                let expected = if by_kerberos || !lab.has_tls { by_ticket } else { by_bind };
                 assert_eq!(label, *expected, "{name}, by Kerberos: {by_kerberos}: {got:?}");
             }
         }
@@ -281,6 +281,9 @@ fn controller_verifies_passwords_and_supplies_failure_reason() {
         assert!(matches!(got, Err(AuthError::DirectoryDown(_))), "{got:?}");
         fixture.set(key::PASSWORD_BY_KERBEROS, "false").await?;
 
+        if !lab.has_tls {
+            return Ok(());
+        }
         // These cases cover failover, discovery, StartTLS and untrusted certificates.
         let ca = fixture.source.ca.clone();
         let other_ca = std::fs::read_to_string(&lab.other_ca)?;
@@ -321,11 +324,10 @@ fn controller_verifies_passwords_and_supplies_failure_reason() {
 
 /// Returns the objectGUID, which is the account's permanent identifier in the directory.
 async fn guid(lab: &AdLab, name: &str) -> Result<Vec<u8>> {
-    let reader = lab.account("posthouse-read");
     let mut search = lab.exec("mail", "ldapsearch");
-    search.args(["-LLL", "-x", "-H", &format!("ldaps://{}", lab.dc_host), "-s", "base"]);
-    search.args(["-D", &reader.upn, "-w", &reader.password, "-b", &lab.account(name).dn]);
-    let output = search.arg("objectGUID").env("LDAPTLS_CACERT", &lab.ca).output().await?;
+    search.args(["-LLL", "-N", "-Y", "GSSAPI", "-H", &format!("ldap://{}", lab.dc_host)]);
+    search.args(["-s", "base", "-b", &lab.account(name).dn, "objectGUID"]);
+    let output = search.env("KRB5CCNAME", lab.kinit("posthouse-read").await?).output().await?;
     let text = String::from_utf8_lossy(&output.stdout);
     let line = text.lines().find_map(|line| line.strip_prefix("objectGUID:: "));
     Ok(STANDARD.decode(line.with_context(|| format!("{output:?}"))?)?)
@@ -345,7 +347,7 @@ const PASSWORD_CHANGE_CASES: &[(&str, bool, &str, Option<&str>)] = &[
 
 #[test]
 fn users_change_valid_and_expired_passwords_at_the_controller() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut fixture = start_auth_fixture(&lab).await?;
         for name in ["bob", "mustchange", "oldpass"] {
             fixture.map_user(&lab, name).await?;

@@ -196,17 +196,7 @@ fn try_all_mechanisms(
 }
 
 fn start(lab: &AdLab, ca: &TestCa) -> Result<TestCluster> {
-    let reader = lab.account("posthouse-read");
-    let extra_answers = format!(
-        "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
-         bind_password = '{}'\nkeytab_file = '{}'\n",
-        lab.dns_domain,
-        lab.dc_host,
-        lab.ca.display(),
-        reader.upn,
-        reader.password,
-        lab.keytab.display()
-    );
+    let extra_answers = lab.answers();
     let cluster = TestCluster::with(ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) })?;
     for (name, value) in [
         ("auth.certificates.ask", "true"),
@@ -362,7 +352,7 @@ fn check_revocation(lab: &AdLab, cluster: &TestCluster, all: &[Credentials]) -> 
 
 #[test]
 fn leavers_lose_all_access_on_all_nodes_within_a_minute() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let add = |name: &str| AdminOp::AddUser {
             name: name.into(),
             password: Some(LEAVER_PASSWORD.into()),

@@ -172,17 +172,7 @@ struct MechanismFixture {
 
 impl MechanismFixture {
     fn start(lab: AdLab, ccache: String) -> Result<Self> {
-        let reader = lab.account("posthouse-read");
-        let extra_answers = format!(
-            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
-             bind_password = '{}'\nkeytab_file = '{}'\n",
-            lab.dns_domain,
-            lab.dc_host,
-            lab.ca.display(),
-            reader.upn,
-            reader.password,
-            lab.keytab.display()
-        );
+        let extra_answers = lab.answers();
         let node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
         let (ca, other) = (TestCa::new()?, TestCa::new()?);
         let ours = ca.issue("anna@example.test")?;
@@ -473,7 +463,7 @@ fn check_third_party_clients(fixture: &MechanismFixture) -> Result<()> {
 
 #[test]
 fn every_mechanism_and_protocol_accepts_only_valid_credentials() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let ccache = lab.kinit("alice").await?;
         // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {

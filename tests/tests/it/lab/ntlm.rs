@@ -34,9 +34,9 @@ async fn join_answers(lab: &AdLab) -> Result<String> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
     Ok(format!(
-        "[directory]\ndomain = '{}'\nca_file = '{}'\n[directory.join]\nuser = 'Administrator'\npassword = '{}'\n",
+        "[directory]\ndomain = '{}'\n{}\n[directory.join]\nuser = 'Administrator'\npassword = '{}'\n",
         lab.dns_domain,
-        lab.ca.display(),
+        super::transports::trust_answer(lab),
         lab.admin_password
     ))
 }
@@ -462,7 +462,7 @@ impl NtlmFixture {
 
 #[test]
 fn ntlm_authenticates_only_valid_domain_and_local_users() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let fixture = NtlmFixture::start(lab).await?;
         ensure!(!fixture.capabilities()?.contains("NTLM"), "NTLM is off unless it is switched on");
         fixture.set("auth.ntlm.networks", "10.77.0.0/24").await?;
@@ -502,7 +502,7 @@ async fn ntlm_login_at(
 
 #[test]
 fn ntlm_works_on_all_nodes_concurrently_and_without_a_leader() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let extra_answers = join_answers(&lab).await?;
         let options = ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) };
         let mut cluster = TestCluster::with(options)?;

@@ -10,10 +10,7 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    ad_join::{administrator, join, join_as_administrator, release_spns},
-    transports::run_both,
-};
+use super::ad_join::{administrator, join, join_as_administrator, release_spns};
 
 fn source(node: &TestNode) -> Result<Value> {
     Ok(node.json(["source", "list"])?[0].clone())
@@ -38,7 +35,7 @@ fn join_with_defaults(node: &TestNode, lab: &AdLab, extra_args: &[&str]) -> Resu
 
 #[test]
 fn administrator_in_protected_users_joins() {
-    run_both(|lab| async move {
+    lab::run_both(|lab| async move {
         release_spns(&lab).await?;
         let node = TestNode::start()?;
         let wrong = output_to_string(&join(&node, &lab, ("protected-admin", "wrong"), &[])?);

@@ -61,7 +61,7 @@ fn present_token(node: &TestNode, token: &str) -> Result<(String, Duration)> {
     Ok((newest[0]["reason"].as_str().context("no reason")?.to_owned(), took))
 }
 
-fn put_keytab(node: &TestNode, lab: &AdLab) -> Result<()> {
+pub(super) fn put_keytab(node: &TestNode, lab: &AdLab) -> Result<()> {
     let keytab = lab.keytab.display().to_string();
     let put = node.command(["auth", "put-keytab", &keytab])?;
     ensure!(put.status.success(), "{put:?}");

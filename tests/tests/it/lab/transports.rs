@@ -1,24 +1,13 @@
-//! Runs a directory test over both TLS and Kerberos sealing.
+//! Support for directory tests that run over both TLS and Kerberos sealing.
 
 use std::sync::{Arc, Mutex};
 
-use anyhow::{Context, Result};
-use posthouse_tests::lab::{self, AdLab};
+use anyhow::Result;
+use posthouse_tests::lab::AdLab;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
 };
-
-/// Runs the test in a lab whose controller has a certificate, and in one where it has none.
-pub(super) fn run_both<F, Fut>(test: F)
-where
-    F: FnOnce(AdLab) -> Fut + Clone + Send + 'static,
-    Fut: Future<Output = Result<()>>,
-{
-    let sealed = test.clone();
-    lab::run(|lab| async { test(lab).await.context("over TLS") });
-    lab::run_without_tls(|lab| async { sealed(lab).await.context("over Kerberos sealing") });
-}
 
 /// Returns the line of an answers file that makes a join trust the lab's certificate, if it has one.
 pub(super) fn trust_answer(lab: &AdLab) -> String {

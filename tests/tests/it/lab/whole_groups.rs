@@ -19,14 +19,14 @@ const PASSWORD: &str = "Whole-Pass-2026";
 /// Writes the file of a connection to the lab's domain, and returns its path.
 fn connection(node: &TestNode, lab: &AdLab, name: &str, base: &str) -> Result<String> {
     let reader = lab.account("posthouse-read");
+    let protection = match lab.has_tls {
+        true => format!("ca = '''{}'''", std::fs::read_to_string(&lab.ca)?),
+        false => "tls = 'kerberos'".to_owned(),
+    };
     let text = format!(
         "name = '{name}'\ndirectory_domain = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
-         base = '{base}{}'\nca = '''{}'''\n",
-        lab.dns_domain,
-        reader.upn,
-        reader.password,
-        lab.base_dn,
-        std::fs::read_to_string(&lab.ca)?
+         base = '{base}{}'\n{protection}\n",
+        lab.dns_domain, reader.upn, reader.password, lab.base_dn
     );
     let path = node.scratch().join(format!("{name}.toml"));
     std::fs::write(&path, text)?;
@@ -78,7 +78,7 @@ async fn rid_of(lab: &AdLab, group: &str) -> Result<String> {
 
 #[test]
 fn primary_groups_and_renamed_groups_keep_receiving_mail() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = TestNode::start()?;
         lab.admin(&[group("design", &["alice", "dave", "heidi"]), group("all", &["Domain Users"])])
             .await?;
@@ -111,7 +111,7 @@ fn primary_groups_and_renamed_groups_keep_receiving_mail() {
 
 #[test]
 fn members_outside_the_scope_are_named_until_a_connection_provides_them() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = TestNode::start()?;
         node.json(["setting", "set", "sources.interval_seconds", "5"])?;
         let to_people = |name: &str| AdminOp::Move { name: name.into(), ou: "OU=People".into() };
@@ -151,7 +151,7 @@ fn members_outside_the_scope_are_named_until_a_connection_provides_them() {
 
 #[test]
 fn preview_names_what_the_synchronisation_leaves_out() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let node = TestNode::start()?;
         node.json(["user", "add", "frank", "--generate-password"])?;
         let old = |name: &str| json!({ "mail": format!("{name}@old.test") });
@@ -181,6 +181,10 @@ fn preview_names_what_the_synchronisation_leaves_out() {
             assert_eq!(recipients(&node, name)?.len(), count, "{name}");
         }
         node.json(["user", "set", "adm-anna", "rights=full"])?;
+        if !lab.has_tls {
+            // Passwords are then verified with tickets.
+            super::tickets::put_keytab(&node, &lab)?;
+        }
         let tls = tls_config(&node.ca())?;
         let console = ApiClient::login_as(node.port("https"), tls, TIMEOUT, "adm-anna", PASSWORD)?;
         assert_eq!(console.request("GET", "/api/v1/sources", None)?.0, 200);

@@ -82,7 +82,7 @@ fn check_blocks(lab: &AdLab, cluster: &TestCluster, dora: &Credentials) -> Resul
 
 #[test]
 fn node_without_quorum_blocks_users_while_they_are_disabled_in_the_directory() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let add = |name: &str| AdminOp::AddUser {
             name: name.into(),
             password: Some(LEAVER_PASSWORD.into()),

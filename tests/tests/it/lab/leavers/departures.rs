@@ -173,7 +173,7 @@ fn check_access(
 
 #[test]
 fn no_credential_or_outbound_route_survives_any_departure() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let mut office = Office::start(lab)?;
         office.cli("queue hold")?;
         let mut checks = SoftAssertions::default();

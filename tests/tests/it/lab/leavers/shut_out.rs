@@ -76,7 +76,7 @@ fn expect_refusal(office: &Office, name: &str, state: &str, cause: &str) -> Resu
 
 #[test]
 fn no_switch_or_mass_removal_keeps_a_user_in() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let office = Office::start(lab)?;
         let fillers: Vec<String> = (1..=12).map(|number| format!("filler{number}")).collect();
         let setup = fillers.iter().map(|name| add(name));
@@ -132,7 +132,7 @@ fn no_switch_or_mass_removal_keeps_a_user_in() {
 
 #[test]
 fn deleted_user_leaves_the_groups() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let office = Office::start(lab)?;
         let members = vec!["leaves".to_owned(), "remains".to_owned()];
         let group = AdminOp::AddGroup { name: "crew".into(), members, attributes: json!({}) };
@@ -147,7 +147,7 @@ fn deleted_user_leaves_the_groups() {
 
 #[test]
 fn new_password_ends_what_the_old_one_has_given() {
-    lab::run(|lab| async move {
+    lab::run_both(|lab| async move {
         let office = Office::start(lab)?;
         let rita = user(&office, "rita").await?;
         let mut connection = idle(&office.node, "rita", PASSWORD)?;
