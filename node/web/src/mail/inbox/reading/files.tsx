@@ -52,7 +52,7 @@ function listed(accountId: string, file: Attached): ListedFile {
 async function downloadAll(files: ListedFile[]): Promise<void> {
   const entries: ZipEntry[] = [];
   for (const { name, address } of files) entries.push({ name, bytes: new Uint8Array(await (await ask(address)).arrayBuffer()) });
-  const href = URL.createObjectURL(zip(entries));
+  const href = URL.createObjectURL(await zip(entries));
   Object.assign(document.createElement("a"), { href, download: `${t("Attachments")}.zip` }).click();
   // The browser may still be reading the archive while it asks where to save it.
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
