@@ -83,6 +83,14 @@ scenario("users are made from a table with a template, after a look, and their n
   await shot(page, "import-begin");
   await page.getByLabel("User import file").setInputFiles({ name: "staff.csv", mimeType: "text/csv", buffer: Buffer.from(TABLE, "latin1") });
   await page.getByText("Shoe size").waitFor();
+  const guess = page.getByRole("alert").filter({ hasText: "The character encoding was guessed" });
+  await guess.getByText("Emil Zoë").waitFor();
+  for (const [encoding, name] of [["Mac, Western Europe", "Emil ZoÎ"], ["Windows, Western Europe", "Emil Zoë"]]) {
+    await page.getByRole("combobox", { name: "Character encoding" }).click();
+    await page.getByRole("option", { name: encoding }).click();
+    await page.getByRole("row", { name }).waitFor();
+    assert.equal(await guess.count(), 0);
+  }
   await page.getByRole("combobox", { name: "Template" }).click();
   await page.getByRole("option", { name: "staff" }).click();
   const line = (text) => page.getByRole("row", { name: text });

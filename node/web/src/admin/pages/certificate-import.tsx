@@ -5,6 +5,7 @@ import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem } from "../../shared/api/client";
+import { readText } from "../../shared/file-text";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 
@@ -47,7 +48,7 @@ type PemFiles = Partial<Record<"certificate" | "key" | "secondCertificate" | "se
 async function installPem({ certificate, key, secondCertificate, secondKey }: PemFiles) {
   if (!certificate || !key) throw new Problem(0, "invalid", t("Choose the certificate chain and the private key."));
   return api("put", "/tls", {
-    body: { certificate: await certificate.text(), key: await key.text(), second_certificate: await secondCertificate?.text(), second_key: await secondKey?.text() },
+    body: { certificate: await readText(certificate), key: await readText(key), second_certificate: secondCertificate && await readText(secondCertificate), second_key: secondKey && await readText(secondKey) },
   });
 }
 

@@ -5,6 +5,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type ChangeEvent, useState } from "react";
 
 import { api, Problem, type Schemas } from "../../shared/api/client";
+import { readText } from "../../shared/file-text";
 import { lines, saveText, when } from "../../shared/format";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -76,7 +77,7 @@ export function PendingRequest({ request, acme, onComplete }: { request: Schemas
 
 /** Reads certificates or a PKCS #7 bundle as PEM. The server recognises a bundle by its content. */
 async function readIssued(file: File): Promise<string> {
-  const bundle = /-----BEGIN PKCS7-----[^-]+-----END PKCS7-----/.exec(await file.text());
+  const bundle = /-----BEGIN PKCS7-----[^-]+-----END PKCS7-----/.exec(await readText(file));
   return bundle ? `${bundle[0]}\n` : certificates(file);
 }
 

@@ -9189,6 +9189,7 @@ export interface components {
         BuiltinScannerState: "off" | "unsupported" | "no_signatures" | "starting" | "running" | "failed";
         /** @description The result of an import. */
         CalendarImport: {
+            guess?: null | { charset: string; names: string[] };
             /** @description The number of existing entries that were replaced by a newer version. */
             changed: number;
             /**
@@ -16214,13 +16215,6 @@ export interface components {
             /** @description How to resolve the conflict. */
             remedy: string;
         };
-        /** @description A sample of the table as decoded with one candidate charset. */
-        TableReading: {
-            /** @description The charset. */
-            charset: string;
-            /** @description Some words whose decoding depends on the charset. */
-            sample: string;
-        };
         /** @description The text of a table. */
         TableText: {
             /** @description The charset that was used. */
@@ -16229,7 +16223,7 @@ export interface components {
              * @description If several charsets are equally likely, this list has a sample for each, so that the
              *     administrator can choose.
              */
-            doubt: components["schemas"]["TableReading"][];
+            guessed: boolean;
             /** @description The decoded text, for `POST /users/import`. */
             text: string;
         };

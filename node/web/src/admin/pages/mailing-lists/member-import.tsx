@@ -3,11 +3,13 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useId, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { readText } from "../../../shared/file-text";
 import { said, t } from "../../../shared/language";
+import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { type Column, Listing } from "../../../shared/parts/listing";
-import { Saved as EncodingChoice, textOf } from "../users/import";
+import { LARGEST, textOf } from "../users/import";
 import { STATUS } from "./member-status";
 
 type Row = Schemas["MemberImportRow"];
@@ -31,11 +33,10 @@ const COLUMNS: Column<Row & { key: string }>[] = [
   { title: t("Result"), cell: (row) => <>{RESULT[row.state]}{row.problem && <Text size="sm" fw={600}>{said(sentence(row.problem))}</Text>}</> },
 ];
 
-/** UTF-8 is decoded here, because the export of a full list is larger than the files that the server decodes. */
+/** The export of a full list is larger than the files that the server decodes, so it is decoded here. */
 async function decode(file: File, charset?: string): Promise<Schemas["TableText"]> {
-  const text = await file.text();
-  const isUtf8 = !charset && !text.includes("\uFFFD") && !text.includes("\0");
-  return isUtf8 ? { text, charset: "utf-8", doubt: [] } : textOf(file, charset);
+  const text = file.size > LARGEST && !charset ? await readText(file) : "";
+  return text && !text.includes("\uFFFD") ? { text, charset: "utf-8", guessed: false } : textOf(file, charset);
 }
 
 function Preview({ rows, unknown_columns: unknown }: Schemas["MemberImportPreview"]) {
@@ -76,13 +77,14 @@ export function MemberImportDialog({ listId, file, close }: { listId: string; fi
     },
   });
   const decoded = preview.data?.table;
-  const onSave = decoded?.doubt.length === 0 ? () => save.mutate(decoded.text) : undefined;
+  const onSave = decoded ? () => save.mutate(decoded.text) : undefined;
   return (
     <Editor title={t("Import members (CSV)")} opened keep onClose={close} onSave={onSave} save={t("Import")} busy={save.isPending} error={save.error}>
       <Loaded query={preview}>
         {({ table, plan }) => (
           <>
-            <EncodingChoice of={{ file, charset: table.charset, doubt: table.doubt }} read={setCharset} />
+            <CharsetChoice charset={table.charset} onChange={setCharset} />
+            {table.guessed && <CharsetGuess charset={table.charset} names={plan.rows.flatMap((row) => [row.address, row.name])} />}
             <Preview {...plan} />
           </>
         )}

@@ -4,9 +4,10 @@ import type { ReactElement } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { said, t } from "../../../shared/language";
+import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { type Column, Listing } from "../../../shared/parts/listing";
-import { Saved as EncodingChoice, textOf } from "../users/import";
+import { textOf } from "../users/import";
 
 type Row = Schemas["MigrationUserRow"];
 
@@ -114,9 +115,15 @@ export function UserTable({ migrationId, text, onChange }: Props): ReactElement 
         </Button>
       </Group>
       {loaded && (
-        <EncodingChoice
-          of={loaded}
-          read={(charset) => load.mutate({ file: loaded.file, charset })}
+        <CharsetChoice
+          charset={loaded.charset}
+          onChange={(charset) => load.mutate({ file: loaded.file, charset })}
+        />
+      )}
+      {loaded?.guessed && preview.data && (
+        <CharsetGuess
+          charset={loaded.charset}
+          names={preview.data.rows.flatMap((row) => [row.address, row.login])}
         />
       )}
       <ProblemAlert error={load.error ?? preview.error} />

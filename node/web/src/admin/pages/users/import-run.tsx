@@ -62,7 +62,7 @@ function describeSettings({ settings }: Row): string {
 }
 
 /** What becomes of each line, and making the users in steps: a break in between is gone on from. */
-export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean; undecided: boolean; onBegin: () => void }) {
+export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean; onBegin: () => void }) {
   const { table, generate } = props;
   const queries = useQueryClient();
   const [done, setDone] = useState<ReadonlyMap<number, Row>>(new Map());
@@ -126,7 +126,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
       )}
       {!ended && (
         <Group>
-          <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
+          <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0}>
             {waiting.length === 0 ? t("Nothing to import") : updates ? t("Import and update") : t("Create {accounts}", { accounts: counted(rows.filter((row) => row.state === "new")) })}
           </Button>
         </Group>

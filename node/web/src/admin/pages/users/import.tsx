@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
+import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
@@ -13,23 +14,11 @@ import { ImportRun, type Table } from "./import-run";
 import { useTemplates } from "./templates";
 
 /** What a request may hold, less what stands around the table. */
-const LARGEST = 1_000_000;
+export const LARGEST = 1_000_000;
 
 const EXAMPLE = `Name;FullName;MailAddress;Groups;Password
 anna;Anna Berg;anna.berg,info;staff;a good Passphrase 26
 ben;Ben Clark;;staff;`;
-
-/** How files are saved, by the names that the API has. */
-const CHARSETS: Record<string, string> = {
-  "utf-8": "Unicode (UTF-8)",
-  "utf-16le": "Unicode (UTF-16)",
-  "windows-1252": t("Windows, Western Europe"),
-  "windows-1250": t("Windows, Central Europe"),
-  "windows-1251": t("Windows, Cyrillic"),
-  macintosh: t("Mac, Western Europe"),
-  "x-mac-cyrillic": t("Mac, Cyrillic"),
-  ibm850: t("DOS, Western Europe"),
-};
 
 /** The text of a table, whatever it was saved in. */
 export async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
@@ -45,7 +34,7 @@ interface Origin {
   /** What stands out. */
   notes: string[];
   /** The file that it was, and how it was read. */
-  saved?: { file: File; charset: string; doubt: Schemas["TableReading"][] };
+  saved?: { file: File; charset: string; guessed: boolean };
 }
 
 export function ImportPage() {
@@ -59,8 +48,8 @@ export function ImportPage() {
     if (!chosen) return;
     setProblem(null);
     try {
-      const { text, charset, doubt } = await textOf(chosen, as);
-      setFile({ name: chosen.name, tables: [text], at: performance.now(), notes: [], saved: { file: chosen, charset, doubt } });
+      const { text, charset, guessed } = await textOf(chosen, as);
+      setFile({ name: chosen.name, tables: [text], at: performance.now(), notes: [], saved: { file: chosen, charset, guessed } });
     } catch (error) {
       setProblem(error);
     }
@@ -79,27 +68,10 @@ export function ImportPage() {
         </FileButton>
       </>}>
       <ProblemAlert error={problem} />
-      {file?.saved && !begun && <Saved of={file.saved} read={(charset) => void choose(file.saved?.file ?? null, charset)} />}
+      {file?.saved && !begun && <CharsetChoice charset={file.saved.charset} onChange={(charset) => void choose(file.saved?.file ?? null, charset)} />}
       {file ? <Tables key={file.at} of={file} onBegin={() => setBegun(true)} /> : <Explanation />}
       {asking && <FromDirectory take={take} close={() => setAsking(false)} />}
     </Page>
-  );
-}
-
-/** A wrong code page shows in names: it can be changed as long as nobody was made. */
-export function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset: string) => void }) {
-  const known = { ...CHARSETS, [of.charset]: CHARSETS[of.charset] ?? of.charset };
-  const undecided = of.doubt.length > 0;
-  return (
-    <Stack gap="xs">
-      {undecided && (
-        <Alert color="yellow" variant="light" title={t("The character encoding could not be detected. Select the sample that is spelled correctly.")}>
-          <Group>{of.doubt.map((one) => <Button key={one.charset} variant="default" onClick={() => read(one.charset)}>{one.sample}</Button>)}</Group>
-        </Alert>
-      )}
-      <Select label={t("Character encoding")} description={t("Select another encoding if names contain wrong characters.")} allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder={t("not detected")}
-        onChange={(value) => value && read(value)} data={Object.entries(known).map(([value, label]) => ({ value, label }))} />
-    </Stack>
   );
 }
 
@@ -137,13 +109,13 @@ function Tables({ of, onBegin }: { of: Origin; onBegin: () => void }) {
       )}
       {of.tables.length === 0 && <Empty title={t("There are no users")} />}
       {of.tables.map((text, at) => seen.includes(at) && (
-        <div key={at} hidden={at !== part}><Chosen file={{ name: of.name, text, at: of.at + at }} undecided={(of.saved?.doubt.length ?? 0) > 0} onBegin={onBegin} /></div>
+        <div key={at} hidden={at !== part}><Chosen file={{ name: of.name, text, at: of.at + at }} guessed={of.saved?.guessed ? of.saved.charset : undefined} onBegin={onBegin} /></div>
       ))}
     </Stack>
   );
 }
 
-function Chosen({ file, undecided, onBegin }: { file: { name: string; text: string; at: number }; undecided: boolean; onBegin: () => void }) {
+function Chosen({ file, guessed, onBegin }: { file: { name: string; text: string; at: number }; guessed?: string; onBegin: () => void }) {
   const domains = useDomains().data ?? [];
   const templates = useTemplates().data ?? [];
   const [domain, setDomain] = useState<string | null>(null);
@@ -177,11 +149,12 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
       <Loaded query={checked}>
         {(report) => (
           <>
+            {guessed && !begun && <CharsetGuess charset={guessed} names={report.rows.flatMap((row) => [row.name, row.display_name])} />}
             {report.unknown_columns.length > 0 && (
               <Alert color="yellow" variant="light" title={t("These unknown columns are ignored")}>{report.unknown_columns.join(", ")}</Alert>
             )}
             {report.notes.length > 0 && <Alert color="yellow" variant="light" title={t("Warnings")}><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
-            <ImportRun key={`${domain}-${template}-${groups}-${update}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
+            <ImportRun key={`${domain}-${template}-${groups}-${update}`} table={table} rows={report.rows} generate={generate} onBegin={() => { setBegun(true); onBegin(); }} />
           </>
         )}
       </Loaded>

@@ -3,7 +3,9 @@ import { useMutation } from "@tanstack/react-query";
 import { useRef, useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
+import { readText } from "../../file-text";
 import { said, t } from "../../language";
+import { CharsetChoice, CharsetGuess } from "../charset";
 import { Editor } from "../editor";
 import { fieldError, ProblemAlert } from "../feedback";
 import { RemoveButton } from "../remove";
@@ -11,6 +13,7 @@ import { type Home, useChange } from "./home";
 import { Shares } from "./shares";
 
 type Calendar = Schemas["CalendarView"];
+interface Upload { file: File; charset?: string }
 
 /** One calendar or address book: its name, its address, who sees it, and whole files. */
 export function CalendarEditor({ home, calendar, close }: { home: Home; calendar: Calendar; close: () => void }) {
@@ -73,29 +76,37 @@ export function Files({ path, calendar }: { path: string; calendar: Pick<Calenda
   // the same file may come twice
   const again = useRef<() => void>(null);
   const ending = calendar.kind === "contacts" ? ".vcf, .csv" : ".ics";
-  const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
-  const preview = useMutation({ mutationFn: (file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import?dry_run=true`, file) });
-  // The columns of a table can be misread, so its result is shown before anything is stored.
-  const choose = (file: File): void => {
+  const send = ({ file, charset }: Upload, dryRun: boolean) =>
+    request<Schemas["CalendarImport"]>("post", `${path}/import?dry_run=${dryRun}${charset ? `&charset=${charset}` : ""}`, file);
+  const take = useChange((upload: Upload) => send(upload, false));
+  const preview = useMutation({ mutationFn: (upload: Upload) => send(upload, true) });
+  // The columns of a table and the encoding of a file that is not Unicode can be misread, so the result is shown before anything is stored.
+  const choose = async (file: File): Promise<void> => {
     take.reset();
     preview.reset();
-    (/\.(csv|tsv|txt)$/i.test(file.name) ? preview : take).mutate(file);
+    const isUnicode = await readText(file).then((text) => !/[\0\uFFFD]/.test(text), () => false);
+    (/\.(csv|tsv|txt)$/i.test(file.name) || !isUnicode ? preview : take).mutate({ file });
   };
-  const confirm = (file: File): void => {
+  const confirm = (upload: Upload): void => {
     preview.reset();
-    take.mutate(file);
+    take.mutate(upload);
   };
+  const guess = preview.data?.guess;
+  const previewed = preview.variables;
+  const charset = previewed?.charset ?? guess?.charset;
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{t("Import and export")}</Text>
       <Text size="sm">{t("Importing adds the items in a file ({ending}). No invitations are sent, and existing items are replaced only by newer versions.", { ending })}</Text>
       <Group>
-        <FileButton resetRef={again} onChange={(file) => { if (file) choose(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
+        <FileButton resetRef={again} onChange={(file) => { if (file) void choose(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
           {(button) => <Button {...button} variant="default" loading={take.isPending || preview.isPending}>{t("Import a file")}</Button>}
         </FileButton>
         <Button component="a" href={`/api/v1${path}/export`} variant="default">{t("Export")}</Button>
       </Group>
       <ProblemAlert error={take.error ?? preview.error} />
+      {previewed && charset && <CharsetChoice charset={charset} onChange={(other) => preview.mutate({ file: previewed.file, charset: other })} />}
+      {guess && <CharsetGuess {...guess} />}
       {preview.isSuccess && (
         <>
           <Text size="sm">{t("Nothing has been imported yet. The file would have this result:")}</Text>
