@@ -40,3 +40,4 @@ mod services;
 mod smtp_clients;
 mod spam_filter;
 mod text_extraction;
+mod text_files;

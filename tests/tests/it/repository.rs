@@ -3,4 +3,5 @@
 mod crate_directions;
 mod levels;
 mod raw_writes;
+mod text_files;
 mod workspace;

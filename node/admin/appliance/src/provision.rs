@@ -51,7 +51,9 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     if set_up || Path::new(super::NO_DATA_MARKER).exists() {
         return Ok(None);
     }
-    let Some(found) = find(&fs::read_to_string(&done).unwrap_or_default()) else { return Ok(None) };
+    let Some(found) = find(&posthouse_text::read_file(&done).unwrap_or_default()) else {
+        return Ok(None);
+    };
     let source = found.source.clone();
     let named = || format!("answers file from {source}");
     let validated = validate(&found.text).with_context(named)?;
@@ -368,5 +370,20 @@ mod tests {
         assert_eq!(fs::read_to_string(&path).unwrap(), "again");
         let mode = std::os::unix::fs::PermissionsExt::mode(&path.metadata().unwrap().permissions());
         assert_eq!(mode & 0o777, 0o600);
+    }
+
+    #[test]
+    fn answers_are_found_in_every_encoding() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, text) = (folder.path().join(SOURCE_FILE), "display_name = 'Jürgen Müller'");
+        let marked = format!("\u{feff}{text}");
+        for bytes in [
+            marked.as_bytes().to_vec(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            b"display_name = 'J\xfcrgen M\xfcller'".to_vec(),
+        ] {
+            fs::write(&path, bytes).unwrap();
+            assert_eq!(read_limited(&path).unwrap(), text);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! The client that the command line uses to call the admin API of a node.
 
-use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, anyhow, bail};
 use http_body_util::Full;
@@ -190,7 +190,7 @@ pub fn addresses(layout: &DataDirectory) -> Result<BTreeMap<Port, SocketAddr>> {
         let reason = String::from_utf8_lossy(&reason).replace(char::is_control, " ");
         bail!("the node serves no clients, because it is {reason}");
     }
-    let text = fs::read_to_string(&path).with_context(|| {
+    let text = posthouse_text::read_file(&path).with_context(|| {
         format!("no node is running in {}: start it with `posthouse run`", layout.data.display())
     })?;
     serde_json::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
@@ -274,11 +274,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let layout = DataDirectory::create(folder.path()).unwrap();
         let certificate = rcgen::generate_simple_self_signed(["mail.example.test".to_owned()]);
-        fs::write(layout.tls().join(tls::NODE_CERT.0), certificate.unwrap().cert.pem()).unwrap();
+        std::fs::write(layout.tls().join(tls::NODE_CERT.0), certificate.unwrap().cert.pem())
+            .unwrap();
         LocalToken::create(&layout.data).unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = BTreeMap::from([(Port::Admin, listener.local_addr().unwrap())]);
-        fs::write(layout.addresses(), serde_json::to_vec(&address).unwrap()).unwrap();
+        std::fs::write(layout.addresses(), serde_json::to_vec(&address).unwrap()).unwrap();
         let accepted =
             tokio::spawn(async move { listener.accept().await.map(|(stream, _)| stream) });
         let error = check_ready(&layout, Duration::from_millis(300)).await.unwrap_err();

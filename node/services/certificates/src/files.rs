@@ -208,7 +208,7 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String])
 }
 
 fn read_key(path: &Path) -> Result<KeyPair> {
-    Ok(KeyPair::from_pem(&Zeroizing::new(fs::read_to_string(path)?))?)
+    Ok(KeyPair::from_pem(&Zeroizing::new(posthouse_text::read_file(path)?))?)
 }
 
 /// Returns a random serial number. The default depends only on the key, which renewals keep, and

@@ -88,7 +88,7 @@ pub(super) fn source_files(path: &Path) -> Vec<PathBuf> {
 
 /// Returns the code without comment lines and the test module, and with method chains on one line.
 pub(super) fn production_code(source: &str) -> String {
-    let lines = source.lines().take_while(|line| *line != "mod tests {").map(str::trim);
+    let lines = source.lines().take_while(|line| !line.ends_with("mod tests {")).map(str::trim);
     let lines: Vec<_> = lines.filter(|line| !line.starts_with("//")).collect();
     lines.join("\n").replace("\n.", ".")
 }

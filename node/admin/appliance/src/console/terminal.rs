@@ -1,7 +1,7 @@
 //! Input and output on the console's terminal.
 
 use std::{
-    io::{self, BufRead, Write},
+    io::{self, Write},
     os::fd::AsFd,
     time::Duration,
 };
@@ -53,11 +53,8 @@ pub(super) fn read_line(timeout: Option<Duration>) -> Result<TerminalInput> {
             Err(error) => return Err(error).context("cannot read from the terminal"),
         }
     }
-    let mut text = String::new();
-    match stdin.lock().read_line(&mut text)? {
-        0 => Ok(TerminalInput::Closed),
-        _ => Ok(TerminalInput::Text(text.trim().to_owned())),
-    }
+    let line = posthouse_text::read_stdin_line()?;
+    Ok(line.map_or(TerminalInput::Closed, |text| TerminalInput::Text(text.trim().to_owned())))
 }
 
 /// Prompts until the answer is valid. An empty answer selects the default.
