@@ -3,7 +3,7 @@
 mod export;
 mod from_directory;
 mod migration_users;
-mod text;
+pub(super) mod text;
 
 use std::sync::Arc;
 
