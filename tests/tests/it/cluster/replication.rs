@@ -610,7 +610,7 @@ fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
     assert_eq!(events("accepted")["node"], TestCluster::host(2));
     let by_part = cluster.node(1).json(["message", "OB@EXAMPLE", "--since", "1h"]).unwrap();
     assert!(by_part["items"].as_array().unwrap().iter().any(|event| event["id"] == id));
-    assert!(by_part["silent"].as_array().unwrap().is_empty(), "{by_part}");
+    assert!(by_part["partial"].as_array().unwrap().is_empty(), "{by_part}");
     let earlier = cluster.node(1).json(["message", "OB@EXAMPLE", "--before", "1h"]).unwrap();
     assert!(earlier["items"].as_array().unwrap().is_empty(), "{earlier}");
     expect_inbox(&cluster, 1, "bob", &["missed"]);

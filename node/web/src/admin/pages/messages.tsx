@@ -96,7 +96,7 @@ function Results({ found: { items, silent, partial = [] }, onOpen, onRemove }: {
       {silent.length + partial.length > 0 && (
         <Alert color="yellow" variant="light" title={t("The results may be incomplete")}>
           {silent.length > 0 && <div>{t("These nodes did not respond: {nodes}.", { nodes: silent.join(", ") })}</div>}
-          {partial.length > 0 && <div>{t("These nodes answered only in part: {nodes}. A node with an older version finds only whole addresses and IDs.", { nodes: partial.join(", ") })}</div>}
+          {partial.length > 0 && <div>{t("These nodes answered only in part: {nodes}. Some of their events may be missing.", { nodes: partial.join(", ") })}</div>}
         </Alert>
       )}
       {removable.length > 0 && (
