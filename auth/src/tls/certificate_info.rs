@@ -1,5 +1,6 @@
 //! The details of a server certificate.
 
+use data_encoding::HEXLOWER;
 use ring::digest;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use x509_parser::{extensions::GeneralName, prelude::FromDer, prelude::X509Certificate};
@@ -67,7 +68,7 @@ impl CertificateInfo {
         let validity = certificate.validity();
         let hash = |bytes: &[u8]| {
             let hash = digest::digest(&digest::SHA256, bytes);
-            hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+            HEXLOWER.encode(hash.as_ref())
         };
         Ok(Self {
             names: names.unwrap_or_default(),

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use data_encoding::BASE32_NOPAD;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
@@ -39,7 +40,6 @@ const USED_CODES_SPACE: &str = "totp-used";
 const USED_RECOVERY_SPACE: &str = "totp-recovery-used";
 /// The lifetime of a used recovery code's marker, which is effectively unlimited.
 const USED_RECOVERY_TTL: Duration = Duration::from_secs(100 * 366 * 24 * 3_600);
-const ALPHABET32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const RECOVERY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
 /// The stored form of a TOTP secret and its recovery codes.
@@ -98,20 +98,6 @@ fn matching_step(secret: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     found
 }
 
-fn base32(bytes: &[u8]) -> String {
-    let (mut out, mut bits, mut held) = (String::new(), 0_u32, 0_u32);
-    for byte in bytes {
-        held = (held << 8) | u32::from(*byte);
-        bits += 8;
-        while bits >= 5 {
-            bits -= 5;
-            let at = (held >> bits) & 31;
-            out.push(char::from(*ALPHABET32.get(at as usize).unwrap_or(&b'A')));
-        }
-    }
-    out
-}
-
 fn uri(issuer: &str, name: &str, secret: &str) -> String {
     const LABEL: &AsciiSet = &COMPONENT.remove(b'@');
     let escape = |text| utf8_percent_encode(text, LABEL);
@@ -160,7 +146,7 @@ impl AuthContext {
         let put = put_credential(account.id, fixed::TOTP, Some(&document))
             .ok_or_else(|| invalid("cannot encode the credential as JSON"))?;
         self.directory.change(actor, put).await?;
-        let text = Zeroizing::new(base32(&bytes[..]));
+        let text = Zeroizing::new(BASE32_NOPAD.encode(&bytes[..]));
         let uri = Zeroizing::new(uri(&self.options.host, name, &text));
         Ok(TotpEnrolment { secret: text, uri })
     }
@@ -357,7 +343,6 @@ mod tests {
 
     #[test]
     fn secret_is_encoded_for_authenticator_apps() {
-        assert_eq!(base32(b"12345678901234567890"), "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ");
         assert_eq!(
             uri("mail.example.test", "anna b@example.test", "AA"),
             "otpauth://totp/mail.example.test:anna%20b@example.test?secret=AA&issuer=mail.example.test&digits=6&period=30"

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ::time::OffsetDateTime;
+use data_encoding::HEXLOWER;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SubjectPublicKeyInfo,
@@ -40,7 +41,10 @@ pub(super) fn authority(
     // A hash of the key is added to the subject name, because two CAs of one cluster, as during a
     // rotation, must have different names.
     let serial = sha256(key.public_key_raw());
-    params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 5]), hex(serial.get(..8)));
+    params.distinguished_name.push(
+        DnType::CustomDnType(vec![2, 5, 4, 5]),
+        HEXLOWER.encode(serial.get(..8).unwrap_or_default()),
+    );
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     Ok(params.self_signed(key)?.der().to_vec())
@@ -87,10 +91,6 @@ fn base_params(now: Timestamp, validity: Duration) -> Result<CertificateParams, 
     }
     params.serial_number = Some(SerialNumber::from_slice(&serial));
     Ok(params)
-}
-
-fn hex(bytes: Option<&[u8]>) -> String {
-    bytes.unwrap_or_default().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Returns the public key (SubjectPublicKeyInfo, DER) of a certificate.

@@ -138,11 +138,7 @@ pub(crate) const MAX_REASON_LEN: usize = 16 << 10;
 
 /// Truncates `text` to [`MAX_REASON_LEN`] bytes at a character boundary.
 pub(crate) fn truncate_reason(text: &str) -> &str {
-    let mut end = text.len().min(MAX_REASON_LEN);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.get(..end).unwrap_or_default()
+    text.get(..text.floor_char_boundary(MAX_REASON_LEN)).unwrap_or_default()
 }
 
 impl FrameKind {

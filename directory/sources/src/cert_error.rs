@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use rustls::{CertificateError, OtherError};
 use rustls_pki_types::{CertificateDer, UnixTime};
 use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
@@ -109,7 +110,7 @@ impl ServerCertError {
         if let Some((_, name)) = WEAK_ALGORITHMS.iter().find(|(oid, _)| contains(oid)) {
             return Self::WeakSignature((*name).to_owned());
         }
-        let bytes: String = identifier.iter().map(|byte| format!("{byte:02x}")).collect();
+        let bytes = HEXLOWER.encode(identifier);
         Self::Other(format!("its signature algorithm is unknown ({bytes})"))
     }
 

@@ -10,6 +10,7 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use data_encoding::HEXLOWER;
 use posthouse_directory::{Directory, Document, DocumentSpace, Feature, SourceId, SourceKind};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -336,7 +337,7 @@ pub fn format_key(kind: SourceKind, key: &[u8]) -> String {
         (Ok(bytes), _) => Uuid::from_bytes(bytes).to_string(),
         (Err(_), _) => match std::str::from_utf8(key) {
             Ok(text) => text.to_owned(),
-            Err(_) => key.iter().map(|byte| format!("{byte:02x}")).collect(),
+            Err(_) => HEXLOWER.encode(key),
         },
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -27,7 +28,7 @@ impl UnreadableDocument {
                 format!("{:?}", String::from_utf8_lossy(&self.key))
             }
             (_, Ok(id)) => id.to_string(),
-            (_, Err(_)) => self.key.iter().map(|byte| format!("{byte:02x}")).collect(),
+            (_, Err(_)) => HEXLOWER.encode(&self.key),
         }
     }
 }

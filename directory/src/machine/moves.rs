@@ -91,9 +91,7 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::NotFound("move".into()).into());
         };
         if let MoveState::Failed(reason) = &mut state {
-            let end =
-                (0..=MAX_REASON_LEN.min(reason.len())).rev().find(|i| reason.is_char_boundary(*i));
-            reason.truncate(end.unwrap_or(0));
+            reason.truncate(reason.floor_char_boundary(MAX_REASON_LEN));
         }
         if item.state == state {
             return Ok(());

@@ -68,8 +68,7 @@ impl Actor {
 
 /// Truncates a text to at most `bytes` bytes and replaces its control characters with spaces.
 pub(crate) fn truncate_line(text: &str, bytes: usize) -> String {
-    let end = (0..=bytes.min(text.len())).rev().find(|at| text.is_char_boundary(*at));
-    let text = text.get(..end.unwrap_or(0)).unwrap_or_default();
+    let text = text.get(..text.floor_char_boundary(bytes)).unwrap_or_default();
     match text.as_bytes().iter().any(u8::is_ascii_control) {
         true => text.replace(|c: char| c.is_ascii_control(), " "),
         false => text.to_owned(),

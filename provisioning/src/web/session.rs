@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use posthouse_cluster::Backoff;
 use rand::Rng;
@@ -70,7 +71,7 @@ impl SetupSession {
         }
         let new_token: String = {
             let bytes: [u8; 32] = rand::rng().random();
-            bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+            HEXLOWER.encode(&bytes)
         };
         inner.active = Some((new_token.clone(), now));
         inner.failures = 0;

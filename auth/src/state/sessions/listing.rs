@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, net::IpAddr};
 
+use data_encoding::HEXLOWER;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::AccountId;
 
@@ -21,7 +22,7 @@ impl WebSessionId {
 /// Formats the ID in hexadecimal.
 impl fmt::Display for WebSessionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        HEXLOWER.encode_write(&self.0, f)
     }
 }
 

@@ -2,6 +2,7 @@
 //! authenticated this entry. A name can be reassigned after the last sync, so the check compares
 //! the entry's *key*, a permanent identifier such as its GUID.
 
+use data_encoding::HEXLOWER;
 use ldap3::{Ldap, Scope, SearchEntry};
 use posthouse_directory::{Account, AccountOrigin, SourceKind, SourceSpec};
 use posthouse_sources::{
@@ -121,7 +122,7 @@ impl UserEntry {
 
 /// Returns Active Directory's `<GUID=…>` name for a key.
 pub(super) fn guid_dn(key: &[u8]) -> Option<String> {
-    let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = HEXLOWER.encode(key);
     (key.len() == 16).then(|| format!("<GUID={hex}>"))
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::HEXLOWER;
 use uuid::Uuid;
 
 pub type AttributeValues = Vec<Vec<u8>>;
@@ -86,8 +87,6 @@ pub fn split_extended_dn(text: &str) -> (Option<[u8; 16]>, &str) {
 
 /// Formats an objectGUID as administration tools display it.
 pub fn format_guid(key: &[u8]) -> String {
-    <[u8; 16]>::try_from(key).map_or_else(
-        |_| key.iter().map(|byte| format!("{byte:02x}")).collect(),
-        |bytes| Uuid::from_bytes_le(bytes).to_string(),
-    )
+    <[u8; 16]>::try_from(key)
+        .map_or_else(|_| HEXLOWER.encode(key), |bytes| Uuid::from_bytes_le(bytes).to_string())
 }

@@ -15,6 +15,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use data_encoding::HEXLOWER;
 use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
 use posthouse_provisioning::Answers;
 use posthouse_text::Guess;
@@ -89,7 +90,7 @@ fn find(applied_hash: &str) -> Option<AnswersSource> {
 /// Returns a hash that identifies an answers file without storing its content.
 fn content_hash(text: &str) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
-    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(hash.as_ref())
 }
 
 fn from_credential() -> Option<AnswersSource> {

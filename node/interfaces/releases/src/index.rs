@@ -11,6 +11,7 @@
 use std::io::{self, Read};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use data_encoding::HEXLOWER;
 use posthouse_datadir::format;
 use ring::digest;
 use serde::{Deserialize, Serialize};
@@ -175,5 +176,5 @@ pub fn sha256_of(mut input: impl Read) -> io::Result<(u64, String)> {
         size += count as u64;
         hash.update(&buffer[..count]);
     }
-    Ok((size, hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect()))
+    Ok((size, HEXLOWER.encode(hash.finish().as_ref())))
 }

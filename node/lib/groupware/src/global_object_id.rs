@@ -1,5 +1,7 @@
 //! The GlobalObjectId, by which Outlook and Exchange identify a meeting (MS-OXOCAL §2.2.1.27).
 
+use data_encoding::HEXUPPER;
+
 /// The first bytes of every GlobalObjectId.
 const CLASS_ID: &[u8] = b"\x04\x00\x00\x00\x82\x00\xe0\x00\x74\xc5\xb7\x10\x1a\x82\xe0\x08";
 /// The position of the date of an occurrence, which is zero for a whole meeting.
@@ -26,7 +28,7 @@ pub fn uid_of(id: &[u8]) -> Option<String> {
         return String::from_utf8(uid.strip_suffix(b"\0").unwrap_or(uid).to_vec()).ok();
     }
     let byte = |(at, byte): (usize, &u8)| if INSTANCE_DATE.contains(&at) { 0 } else { *byte };
-    Some(id.iter().enumerate().map(byte).map(|byte| format!("{byte:02X}")).collect())
+    Some(HEXUPPER.encode(&Vec::from_iter(id.iter().enumerate().map(byte))))
 }
 
 /// Returns the UID that a client means. Outlook sends a GlobalObjectId in hexadecimal, even one

@@ -3,6 +3,7 @@
 
 use axum::http::{HeaderMap, header};
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
+use data_encoding::HEXUPPER;
 use percent_encoding::percent_decode_str;
 
 use crate::{
@@ -194,7 +195,7 @@ fn base64_query(query: &str) -> Option<Query> {
     }
     let device_id = match device_id.iter().all(u8::is_ascii_graphic) {
         true => String::from_utf8_lossy(device_id).into_owned(),
-        false => device_id.iter().map(|byte| format!("{byte:02X}")).collect(),
+        false => HEXUPPER.encode(device_id),
     };
     let command = Command::ALL.iter().copied().find(|one| *one as u8 == code);
     Some(Query {

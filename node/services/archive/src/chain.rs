@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use data_encoding::HEXLOWER;
 use posthouse_store::{BodyHash, ChainGap, MailboxId, RecordContent, Uid, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
     Archive, ArchiveError, Result, Seal, SealState,
-    rows::{RecordCursor, RecordRow, hex, uid_range},
+    rows::{RecordCursor, RecordRow, uid_range},
     seals::erasure_hash,
 };
 
@@ -87,7 +88,7 @@ impl ChainVerifier {
             return;
         }
         self.newest_permanent.get_or_insert((number, stored.link));
-        self.unmatched_seals.remove(&(number, hex(&stored.link.0)));
+        self.unmatched_seals.remove(&(number, HEXLOWER.encode(&stored.link.0)));
         if let RecordContent::Erased(gaps) = record.content {
             self.erasures.push((number, erasure_hash(&gaps)));
             self.erased += gaps.iter().map(|gap| u64::from(gap.count)).sum::<u64>();

@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use posthouse_store::{ArchiveRecord, MailboxId, UidSet, Volume};
 use ring::digest::{SHA256, digest};
@@ -20,10 +21,8 @@ use zip::{
 };
 
 use crate::{
-    ArchiveError, ArchiveSearcher, ArchivedMessage, Result, SearchQuery,
-    ediscovery::VolumeSearch,
-    rows::{hash, hex},
-    views::format_time,
+    ArchiveError, ArchiveSearcher, ArchivedMessage, Result, SearchQuery, ediscovery::VolumeSearch,
+    rows::hash, views::format_time,
 };
 pub use verify::{ExportVerification, verify_export};
 
@@ -49,7 +48,11 @@ struct Sidecar {
 impl Sidecar {
     fn from_record(volume: MailboxId, record: &[u8]) -> Option<Self> {
         let envelope = ArchivedMessage::from_record(volume, &ArchiveRecord::decode(record)?)?;
-        Some(Self { envelope, record_blake3: hex(&hash(record).0), record: hex(record) })
+        Some(Self {
+            envelope,
+            record_blake3: HEXLOWER.encode(&hash(record).0),
+            record: HEXLOWER.encode(record),
+        })
     }
 }
 
@@ -206,7 +209,7 @@ impl ZipPacker {
     fn add(&mut self, name: &str, bytes: &[u8]) -> io::Result<String> {
         self.zip.start_file(name, SimpleFileOptions::default().compression_level(Some(1)))?;
         self.zip.write_all(bytes)?;
-        let sum = hex(digest(&SHA256, bytes).as_ref());
+        let sum = HEXLOWER.encode(digest(&SHA256, bytes).as_ref());
         self.sums += &format!("{sum}  {name}\n");
         Ok(sum)
     }

@@ -31,10 +31,6 @@ pub(crate) fn hash(bytes: &[u8]) -> BodyHash {
     BodyHash(*blake3::hash(bytes).as_bytes())
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Returns the inclusive range from `first` to `last`, which is empty if `last` is less than
 /// `first`.
 pub(crate) fn uid_range(first: u32, last: u32) -> UidSet {

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
 use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace, UnreadableDocument};
 use posthouse_store::{ArchiveChange, ChainGap, MailboxId, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{Archive, Result, rows::hex};
+use crate::{Archive, Result};
 
 /// A seal, with which later tampering with an archive volume can be detected.
 ///
@@ -51,7 +52,7 @@ pub(crate) fn erasure_hash(gaps: &[ChainGap]) -> String {
     for gap in gaps {
         hasher.update(&gap.previous.0).update(&gap.link.0).update(&gap.count.to_be_bytes());
     }
-    hex(hasher.finalize().as_bytes())
+    HEXLOWER.encode(hasher.finalize().as_bytes())
 }
 
 impl SealState {
@@ -108,7 +109,9 @@ impl Archive {
         if let Some(problem) = chain.problems.first() {
             return self.record_problem(volume.id, problem).await;
         }
-        let seal = chain.newest_permanent.map(|(number, link)| Seal { number, hash: hex(&link.0) });
+        let seal = chain
+            .newest_permanent
+            .map(|(number, link)| Seal { number, hash: HEXLOWER.encode(&link.0) });
         let what = seal.as_ref().map_or_else(
             || "passed verification again".to_owned(),
             |seal| format!("sealed at record {}, {}", seal.number, seal.hash),

@@ -1,13 +1,12 @@
 //! API types for archived messages.
 
+use data_encoding::HEXLOWER;
 use mail_parser::{MessageParser, MimeHeaders};
 use posthouse_mime::{body_text, utc};
 use posthouse_store::{ArchiveParty, ArchiveRecord, Direction, MailboxId, RecordContent, Uid};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
-
-use crate::rows::hex;
 
 /// The maximum length of the body text that is shown.
 const MAX_TEXT_CHARS: usize = 100_000;
@@ -110,7 +109,7 @@ impl ArchivedMessage {
             recipients: recipients.collect(),
             subject: envelope.subject.clone(),
             size: *size,
-            blake3: hex(&body.0),
+            blake3: HEXLOWER.encode(&body.0),
         })
     }
 }

@@ -111,11 +111,7 @@ fn token_counts(table: &BayesTable, token: u32) -> [u16; 2] {
 }
 
 fn truncate(text: &str, limit: usize) -> &str {
-    let mut end = limit.min(text.len());
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.get(..end).unwrap_or_default()
+    text.get(..text.floor_char_boundary(limit)).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -184,9 +184,7 @@ impl ApplyContext<'_> {
 pub(super) fn target_folder_name(under: &str, name: &str, id: FolderId) -> String {
     NameLimits::LEGACY.validate(&format!("{under}/{name}")).unwrap_or_else(|_| {
         let last = name.rsplit('/').next().unwrap_or_default();
-        let end =
-            (0..=TRUNCATED_NAME_BYTES.min(last.len())).rev().find(|at| last.is_char_boundary(*at));
-        let short = last.get(..end.unwrap_or(0)).unwrap_or_default();
+        let short = last.get(..last.floor_char_boundary(TRUNCATED_NAME_BYTES)).unwrap_or_default();
         format!("{under}/{short} ({})", id.0)
     })
 }

@@ -16,6 +16,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
+use data_encoding::HEXLOWER;
 use posthouse_datadir::{format, write_file};
 use posthouse_releases::{
     KeyRotation, PublicKey, SigningKey, is_signed, is_valid_version, sha256_of,
@@ -137,7 +138,11 @@ pub(super) fn copy_part(
         left -= count as u64;
         progress(part.size - left);
     }
-    ensure!(hex(hash.finish().as_ref()) == part.sha256, "{} is damaged in the update", part.name);
+    ensure!(
+        HEXLOWER.encode(hash.finish().as_ref()) == part.sha256,
+        "{} is damaged in the update",
+        part.name
+    );
     Ok(())
 }
 
@@ -193,10 +198,6 @@ fn pack_parts(
 pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
     let signature = SigningKey::read(key)?.sign(b"", &fs::read(path)?);
     write_file(&path.with_added_extension("sig"), &signature, false)
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

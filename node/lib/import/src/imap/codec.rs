@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::{Bytes, BytesMut};
+use data_encoding::HEXLOWER;
 use md5::{Digest as _, Md5};
 use zeroize::Zeroizing;
 
@@ -309,5 +310,5 @@ impl ImapCommand {
 /// Returns the response that Kerio Connect expects to its master password challenge.
 pub(super) fn kerio_digest(challenge: &[u8], password: &str) -> Vec<u8> {
     let hash = Md5::new().chain_update(challenge).chain_update(password).finalize();
-    hash.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).collect()
+    HEXLOWER.encode(&hash).into_bytes()
 }

@@ -1,5 +1,6 @@
 //! The ETag (RFC 9110 §8.8.3) and the Schedule-Tag (RFC 6638 §3.2.10) of an object.
 
+use data_encoding::HEXLOWER;
 use posthouse_store::{BodyHash, Object, ObjectId};
 
 use super::view::CollectionView;
@@ -17,7 +18,7 @@ pub(super) fn etag(view: &CollectionView, object: &Object) -> String {
 
 /// Returns the ETag for a content hash.
 pub(super) fn content_etag(view: &CollectionView, body: BodyHash) -> String {
-    let hash: String = body.0.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let hash = HEXLOWER.encode(&body.0[..16]);
     format!("\"{hash}{}\"", view.access_suffix())
 }
 

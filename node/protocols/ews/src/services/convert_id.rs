@@ -1,6 +1,7 @@
 //! ConvertId. Every format is an encoding of the same bytes.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use data_encoding::{HEXLOWER_PERMISSIVE, HEXUPPER};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use posthouse_directory::AccountId;
 
@@ -32,10 +33,9 @@ impl Encoding {
     }
 
     fn decode(self, text: &str) -> Option<Vec<u8>> {
-        let hex_byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
         match self {
             Self::Base64 => STANDARD.decode(text).ok(),
-            Self::Hex => (0..text.len()).step_by(2).map(hex_byte).collect(),
+            Self::Hex => HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok(),
             Self::Url => STANDARD.decode(percent_decode_str(text).collect::<Vec<_>>()).ok(),
         }
     }
@@ -43,7 +43,7 @@ impl Encoding {
     fn encode(self, bytes: &[u8]) -> String {
         match self {
             Self::Base64 => STANDARD.encode(bytes),
-            Self::Hex => bytes.iter().map(|byte| format!("{byte:02X}")).collect(),
+            Self::Hex => HEXUPPER.encode(bytes),
             Self::Url => utf8_percent_encode(&STANDARD.encode(bytes), NON_ALPHANUMERIC).to_string(),
         }
     }

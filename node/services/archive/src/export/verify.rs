@@ -5,16 +5,14 @@ use std::{
     io::{self, Read, Seek},
 };
 
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use posthouse_store::Store;
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use zip::ZipArchive;
 
 use super::{CHECKSUMS_FILE, ExportMetadata, MAX_EXPORT_MESSAGES, METADATA_FILE, Sidecar};
-use crate::{
-    rows::{hash, hex},
-    views::parse_id,
-};
+use crate::{rows::hash, views::parse_id};
 
 /// The number of problems after which verification stops.
 const MAX_PROBLEMS: usize = 100;
@@ -54,7 +52,7 @@ impl<R: Read + Seek> ExportReader<R> {
             .remove(name)
             .ok_or_else(|| format!("{name} is not listed in {CHECKSUMS_FILE}"))?;
         let bytes = self.read(name)?;
-        match hex(digest(&SHA256, &bytes).as_ref()) == sum {
+        match HEXLOWER.encode(digest(&SHA256, &bytes).as_ref()) == sum {
             true => Ok(bytes),
             false => Err(format!("{name} was modified")),
         }
@@ -67,7 +65,8 @@ impl<R: Read + Seek> ExportReader<R> {
         );
         let (message, sidecar) = (message?, sidecar?);
         let is_consistent = |sidecar: &Sidecar| {
-            let derived = parse_id(&sidecar.envelope.id).zip(unhex(&sidecar.record));
+            let derived = parse_id(&sidecar.envelope.id)
+                .zip(HEXLOWER_PERMISSIVE.decode(sidecar.record.as_bytes()).ok());
             let derived =
                 derived.and_then(|((volume, _), record)| Sidecar::from_record(volume, &record));
             derived.as_ref() == Some(sidecar)
@@ -75,16 +74,11 @@ impl<R: Read + Seek> ExportReader<R> {
         };
         let sidecar = serde_json::from_slice(&sidecar).ok().filter(is_consistent);
         let sidecar = sidecar.ok_or_else(|| format!("{name}.json does not match its record"))?;
-        match hex(&hash(&message).0) == sidecar.envelope.blake3 {
+        match HEXLOWER.encode(&hash(&message).0) == sidecar.envelope.blake3 {
             true => Ok(()),
             false => Err(format!("{name}.eml is not the message that was archived")),
         }
     }
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    text.as_bytes().chunks(2).map(byte).collect()
 }
 
 /// Checks each file against the checksums, and each message and envelope against its record. Fails
@@ -95,7 +89,7 @@ pub fn verify_export(file: impl Read + Seek) -> io::Result<ExportVerification> {
         return Err(io::Error::other("the ZIP file contains more files than an export can have"));
     }
     let sums = files.read(CHECKSUMS_FILE).map_err(io::Error::other)?;
-    let fingerprint = hex(digest(&SHA256, &sums).as_ref());
+    let fingerprint = HEXLOWER.encode(digest(&SHA256, &sums).as_ref());
     for line in String::from_utf8_lossy(&sums).lines().take(3 * MAX_EXPORT_MESSAGES as usize) {
         let (sum, name) = line.split_once("  ").unwrap_or(("", line));
         files.sums.insert(name.to_owned(), sum.to_owned());

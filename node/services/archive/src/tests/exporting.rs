@@ -5,11 +5,12 @@ use std::{
     io::{Cursor, Read, Write},
 };
 
+use data_encoding::HEXLOWER;
 use ring::digest::{SHA256, digest};
 use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
 
 use super::*;
-use crate::{EXPORT_AUDIT_PREFIX, rows::hex, verify_export};
+use crate::{EXPORT_AUDIT_PREFIX, verify_export};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -46,7 +47,7 @@ fn pack(files: &Files) -> Cursor<Vec<u8>> {
 fn with_regenerated_checksums(mut files: Files) -> Files {
     files.remove("SHA256SUMS");
     let line = |(name, bytes): (&String, &Vec<u8>)| {
-        format!("{}  {name}\n", hex(digest(&SHA256, bytes).as_ref()))
+        format!("{}  {name}\n", HEXLOWER.encode(digest(&SHA256, bytes).as_ref()))
     };
     let sums: String = files.iter().map(line).collect();
     files.insert("SHA256SUMS".into(), sums.into());

@@ -1,12 +1,13 @@
 //! Tests that tampering with the database is detected.
 
+use data_encoding::HEXLOWER;
 use posthouse_store::{ArchiveChange, ArchiveRecord, ChainGap, RecordContent};
 use rusqlite::params;
 
 use super::*;
 use crate::{
     ArchiveRetentionRule, Seal, SealState,
-    rows::{RecordRow, hash, hex, uid_range},
+    rows::{RecordRow, hash, uid_range},
 };
 
 const RECORDS: &str = "folder = (SELECT id FROM folders WHERE name = 'Records')";
@@ -128,7 +129,7 @@ async fn rewritten_chain_breaks_its_seal_and_is_left_untouched() {
     assert_eq!(fixture.problems().await, [after.problem]);
 
     // An attacker who also controls the directory is detected only by an externally stored seal.
-    let forged = Some(Seal { number: 7, hash: hex(&previous.unwrap().0) });
+    let forged = Some(Seal { number: 7, hash: HEXLOWER.encode(&previous.unwrap().0) });
     let forged = SealState { seal: forged, erased: 1, ..SealState::default() };
     fixture.archive.save_seal_state(volume, &forged, "").await.unwrap();
     assert_eq!(fixture.problems().await, [""; 0]);

@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use data_encoding::HEXLOWER_PERMISSIVE;
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_jobs::{Job, NodeState};
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
@@ -50,20 +51,11 @@ fn install_challenges(tls: &ServerTls, challenges: &[(String, String)]) -> Resul
 /// Creates the self-signed certificate for `name` that contains the key authorization digest
 /// (RFC 8737 §3).
 fn challenge_certificate(name: &str, hash: &str) -> Result<(String, Vec<u8>, Vec<u8>)> {
-    let hash = from_hex(hash).context("the hash is damaged")?;
+    let hash = HEXLOWER_PERMISSIVE.decode(hash.as_bytes()).context("the hash is damaged")?;
     ensure!(hash.len() == 32, "the hash is not a SHA-256 hash");
     let mut params = CertificateParams::new(vec![name.to_owned()])?;
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&hash)];
     let key = KeyPair::generate()?;
     let certificate = params.self_signed(&key)?;
     Ok((name.to_owned(), certificate.der().to_vec(), key.serialize_der()))
-}
-
-pub(super) fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let pairs = text.as_bytes().chunks(2);
-    pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()).collect()
 }

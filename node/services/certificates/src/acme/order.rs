@@ -3,6 +3,7 @@
 use std::{fmt, time::Duration};
 
 use anyhow::{Result, anyhow};
+use data_encoding::HEXLOWER;
 use http_body_util::Empty;
 use hyper::{Request, body::Bytes};
 use instant_acme::{
@@ -14,7 +15,7 @@ use ring::digest;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{challenges::to_hex, http::AcmeHttpClient, renewal::certificate_id};
+use super::{http::AcmeHttpClient, renewal::certificate_id};
 use crate::{AcmeState, KeyPair};
 
 /// How long the CA is polled while it validates the challenges and while it issues the certificate.
@@ -38,7 +39,11 @@ impl AcmeConfig {
         let ca_pem = digest::digest(&digest::SHA256, ca_pem.as_bytes());
         // The default adds nothing, so that nodes of earlier releases compute the same string.
         let suffix = if *challenge == ChallengeType::Http01 { " http-01" } else { "" };
-        format!("{directory} {} {contact} {}{suffix}", names.join(","), to_hex(ca_pem.as_ref()))
+        format!(
+            "{directory} {} {contact} {}{suffix}",
+            names.join(","),
+            HEXLOWER.encode(ca_pem.as_ref())
+        )
     }
 
     /// Returns the contact address as the `mailto:` URL that ACME requires.
@@ -278,7 +283,7 @@ async fn complete_challenges(
         if *kind == ChallengeType::Http01 {
             state.http_challenges.push((challenge.token.clone(), response.as_str().to_owned()));
         } else {
-            state.challenges.push((name, to_hex(response.digest().as_ref())));
+            state.challenges.push((name, HEXLOWER.encode(response.digest().as_ref())));
         }
     }
     if state.challenges.is_empty() && state.http_challenges.is_empty() {

@@ -1,5 +1,6 @@
 //! Parses POP3 responses (RFC 1939). This module performs no I/O.
 
+use data_encoding::HEXLOWER;
 use md5::{Digest as _, Md5};
 
 /// Maximum length of a server's text in an error message, in characters.
@@ -36,7 +37,7 @@ impl Status {
         let (id, _) = self.text.split_once('<')?.1.split_once('>')?;
         (id.contains('@') && id.bytes().all(|byte| byte.is_ascii_graphic())).then(|| {
             let digest = Md5::digest(format!("<{id}>{password}"));
-            digest.iter().map(|byte| format!("{byte:02x}")).collect()
+            HEXLOWER.encode(&digest)
         })
     }
 }

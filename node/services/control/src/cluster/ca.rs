@@ -2,6 +2,7 @@
 //! encrypted in the directory, so that every node can issue certificates.
 
 use anyhow::{Context, Result};
+use data_encoding::HEXLOWER;
 use posthouse_cluster::{
     NodeId, Timestamp,
     ca::{CertificateAuthority, VALIDITY, fingerprint, issued_by, renewal_due, time_left},
@@ -15,10 +16,6 @@ use crate::{identity, start::OpenNode};
 
 /// The name of the secret in the directory.
 pub const CA_SECRET: &str = "cluster.authority";
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 /// The current CA and, during a rotation, the CA that it replaces.
 pub(super) struct ClusterCas {
@@ -59,7 +56,7 @@ impl ClusterCas {
     /// Returns the fingerprint of the established CA and, during a rotation, that of its
     /// replacement.
     pub(super) fn fingerprints(&self) -> (String, Option<String>) {
-        let text = |ca: &CertificateAuthority| hex(&ca.fingerprint());
+        let text = |ca: &CertificateAuthority| HEXLOWER.encode(&ca.fingerprint());
         match &self.older {
             Some(older) => (text(older), Some(text(&self.newest))),
             None => (text(&self.newest), None),
@@ -179,13 +176,19 @@ impl Cluster {
 
     /// Returns the fingerprints of the CAs that this node currently trusts.
     pub(super) fn trusted_ca_fingerprints(&self) -> Vec<String> {
-        self.identity.lock().trust.authorities.iter().map(|der| hex(&fingerprint(der))).collect()
+        self.identity
+            .lock()
+            .trust
+            .authorities
+            .iter()
+            .map(|der| HEXLOWER.encode(&fingerprint(der)))
+            .collect()
     }
 
     /// Returns whether all other members have reported that they trust `ca`. Only then may a
     /// certificate from that CA be presented.
     fn all_members_trust(&self, ca: &CertificateAuthority) -> bool {
-        let wanted = hex(&ca.fingerprint());
+        let wanted = HEXLOWER.encode(&ca.fingerprint());
         let nodes = self.parts.directory.nodes().into_iter();
         let mut others = nodes.filter(|node| node.is_member() && node.id != self.parts.node);
         others.all(|node| {
@@ -200,7 +203,7 @@ impl Cluster {
 
     /// Returns the members that are not known to have a certificate from the newest CA.
     pub(super) fn nodes_awaiting_certificate(&self, cas: &ClusterCas) -> Vec<u64> {
-        let newest = hex(&cas.newest().fingerprint());
+        let newest = HEXLOWER.encode(&cas.newest().fingerprint());
         let (_, own) = self.certificate_state(self.parts.env.clock.now());
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let late = nodes.filter(|node| match node.id == self.parts.node {
@@ -220,7 +223,7 @@ impl Cluster {
             .authorities
             .iter()
             .find(|ca| issued_by(&identity.trust.certificate, ca))
-            .map(|ca| hex(&fingerprint(ca)));
+            .map(|ca| HEXLOWER.encode(&fingerprint(ca)));
         (days as i64, issuer.unwrap_or_default())
     }
 
