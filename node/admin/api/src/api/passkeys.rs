@@ -87,8 +87,8 @@ pub(crate) struct PasskeyLoginInput {
     user_handle: String,
     /// The signature.
     signature: String,
-    /// The account password. It is required once after it has changed in an external directory; the
-    /// sign-in fails with `password_required` until then.
+    /// The account password. It is required after it has changed in an external directory, and while
+    /// the account's state cannot be read there. The sign-in then fails with `password_required`.
     #[serde(default)]
     password: String,
     /// Whether this is a public computer, as for a sign-in with a password.

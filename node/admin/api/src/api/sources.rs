@@ -281,7 +281,12 @@ async fn put(
 ) -> Result<Json<SourceView>, Problem> {
     let mut spec = input.spec(context, before)?;
     let password = input.password(context, before, &spec)?;
-    spec.bind_secret = context.auth.seal(SourceSpec::SECRET_CONTEXT, password.as_bytes());
+    // Encrypting an unchanged password again would appear in the audit log as a change.
+    spec.bind_secret =
+        match before.filter(|_| input.bind_password.as_deref().is_none_or(str::is_empty)) {
+            Some(before) => before.bind_secret.clone(),
+            None => context.auth.seal(SourceSpec::SECRET_CONTEXT, password.as_bytes()),
+        };
     let id = spec.id.0;
     let mut changes = vec![Change::PutSource(Box::new(spec.clone()))];
     if let Some(default_site) = input.default_site.clone().filter(|site| !site.is_empty()) {

@@ -4,7 +4,7 @@ use posthouse_accounts::groups;
 use posthouse_alerts::{Finding, kind};
 use posthouse_auth::membership::{HealthProblem, Membership};
 use posthouse_control::cluster::describe_block;
-use posthouse_directory::SourceSpec;
+use posthouse_directory::{SourceSpec, SourceTls};
 
 use crate::Health;
 
@@ -45,8 +45,14 @@ pub(super) fn findings(health: &Health) -> Vec<Finding> {
             all.push(Finding::new(kind::ACCESS_RULE_ORPHANED, &rule.name, message, remedy));
         }
     }
-    if !health.directory.ldap_sources().is_empty() && health.auth.keytab().is_empty() {
-        let message = "no keytab is installed, so users cannot sign in with Kerberos";
+    let sources = health.directory.ldap_sources();
+    if !sources.is_empty() && health.auth.keytab().is_empty() {
+        let message = match sources.iter().any(|source| source.tls == SourceTls::Kerberos) {
+            true => {
+                "no keytab is installed, so users cannot sign in with Kerberos, nor with the password of a directory that has no TLS"
+            }
+            false => "no keytab is installed, so users cannot sign in with Kerberos",
+        };
         let remedy =
             "Create a keytab in the directory, and upload it under Authentication › Kerberos.";
         all.push(Finding::new(kind::KEYTAB_MISSING, "", message, remedy));
