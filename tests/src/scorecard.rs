@@ -1,5 +1,5 @@
 //! The results of a fault injection run. They are saved after each round so that the run can be
-//! resumed, and are printed as the tables in docs/reliability.md.
+//! resumed, and are printed as Markdown tables.
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path};
 
@@ -16,7 +16,7 @@ use crate::{
 pub struct Scorecard {
     /// The seed of the run.
     pub seed: u64,
-    /// The number of checked rounds, which is also the number of the next round.
+    /// The number of rounds, which is also the number of the next round.
     pub rounds: u64,
     /// The number of injected faults by kind.
     pub faults: BTreeMap<Fault, u64>,
@@ -50,6 +50,9 @@ pub struct Scorecard {
     pub workloads: WorkloadTotals,
     /// All violations, each with the seed of its round.
     pub violations: Vec<(u64, Violation)>,
+    /// The number of rounds whose acknowledged mail could not be checked.
+    #[serde(default)]
+    pub rounds_without_verdict: u64,
     /// The errors of rounds that could not be completed.
     pub failures: Vec<String>,
 }
@@ -88,6 +91,15 @@ impl Scorecard {
         self.errors.1 += report.errors.1;
         self.errors.2 += report.errors.2;
         self.violations.extend(report.violations.into_iter().map(|found| (seed, found)));
+    }
+
+    /// Adds the error that has ended a round. Unless [`Self::add`] has counted that round, it has no verdict.
+    pub fn add_failure(&mut self, round: u64, error: &anyhow::Error) {
+        let has_verdict = self.rounds > round;
+        self.rounds = round + 1;
+        self.rounds_without_verdict += u64::from(!has_verdict);
+        let outcome = if has_verdict { "failed" } else { "has no verdict" };
+        self.failures.push(format!("round {round} of seed {} {outcome}: {error:#}", self.seed));
     }
 
     /// Adds the gaps that were measured during one fault.
@@ -130,6 +142,7 @@ impl Scorecard {
                 "seed, rounds, minutes of load",
                 format!("{}, {}, {:.0}", self.seed, self.rounds, self.seconds / 60.0),
             ),
+            ("rounds without a verdict", self.rounds_without_verdict.to_string()),
             ("operations", self.operations.to_string()),
             ("messages acknowledged", self.acknowledged.to_string()),
             ("acknowledged messages lost", self.count(ViolationKind::Lost).to_string()),
@@ -212,13 +225,6 @@ pub fn format_percentiles(millis: &[u64]) -> String {
     format!("{:.2} s, {:.2} s, {:.2} s", at(0.5), at(0.99), at(1.0))
 }
 
-/// Replaces the text between two markers.
-pub fn replace_between(text: &str, begin: &str, end: &str, new: &str) -> Option<String> {
-    let from = text.find(begin)? + begin.len();
-    let to = from + text[from..].find(end)?;
-    Some(format!("{}\n\n{}\n\n{}", &text[..from], new.trim(), &text[to..]))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -244,11 +250,15 @@ mod tests {
     }
 
     #[test]
-    fn report_replaces_text_between_markers() {
-        let text = "a\n<!-- b -->\nold\n<!-- e -->\nz\n";
-        let new = replace_between(text, "<!-- b -->", "<!-- e -->", "new").unwrap();
-        assert_eq!(new, "a\n<!-- b -->\n\nnew\n\n<!-- e -->\nz\n");
-        assert_eq!(replace_between("nothing", "<!-- b -->", "<!-- e -->", "new"), None);
+    fn failed_round_is_a_finding_and_has_a_verdict_only_if_it_was_checked() {
+        let mut card = Scorecard::default();
+        card.add(0, &[Fault::Kill], 1.0, CheckReport::default());
+        card.add_failure(0, &anyhow::anyhow!("the phone differs"));
+        card.add_failure(1, &anyhow::anyhow!("no quorum"));
+        assert_eq!(card.rounds, 2);
+        assert!(card.markdown().contains("| rounds without a verdict | 1 |"));
+        assert!(card.findings().contains("round 0 of seed 0 failed: the phone differs"));
+        assert!(card.findings().contains("round 1 of seed 0 has no verdict: no quorum"));
     }
 
     #[test]

@@ -48,6 +48,12 @@ impl LoopDisk {
         &self.mount
     }
 
+    /// Returns whether at least half of the file system is free.
+    pub fn is_half_free(&self) -> Result<bool> {
+        let now = nix::sys::statvfs::statvfs(&self.mount)?;
+        Ok(now.blocks_available() * 2 >= now.blocks())
+    }
+
     /// Consumes all free space.
     pub fn fill(&self) -> Result<()> {
         // Allocation is much faster than writing. The writes below take whatever it leaves.

@@ -4,14 +4,16 @@
 
 use std::{
     fs,
+    ops::Range,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
-    checker::{check_history, meetings},
+    checker::{check_history, meetings::check_meetings},
     cluster::{ClusterOptions, TestCluster},
+    history::OpRecord,
     load::{
         ATTENDEE, Load, LoadOptions, WorkloadKind, empty_inboxes, read_final_meetings,
         read_final_views,
@@ -20,18 +22,18 @@ use posthouse_tests::{
         Fault, Nemesis, SeededRng,
         disk::{self, LoopDisk},
         faketime_wrapper,
-        timeline::Timeline,
+        timeline::{Gaps, Timeline},
         wan,
     },
     netns,
-    scorecard::{Scorecard, replace_between},
+    scorecard::Scorecard,
 };
 
 /// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
 /// its own.
 const FAKETIME_NODE: usize = 3;
-/// The Raft log takes up to 400 MB, and each round of a release build adds about 80 MB of mail.
-const DISK_MEGABYTES: u64 = 1500;
+/// The Raft log takes up to 400 MB, and a round adds a few hundred MB on a fast machine. The images are sparse.
+const DISK_MEGABYTES: u64 = 3000;
 /// The target for the longest gap with a majority. Logs and histories are kept if a gap exceeds it.
 const TARGET_GAP_MILLIS: u64 = 3000;
 /// A gap begins at the last accepted message, shortly before its cause. One that begins this close
@@ -80,14 +82,6 @@ impl Layout {
             Self::TwoSites => Path::new(parent).join("two-sites"),
         }
     }
-
-    /// Returns the markers in docs/reliability.md between which the report is inserted.
-    fn report_markers(self) -> (&'static str, &'static str) {
-        match self {
-            Self::OneSite => ("<!-- faults: begin -->", "<!-- faults: end -->"),
-            Self::TwoSites => ("<!-- two sites: begin -->", "<!-- two sites: end -->"),
-        }
-    }
 }
 
 fn number(name: &str, default: u64) -> Result<u64> {
@@ -108,31 +102,10 @@ fn main() -> std::process::ExitCode {
 }
 
 fn command() -> Result<()> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let usage = "usage: faults FOLDER; FAULTS, FAULTS_SEED, FAULTS_ONLY, FAULTS_LAYOUT";
+    let folder = std::env::args().nth(1).context(usage)?;
     let layout = Layout::from_environment()?;
-    match args.as_slice() {
-        ["run", folder] => run(layout, &layout.folder(folder)),
-        ["report", folder, file] => report(layout, &layout.folder(folder), Path::new(file)),
-        _ => bail!(
-            "usage: faults run FOLDER | report FOLDER FILE; FAULTS, FAULTS_SEED, FAULTS_ONLY, \
-             FAULTS_LAYOUT"
-        ),
-    }
-}
-
-fn report(layout: Layout, folder: &Path, file: &Path) -> Result<()> {
-    let card = Scorecard::load(&folder.join("run.json"), number("FAULTS_SEED", 1)?);
-    ensure!(card.rounds > 0, "nothing has run in {}", folder.display());
-    let text = fs::read_to_string(file)?;
-    let mut new = card.markdown();
-    if !card.findings().is_empty() {
-        new += &format!("\nFound:\n\n```text\n{}```\n", card.findings());
-    }
-    let (begin, end) = layout.report_markers();
-    let text = replace_between(&text, begin, end, &new)
-        .with_context(|| format!("{} has no place for the report", file.display()))?;
-    Ok(fs::write(file, text)?)
+    run(layout, &layout.folder(&folder))
 }
 
 /// The disks and clock files of one cluster.
@@ -160,6 +133,18 @@ impl ClusterResources {
         Ok(Self { layout, folder, disks, clocks })
     }
 
+    /// The archive and the recoverable items keep all mail, and a faster machine accepts more of it. A
+    /// round needs less space than the cluster has taken so far, so half a disk is enough.
+    fn has_room_for_a_round(&self) -> Result<bool> {
+        self.disks.iter().try_fold(true, |all, disk| Ok(all && disk.is_half_free()?))
+    }
+
+    fn save_history(&self, round: u64, history: &[OpRecord]) -> Result<()> {
+        let lines = history.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+        let path = self.folder.path().with_file_name(format!("history-{round}.jsonl"));
+        Ok(fs::write(path, lines.join("\n"))?)
+    }
+
     fn options(&self) -> ClusterOptions {
         let sites = self.layout.sites().iter().map(ToString::to_string).collect();
         let mut options = ClusterOptions { sites, ..ClusterOptions::default() };
@@ -183,27 +168,23 @@ fn run(layout: Layout, folder: &Path) -> Result<()> {
     if card.rounds > 0 {
         println!("Seed {seed} is resumed after {} faults", card.total());
     }
-    while card.total() < wanted {
-        // A new cluster is started periodically, and after a round that left the old one unusable.
+    while card.total() < wanted && card.failures.len() < MAX_FAILURES {
+        // A new cluster is started periodically, before its disks fill, and after a failed round.
         let mut resources = ClusterResources::new(layout, folder)?;
         let mut cluster = TestCluster::with(resources.options())?;
         if layout == Layout::TwoSites {
             wan::set_up(&cluster)?;
         }
         for _ in 0..ROUNDS_PER_CLUSTER {
-            if card.total() >= wanted {
-                break;
-            }
-            let chosen = round_faults(layout, &kinds, card.rounds, wanted - card.total());
+            let number = card.rounds;
+            let chosen = round_faults(layout, &kinds, number, wanted - card.total());
             let done = round(&mut cluster, &mut resources, &mut card, chosen, seed);
+            if let Err(error) = &done {
+                println!("round {number}: {error:#}\n{}", cluster.logs());
+                card.add_failure(number, error);
+            }
             card.save(&path)?;
-            if let Err(error) = done {
-                let text = format!("round {} of seed {seed}: {error:#}", card.rounds);
-                println!("{text}\n{}", cluster.logs());
-                card.failures.push(text);
-                card.rounds += 1;
-                card.save(&path)?;
-                ensure!(card.failures.len() < 20, "too many rounds could not be ended");
+            if done.is_err() || card.total() >= wanted || !resources.has_room_for_a_round()? {
                 break;
             }
         }
@@ -211,6 +192,7 @@ fn run(layout: Layout, folder: &Path) -> Result<()> {
         drop(cluster);
         drop(resources);
     }
+    fs::write(folder.join("report.md"), card.markdown())?;
     println!("\n{}", card.markdown());
     ensure!(card.findings().is_empty(), "\n{}", card.findings());
     Ok(())
@@ -231,6 +213,9 @@ fn remove_stale_runs(folder: &Path) -> Result<()> {
 }
 
 const RUN_DIR_PREFIX: &str = "run-";
+
+/// The number of failed rounds that ends a run.
+const MAX_FAILURES: usize = 20;
 
 /// The number of rounds after which the cluster is replaced.
 const ROUNDS_PER_CLUSTER: usize = 5;
@@ -269,7 +254,11 @@ fn round_faults(layout: Layout, kinds: &[Fault], round: u64, remaining: u64) -> 
     rotation.take(per_round.min(remaining as usize)).collect()
 }
 
-/// Runs one round: injects faults under load, heals the cluster and checks the history.
+/// The injected faults, each with its period on the clock of the history.
+type Periods = Vec<(Fault, Range<u64>)>;
+
+/// Runs one round: injects faults under load, heals the cluster and checks the history. The
+/// acknowledged mail is checked even if something else has failed.
 fn round(
     cluster: &mut TestCluster,
     resources: &mut ClusterResources,
@@ -278,6 +267,7 @@ fn round(
     seed: u64,
 ) -> Result<()> {
     let round = card.rounds;
+    let node = 1 + round as usize % MAIN_NODES;
     let mut rng = SeededRng::new(seed.wrapping_mul(1_000_003) + round);
     let (tag, workloads) = (format!("s{seed}r{round}"), WorkloadKind::ALL.to_vec());
     let options = LoadOptions { tag, organizers: 2, workloads, ..LoadOptions::default() };
@@ -285,8 +275,6 @@ fn round(
     let workloads = load.take_workloads();
     let phone = load.start_phone(cluster, seed.wrapping_add(round), false)?;
     let begin = Instant::now();
-    // The injected faults, each with its period on the clock of the history.
-    let mut periods = Vec::new();
     rng.shuffle(&mut chosen);
     let mut nemesis = Nemesis {
         timeline: Timeline::new(MAIN_NODES),
@@ -296,12 +284,62 @@ fn round(
         clocks: &resources.clocks,
         rng,
     };
-    // Each link fault overlaps with a fault of another kind.
+    let mut periods = Periods::new();
+    let mut outcomes = vec![inject(&mut nemesis, chosen, &mut periods), nemesis.heal_all()];
+    let timeline = nemesis.timeline;
+    let seconds = begin.elapsed().as_secs_f64();
+    let healing = Instant::now();
+    outcomes
+        .push(load.wait_for(20, Duration::from_secs(60)).context("nothing works after healing"));
+    let phone_actions = load.phone_actions();
+    let history = load.finish();
+    outcomes.push(cluster.wait_until_healthy());
+    card.healing.push(healing.elapsed().as_millis() as u64);
+    outcomes.push(phone.check(cluster).map(drop).context("the phone differs from the server"));
+    for error in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
+        println!("  {error:#}");
+    }
+
+    let views = read_final_views(cluster, node, &options.mailboxes);
+    let (last, damaged) =
+        views.or_else(|error| resources.save_history(round, &history).and(Err(error)))?;
+    let mut report = check_history(&history, &last, &damaged);
+    let meetings = read_final_meetings(cluster, node, &options);
+    outcomes.push(meetings.map(|meetings| check_meetings(&history, &meetings, &mut report)));
+    outcomes.push(workloads.check(cluster, node, &history, &mut report));
+    report.workloads.insert("ActiveSync: actions".to_owned(), phone_actions);
+    let gaps = add_gaps(card, &timeline, &history, &periods);
+    for found in &report.violations {
+        println!("  {:?}: {}", found.kind, found.text);
+    }
+    let (acknowledged, violation_count) = (report.acknowledged, report.violations.len());
+    let faults: Vec<Fault> = periods.iter().map(|(fault, _)| *fault).collect();
+    card.add(round, &faults, seconds, report);
+    println!(
+        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms ({} ms with a majority), {violation_count} violations",
+        card.total(),
+        gaps.overall,
+        gaps.with_majority
+    );
+    let outcome: Result<()> = outcomes.into_iter().collect();
+    if violation_count > 0 || outcome.is_err() || gaps.with_majority > TARGET_GAP_MILLIS {
+        resources.save_history(round, &history)?;
+    }
+    outcome?;
+    if resources.layout == Layout::TwoSites {
+        wan::wait_until_independent(cluster)?;
+    }
+    empty_inboxes(cluster, node, &[options.mailboxes, vec![ATTENDEE.to_owned()]].concat())
+}
+
+/// Injects the faults in this order. Each link fault overlaps with a fault of another kind.
+fn inject(nemesis: &mut Nemesis<'_>, faults: Vec<Fault>, periods: &mut Periods) -> Result<()> {
+    let recorder = nemesis.load.recorder();
     let (mut links, others): (Vec<_>, Vec<_>) =
-        chosen.into_iter().partition(|fault| fault.is_link_fault());
+        faults.into_iter().partition(|fault| fault.is_link_fault());
     for fault in others {
         let link_fault = links.pop_if(|_| !fault.needs_working_links());
-        let start = load.recorder().now();
+        let start = recorder.now();
         let at = start / 1_000_000;
         let begun = link_fault.map(|fault| nemesis.begin_link_fault(fault)).transpose()?;
         let text = nemesis.inject(fault).with_context(|| format!("{fault:?}"))?;
@@ -310,68 +348,31 @@ fn round(
             begun.map_or(String::new(), |text| format!(", while {text}"))
         );
         nemesis.heal_links()?;
-        let period = start..load.recorder().now();
+        let period = start..recorder.now();
         periods.extend(link_fault.map(|fault| (fault, period.clone())));
         periods.push((fault, period));
     }
     for fault in links {
-        let start = load.recorder().now();
+        let start = recorder.now();
         let text = nemesis.inject(fault)?;
         println!("  {:>6} ms: {text}", start / 1_000_000);
-        periods.push((fault, start..load.recorder().now()));
+        periods.push((fault, start..recorder.now()));
     }
-    nemesis.heal_all()?;
-    let timeline = nemesis.timeline;
-    let seconds = begin.elapsed().as_secs_f64();
-    let healing = Instant::now();
-    load.wait_for(20, Duration::from_secs(60)).context("nothing works after mending")?;
-    let phone_actions = load.phone_actions();
-    let history = load.finish();
-    cluster.wait_until_healthy()?;
-    card.healing.push(healing.elapsed().as_millis() as u64);
-    phone.check(cluster).context("the phone differs from the server")?;
-    let (last, damaged) = read_final_views(cluster, 1 + round as usize % 3, &options.mailboxes)?;
-    let mut check_report = check_history(&history, &last, &damaged);
-    meetings::check_meetings(
-        &history,
-        &read_final_meetings(cluster, 1 + round as usize % 3, &options)?,
-        &mut check_report,
-    );
-    workloads.check(cluster, 1 + round as usize % 3, &history, &mut check_report)?;
-    check_report.workloads.insert("ActiveSync: actions".to_owned(), phone_actions);
-    let gaps = timeline.gaps(&history, &(0..u64::MAX));
-    card.gaps.push(gaps.overall);
-    for (fault, period) in &periods {
+    Ok(())
+}
+
+/// Adds the gaps of a round and of its faults to the scorecard, and returns those of the round.
+fn add_gaps(
+    card: &mut Scorecard,
+    timeline: &Timeline,
+    history: &[OpRecord],
+    periods: &Periods,
+) -> Gaps {
+    for (fault, period) in periods {
         let period = period.start..period.end.saturating_sub(NEXT_FAULT_MARGIN_NANOS);
-        card.add_gaps(*fault, timeline.gaps(&history, &period));
+        card.add_gaps(*fault, timeline.gaps(history, &period));
     }
-    let faults: Vec<Fault> = periods.iter().map(|(fault, _)| *fault).collect();
-    for found in &check_report.violations {
-        println!("  {:?}: {}", found.kind, found.text);
-    }
-    let (acknowledged, violation_count) =
-        (check_report.acknowledged, check_report.violations.len());
-    if violation_count > 0 || gaps.with_majority > TARGET_GAP_MILLIS {
-        let lines: Vec<String> = history
-            .iter()
-            .map(|record| serde_json::to_string(record).unwrap_or_default())
-            .collect();
-        let path = resources.folder.path().parent().context("no folder")?;
-        fs::write(path.join(format!("history-{round}.jsonl")), lines.join("\n"))?;
-    }
-    card.add(round, &faults, seconds, check_report);
-    println!(
-        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms ({} ms with a majority), {violation_count} violations",
-        card.total(),
-        gaps.overall,
-        gaps.with_majority
-    );
-    if resources.layout == Layout::TwoSites {
-        wan::wait_until_independent(cluster)?;
-    }
-    empty_inboxes(
-        cluster,
-        1 + round as usize % 3,
-        &[options.mailboxes, vec![ATTENDEE.to_owned()]].concat(),
-    )
+    let gaps = timeline.gaps(history, &(0..u64::MAX));
+    card.gaps.push(gaps.overall);
+    gaps
 }
