@@ -33,6 +33,21 @@ pub fn server_binary() -> PathBuf {
     path.expect("POSTHOUSE_BINARY is not set: run system tests with `cargo nextest run`").into()
 }
 
+/// The binary of the previous release, which `make update-test` builds.
+pub fn previous_binary() -> Result<PathBuf> {
+    let path = std::env::var_os("POSTHOUSE_PREVIOUS_BINARY");
+    Ok(path.context("POSTHOUSE_PREVIOUS_BINARY is not set: run `make update-test`")?.into())
+}
+
+/// The programs that a node runs in the course of an update.
+#[derive(Clone, Copy, Debug)]
+pub enum Release {
+    Previous,
+    /// The current release, held at the level of the previous one, as on an appliance.
+    Trial,
+    Current,
+}
+
 /// The options for starting a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeOptions {
@@ -268,6 +283,19 @@ impl TestNode {
     /// Returns the options for the next start.
     pub fn options_mut(&mut self) -> &mut NodeOptions {
         &mut self.options
+    }
+
+    /// Selects the program for the next start, and for commands.
+    pub fn install(&mut self, release: Release) -> Result<()> {
+        let limit = ("POSTHOUSE_MAX_LEVEL".to_owned(), (posthouse_cluster::LEVEL - 1).to_string());
+        self.options.environment.retain(|variable| *variable != limit);
+        self.options.binary = None;
+        match release {
+            Release::Previous => self.options.binary = Some(previous_binary()?),
+            Release::Trial => self.options.environment.push(limit),
+            Release::Current => {}
+        }
+        Ok(())
     }
 
     /// Sends a signal that does not terminate the process.

@@ -38,14 +38,19 @@ impl Workload for RecoverableItems {
         if self.deleted.len().is_multiple_of(2) {
             return Ok(());
         }
-        let found = client.get(&client.user, &format!("session/bin?search={id}"))?;
+        let found = client.get(&client.user, &format!("session/recoverable-items?search={id}"))?;
         let item = items(&found)?.iter().find(|item| item["subject"] == id);
         let request = json!({"items": [item.context("not listed")?["id"]]});
-        record(&mut self.recovered, id, client.post(&client.user, "session/bin/recover", &request))
+        record(
+            &mut self.recovered,
+            id,
+            client.post(&client.user, "session/recoverable-items/recover", &request),
+        )
     }
 
     fn check(&mut self, client: &Client, round: &mut FinishedRound<'_>) -> Result<()> {
-        let listed = client.all_pages(&client.user, "session/bin?limit=200", "after")?;
+        let listed =
+            client.all_pages(&client.user, "session/recoverable-items?limit=200", "after")?;
         let listed = texts(&listed, "/subject")?;
         let mut inbox = client.subjects(&client.user, "INBOX")?;
         let both = [&inbox[..], &listed].concat();

@@ -5,9 +5,12 @@ mod api;
 mod comparison;
 mod fixture;
 pub(crate) mod identity_provider;
+mod mock_servers;
 mod queries;
 mod reverted;
+mod rollback;
 mod server;
+mod steps;
 mod sync_states;
 mod writer;
 
@@ -20,12 +23,15 @@ use posthouse_tests::{
     wire::Smtp,
 };
 use server::{REMOTE_SENDER, Server, message, send};
+use steps::run_steps;
 
 use crate::cluster::user_data::kinds::KINDS;
 
 /// The cluster level of the oldest fixture with DAV, JMAP, shared mailboxes and restore points.
 const GROUPWARE_LEVEL: u32 = 12;
-/// The cluster level of the oldest fixture with ActiveSync and EWS.
+/// The cluster level of ActiveSync.
+const ACTIVESYNC_LEVEL: u32 = 17;
+/// The cluster level of the oldest fixture with EWS.
 const EXCHANGE_LEVEL: u32 = 29;
 /// The cluster level from which backups contain the schedule of messages that are sent later.
 const SCHEDULE_BACKUP_LEVEL: u32 = 15;
@@ -42,7 +48,7 @@ fn check(version: &str, artefact: Artefact) -> Result<()> {
         check_delivery(&server, "linked", "Shared/linked/INBOX")?;
         check_reply_record(artefact, &server)?;
     }
-    Ok(())
+    run_steps(&server, fixture.lines_for(artefact, "follow-ups.txt")?).map(drop)
 }
 
 fn check_kinds(fixture: &Fixture, artefact: Artefact, server: &Server) -> Result<()> {
@@ -146,6 +152,36 @@ fn opens_backup_of_997cef9() -> Result<()> {
 #[test]
 fn opens_restore_point_of_997cef9() -> Result<()> {
     check("997cef9", Artefact::RestorePoint)
+}
+
+#[test]
+fn opens_data_directory_of_88d6052() -> Result<()> {
+    check("88d6052", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_backup_of_88d6052() -> Result<()> {
+    check("88d6052", Artefact::Backup)
+}
+
+#[test]
+fn opens_restore_point_of_88d6052() -> Result<()> {
+    check("88d6052", Artefact::RestorePoint)
+}
+
+#[test]
+fn opens_killed_cluster_of_88d6052_at_its_lagging_member() -> Result<()> {
+    check("88d6052-cluster", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_killed_node_of_level_7() -> Result<()> {
+    check("level-7", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_killed_node_of_level_18() -> Result<()> {
+    check("level-18", Artefact::DataDirectory)
 }
 
 #[test]

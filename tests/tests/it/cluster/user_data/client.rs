@@ -16,8 +16,6 @@ pub(crate) struct ClientOptions {
     pub(crate) tls: Arc<ClientConfig>,
     /// The prefix of each curl command.
     pub(crate) command_prefix: Vec<String>,
-    /// The current name of each renamed command, with the name that the node's program knows.
-    pub(crate) renamed_commands: &'static [(&'static str, &'static str)],
     pub(crate) has_jmap: bool,
 }
 
@@ -45,7 +43,6 @@ impl<'a> Client<'a> {
         let options = ClientOptions {
             tls: tls_config(&node.ca())?,
             command_prefix: Vec::new(),
-            renamed_commands: &[],
             has_jmap: true,
         };
         Self { node, name, domain, options, password, session: Value::Null }.open_session()
@@ -76,13 +73,7 @@ impl<'a> Client<'a> {
 
     /// Runs a command in which `USER` stands for this user's name, and returns its JSON output.
     pub(crate) fn cli(&self, line: &str) -> Result<Value> {
-        let mut line = line.replace("USER", self.name);
-        for (current, old) in self.options.renamed_commands {
-            if let Some(arguments) = line.strip_prefix(current) {
-                line = format!("{old}{arguments}");
-            }
-        }
-        self.node.json(line.split(' '))
+        self.node.json(line.replace("USER", self.name).split(' '))
     }
 
     /// Writes a file into the scratch directory and returns its path.
@@ -130,9 +121,11 @@ impl<'a> Client<'a> {
         self.session["primaryAccounts"]["urn:ietf:params:jmap:mail"].as_str().unwrap()
     }
 
-    /// Calls a JMAP method in the user's own account. Fails if the server rejects any part of it.
+    /// Calls a JMAP method, by default in the user's own account. Fails if the server rejects any part of it.
     pub(crate) fn jmap(&self, method: &str, mut arguments: Value) -> Result<Value> {
-        arguments["accountId"] = self.account().into();
+        if arguments["accountId"].is_null() {
+            arguments["accountId"] = self.account().into();
+        }
         let using: Vec<_> = self.session["capabilities"].as_object().unwrap().keys().collect();
         let request = json!({ "using": using, "methodCalls": [[method, arguments, "0"]] });
         let response = self.http("POST", "/jmap/api", "application/json", &request.to_string())?;

@@ -48,6 +48,16 @@ impl ApiClient<'_> {
     }
 }
 
+/// Sends `METHOD PATH [BODY]` with an API token.
+pub(super) fn with_token(server: &Server, token: &str, line: &str) -> Result<Value> {
+    send(server, "/api/v1", &["--oauth2-bearer", token], line)
+}
+
+/// Sends `METHOD PATH [BODY]` with the cookie of an existing session.
+pub(super) fn with_cookie(server: &Server, cookie: &str, line: &str) -> Result<Value> {
+    send(server, "/api/v1", &["--cookie", cookie], line)
+}
+
 /// Sends `METHOD PATH [BODY]` to the SCIM endpoint.
 pub(super) fn scim(server: &Server, token: &str, line: &str) -> Result<Value> {
     send(server, "/scim/v2", &["--oauth2-bearer", token], line)

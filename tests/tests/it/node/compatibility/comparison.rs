@@ -1,10 +1,10 @@
 //! Compares the responses of the current program with the recorded ones.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::Value;
 
 use super::{
-    fixture::{Artefact, Fixture, read_lines},
+    fixture::{Artefact, Fixture, matches},
     queries::query,
     server::Server,
 };
@@ -16,36 +16,14 @@ pub(super) fn differences(
     server: &Server,
 ) -> Result<Vec<String>> {
     let anna = server.anna()?;
-    let mut comparison =
-        Comparison { exceptions: exceptions(fixture, artefact)?, differences: Vec::new() };
+    let exceptions = fixture.lines_for(artefact, "exceptions.txt")?;
+    let mut comparison = Comparison { exceptions, differences: Vec::new() };
     for (line, recorded) in &fixture.record.responses {
-        match query(server, &anna, line) {
-            Ok(current) => comparison.compare(line, recorded, &current),
-            Err(error) => comparison.differences.push(format!("{line}: {error:#}")),
-        }
+        let current =
+            query(server, &anna, line).unwrap_or_else(|error| format!("{error:#}").into());
+        comparison.compare(line, recorded, &current);
     }
     Ok(comparison.differences)
-}
-
-/// Returns the patterns of the paths that may differ.
-fn exceptions(fixture: &Fixture, artefact: Artefact) -> Result<Vec<String>> {
-    let operation = if artefact == Artefact::DataDirectory { "upgrade" } else { "restore" };
-    let case = format!("{}:{operation}", fixture.version);
-    let mut patterns = Vec::new();
-    for line in read_lines("exceptions.txt")? {
-        let (scopes, pattern) = line.split_once(' ').with_context(|| format!("no path: {line}"))?;
-        if scopes.split(',').any(|scope| matches(scope, &case)) {
-            patterns.push(pattern.to_owned());
-        }
-    }
-    Ok(patterns)
-}
-
-/// Matches a pattern in which `*` stands for any text.
-fn matches(pattern: &str, text: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once('*') else { return pattern == text };
-    let Some(text) = text.strip_prefix(prefix) else { return false };
-    (0..=text.len()).filter_map(|start| text.get(start..)).any(|tail| matches(rest, tail))
 }
 
 struct Comparison {

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
-    node::server_binary,
+    node::{NodeOptions, server_binary},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -68,6 +68,20 @@ impl Fixture {
         Ok(Self { version: version.into(), record })
     }
 
+    /// Returns the lines of a file whose first column selects this fixture and artefact.
+    pub(super) fn lines_for(&self, artefact: Artefact, name: &str) -> Result<Vec<String>> {
+        let operation = if artefact == Artefact::DataDirectory { "upgrade" } else { "restore" };
+        let case = format!("{}:{operation}", self.version);
+        let mut lines = Vec::new();
+        for line in read_lines(name)? {
+            let (scopes, rest) = first_word(&line)?;
+            if scopes.split(',').any(|scope| matches(scope, &case)) {
+                lines.push(rest.to_owned());
+            }
+        }
+        Ok(lines)
+    }
+
     /// Starts the current program on an artefact, and waits until it has raised the cluster level.
     pub(super) fn open(&self, artefact: Artefact) -> Result<Server> {
         let machine = Machine::at(READING_TIME)?;
@@ -82,12 +96,16 @@ impl Fixture {
                     .arg(machine.path().join(DESTINATION)))?;
             }
         }
-        let server = machine.start(server_binary())?;
+        let server = machine.start(&NodeOptions::default())?;
         wait(TIMEOUT, || {
             let level = server.cluster_level()?;
             ensure!(level == server.level, "the cluster is at level {level}");
             server.anna().map(drop)
         })?;
+        if !server.peers.is_empty() {
+            server.wait_for_replicas()?;
+            server.lead_all_stores()?;
+        }
         Ok(server)
     }
 }
@@ -97,16 +115,16 @@ fn restore_command(machine: &Machine) -> Result<Command> {
     fs::write(&passphrase, PASSPHRASE)?;
     let mut command = Command::new("env");
     command.args(&machine.command_prefix).arg(server_binary());
-    command.args(["backup", "restore", "--listen", "free", "--data"]).arg(machine.data());
+    command.args(["backup", "restore", "--listen", "free", "--data"]).arg(machine.data(1));
     command.arg("--passphrase-file").arg(passphrase);
     Ok(command)
 }
 
-/// Archives the folder `name` in `parent`. Log segments are preallocated, so most of them is zeros.
-pub(super) fn pack(parent: &Path, name: &str, archive: &Path) -> Result<()> {
+/// Archives the folders `names` in `parent`. Log segments are preallocated, so most of them is zeros.
+pub(super) fn pack(parent: &Path, names: &[String], archive: &Path) -> Result<()> {
     let mut tar = Command::new("tar");
     tar.args(["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
-    run(tar.arg(archive).arg("-C").arg(parent).arg(name))
+    run(tar.arg(archive).arg("-C").arg(parent).args(names))
 }
 
 fn unpack(archive: &Path, parent: &Path) -> Result<()> {
@@ -119,6 +137,13 @@ fn run(command: &mut Command) -> Result<()> {
     let output = command.output()?;
     ensure!(output.status.success(), "{command:?}: {output:?}");
     Ok(())
+}
+
+/// Matches a pattern in which `*` stands for any text.
+pub(super) fn matches(pattern: &str, text: &str) -> bool {
+    let Some((prefix, rest)) = pattern.split_once('*') else { return pattern == text };
+    let Some(text) = text.strip_prefix(prefix) else { return false };
+    (0..=text.len()).filter_map(|start| text.get(start..)).any(|tail| matches(rest, tail))
 }
 
 pub(super) fn first_word(text: &str) -> Result<(&str, &str)> {

@@ -1,12 +1,13 @@
 //! The queries whose responses a fixture records. Steps also use them to send requests.
 
 use anyhow::{Context, Result, bail, ensure};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_net::xml::Element;
 use posthouse_tests::{dav::DavClient, node::PASSWORD, wire::Imap};
 use serde_json::{Value, json};
 
 use super::{
-    api::{ApiClient, scim},
+    api::{ApiClient, scim, with_cookie, with_token},
     fixture::first_word,
     server::Server,
 };
@@ -19,7 +20,17 @@ use crate::{
 pub(super) fn query(server: &Server, anna: &Client<'_>, line: &str) -> Result<Value> {
     match line.split_once(' ').context("no argument")? {
         ("cli", command) => anna.cli(command),
-        ("setting", name) => field_of(&anna.cli("setting list")?, name, "value"),
+        ("setting", name) => settings(anna)?.get(name).cloned().context("no such setting"),
+        ("settings", "all") => settings(anna),
+        ("service", name) => field_of(&anna.cli("service list")?["items"], name, "applied"),
+        ("as", arguments) => {
+            let (user, inner) = first_word(arguments)?;
+            query(server, &server.client(user)?, inner)
+        }
+        ("imap-response", commands) => {
+            Ok(anna.imap(&commands.split("; ").collect::<Vec<_>>())?.into())
+        }
+        ("may-act-as", user) => may_act_as(anna, user),
         ("spam-score", rule) => field_of(&anna.cli("spam status")?["rules"], rule, "score"),
         ("dkim", domain) => dkim_records(anna, domain),
         ("imap", user) => mail_folders(&mut anna.login(user, PASSWORD)?),
@@ -41,6 +52,14 @@ pub(super) fn query(server: &Server, anna: &Client<'_>, line: &str) -> Result<Va
         ("scim", arguments) => {
             let (token, request) = first_word(arguments)?;
             scim(server, token, request)
+        }
+        ("token", arguments) => {
+            let (token, request) = first_word(arguments)?;
+            with_token(server, token, request)
+        }
+        ("cookie", arguments) => {
+            let (cookie, request) = first_word(arguments)?;
+            with_cookie(server, cookie, request)
         }
         ("totp-sign-in", arguments) => {
             let (user, secret) = first_word(arguments)?;
@@ -69,6 +88,24 @@ fn find_field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 fn field_of(all: &Value, name: &str, field: &str) -> Result<Value> {
     let found = all.as_array().context("no list")?.iter().find(|one| one["name"] == name);
     found.and_then(|one| one.get(field)).cloned().context("no such entry")
+}
+
+/// Returns the value of each setting by its documented name, which `88d6052` lists as `alias`.
+fn settings(anna: &Client<'_>) -> Result<Value> {
+    let entry = |one: &Value| {
+        let name = one["alias"].as_str().or(one["name"].as_str()).context("no name")?;
+        Ok((name.to_owned(), one["value"].clone()))
+    };
+    anna.cli("setting list")?.as_array().context("no list")?.iter().map(entry).collect()
+}
+
+/// Returns whether IMAP accepts another user's name as the authorization identity.
+fn may_act_as(client: &Client<'_>, user: &str) -> Result<Value> {
+    let credentials = STANDARD.encode(format!("{user}\0{}\0{PASSWORD}", client.name));
+    let mut imap = client.connect("imaps")?;
+    imap.line()?;
+    imap.send(format!("t AUTHENTICATE PLAIN {credentials}\r\n").as_bytes())?;
+    Ok(imap.line()?.starts_with("t OK").into())
 }
 
 fn dkim_records(anna: &Client<'_>, domain: &str) -> Result<Value> {

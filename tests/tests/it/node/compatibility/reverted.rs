@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     dav::event,
-    node::{PASSWORD, server_binary},
+    node::{NodeOptions, PASSWORD},
 };
 
 use super::{
@@ -16,7 +16,7 @@ use super::{
 };
 
 fn start() -> Result<Server> {
-    let server = Machine::at(READING_TIME)?.start(server_binary())?;
+    let server = Machine::at(READING_TIME)?.start(&NodeOptions::default())?;
     for command in [
         "public-folder add News",
         "folder share public-folders News anna --access write",

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{
-    EXCHANGE_LEVEL, GROUPWARE_LEVEL,
+    ACTIVESYNC_LEVEL, EXCHANGE_LEVEL, GROUPWARE_LEVEL,
     fixture::Artefact,
     queries::{hrefs, parse_xml, status},
     server::Server,
@@ -34,8 +34,10 @@ pub(super) enum SyncState {
 /// Synchronises the inbox and the calendar with every protocol that the program has.
 pub(super) fn synchronise(server: &Server) -> Result<Vec<SyncState>> {
     let mut states = Vec::new();
-    if server.level >= EXCHANGE_LEVEL {
+    if server.level >= ACTIVESYNC_LEVEL {
         states.extend(synchronise_phone(server)?);
+    }
+    if server.level >= EXCHANGE_LEVEL {
         states.push(SyncState::EwsHierarchy {
             state: text(&ews_hierarchy(server, "")?, "SyncState")?,
         });
