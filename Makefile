@@ -25,7 +25,7 @@ NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
 .PHONY: help run setup test test-core test-system lint lint-code first-build bench bench-compare docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
-.PHONY: container release release-key release-renew release-program
+.PHONY: update-test container release release-key release-renew release-program
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -90,10 +90,12 @@ bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, SOGo
 	@tests/tools/bench
 	@tests/tools/bench-cluster
 
-bench-compare: packages web ## CPU time of the main operations, against an earlier server (BINARY=file)
-	$(if $(BINARY),,$(error Set BINARY to the posthouse binary of an earlier release build))
+bench-compare: packages web ## CPU time of the main operations, against the previous release (or BINARY=file)
 	@tests/tools/need <(echo ldap-utils)
-	@tests/tools/bench-compare "$(BINARY)"
+	@tests/tools/bench-compare "$(or $(BINARY),$$(tests/tools/build-previous))"
+
+update-test: test-packages web ## Update three nodes from the previous release and roll them back, under load (BINARY=file skips its build)
+	@tests/tools/update-test "$(BINARY)"
 
 faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED, FAULTS_LAYOUT)
 	@tests/tools/faults

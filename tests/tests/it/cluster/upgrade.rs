@@ -1,11 +1,6 @@
 //! Tests different releases on one data directory and in one cluster.
 
-use std::{
-    fs,
-    path::Path,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::LEVEL;
@@ -13,16 +8,14 @@ use posthouse_tests::{
     checker::{check_history, meetings::check_meetings},
     cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
     dav::{DavClient, event},
-    load::{Load, LoadOptions, WorkloadKind, read_final_meetings, read_final_views},
-    node::{NodeOptions, PASSWORD, TestNode},
+    load::{Load, LoadOptions, PhoneLoad, WorkloadKind, read_final_meetings, read_final_views},
+    node::{NodeOptions, PASSWORD, Release, TestNode, previous_binary},
     wire::{Imap, Smtp},
 };
 
 use super::{
     activesync::connect_to,
-    mailbox_documents::{
-        DOMAIN, change_settings, check_settings, synchronised_phone, use_phone, wait_for_migration,
-    },
+    mailbox_documents::{DOMAIN, change_settings, check_settings, synchronised_phone, use_phone},
     user_data::client::Client,
 };
 
@@ -104,20 +97,18 @@ fn older_release_refuses_newer_data_format() -> Result<()> {
     node.spawn()
 }
 
-/// Makes a node behave like the last release without mailbox moves.
-const PREVIOUS_RELEASE_TOML: &str = "max_level = 2\n";
-
 fn level(cluster: &TestCluster) -> Result<u64> {
     let status = cluster.node(1).json(["cluster", "status"])?;
     status["domain_group"]["level"].as_u64().context("no level")
 }
 
-/// Restarts a node as the current or the previous release.
-fn switch_release(cluster: &mut TestCluster, number: usize, previous: bool) -> Result<()> {
+fn wait_for_current_level(cluster: &TestCluster) -> Result<()> {
+    wait(TIMEOUT, || (level(cluster)? == u64::from(LEVEL)).then_some(()).context("the old level"))
+}
+
+fn switch_to(cluster: &mut TestCluster, number: usize, release: Release) -> Result<()> {
     cluster.stop(number)?;
-    let path = cluster.node(number).data().join("node.toml");
-    let text = fs::read_to_string(&path)?.replace(PREVIOUS_RELEASE_TOML, "");
-    fs::write(&path, if previous { format!("{PREVIOUS_RELEASE_TOML}{text}") } else { text })?;
+    cluster.node_mut(number).install(release)?;
     cluster.restart(number)
 }
 
@@ -134,113 +125,59 @@ fn deliver_and_read(cluster: &TestCluster, into: usize, from: usize, id: &str) -
     Ok(())
 }
 
-fn move_anna(cluster: &TestCluster) -> Result<std::result::Result<(), String>> {
-    let output = cluster.node(1).command(["store", "move", "anna", "2", "--yes"])?;
-    let errors = String::from_utf8_lossy(&output.stderr).into_owned();
-    Ok(if output.status.success() { Ok(()) } else { Err(errors) })
+/// Changes a setting that the previous release does not have.
+fn use_new_feature(cluster: &TestCluster, number: usize) -> Result<()> {
+    cluster.node(number).json(["setting", "set", "address_book.country_code", "49"]).map(drop)
 }
 
 #[test]
 fn rolling_update_raises_level_after_the_last_node() -> Result<()> {
-    let options = ClusterOptions {
-        extra_node_toml: PREVIOUS_RELEASE_TOML.into(),
-        ..ClusterOptions::nodes(3)
-    };
-    let mut cluster = TestCluster::with(options)?;
-    ensure!(level(&cluster)? == 2, "nodes of the previous program agreed on more than they know");
+    let previous = LEVEL - 1;
+    let environment = vec![("POSTHOUSE_MAX_LEVEL".to_owned(), previous.to_string())];
+    let mut cluster =
+        TestCluster::with(ClusterOptions { environment, ..ClusterOptions::nodes(3) })?;
     deliver_and_read(&cluster, 1, 3, "old@x")?;
     for number in [3, 2] {
-        switch_release(&mut cluster, number, false)?;
+        switch_to(&mut cluster, number, Release::Current)?;
         cluster.wait_until_healthy()?;
         deliver_and_read(&cluster, number, 1, &format!("mixed{number}@x"))?;
-        ensure!(level(&cluster)? == 2, "the level rose before node 1 knew it");
-        let refused = move_anna(&cluster)?
-            .err()
-            .context("a command was proposed that node 1 does not know")?;
-        ensure!(refused.contains("level"), "{refused}");
+        ensure!(level(&cluster)? == u64::from(previous), "the level rose before node 1 knew it");
+        ensure!(use_new_feature(&cluster, number).is_err(), "node 1 does not know this command");
     }
-    switch_release(&mut cluster, 1, false)?;
+    switch_to(&mut cluster, 1, Release::Current)?;
     cluster.wait_until_healthy()?;
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while level(&cluster)? < u64::from(LEVEL) {
-        ensure!(Instant::now() < deadline, "the level does not rise");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-    move_anna(&cluster)?.map_err(anyhow::Error::msg)?;
-    let deadline = Instant::now() + Duration::from_secs(30);
-    loop {
-        let moves = cluster.node(2).json(["store", "moves"])?;
-        if moves.to_string().contains("\"done\"") {
-            break;
-        }
-        ensure!(Instant::now() < deadline, "the move does not end: {moves}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    wait_for_current_level(&cluster)?;
+    use_new_feature(&cluster, 1)?;
     deliver_and_read(&cluster, 1, 2, "new@x")?;
-    check_calendars(cluster.node(3), cluster.node(1), "bob")?;
-    let late =
-        switch_release(&mut cluster, 3, true).err().context("the previous program started")?;
+    let late = switch_to(&mut cluster, 3, Release::Trial).err();
+    let late = late.context("the previous program started")?;
     ensure!(format!("{late:#}").contains(&format!("level {LEVEL}")), "{late:#}");
     Ok(())
 }
 
-/// The workloads whose features format 4 has.
-const OLD_WORKLOADS: &str = "archive,jmap,ews,recoverable,backup";
+/// The workloads that need no network namespaces.
+const WORKLOADS: &str = "archive,jmap,ews,list,recoverable,backup";
 
 #[test]
-#[ignore = "needs the program of format 4 or later in POSTHOUSE_OLD_BINARY"]
-fn rolling_update_from_an_earlier_release_under_load_loses_nothing() -> Result<()> {
-    let old =
-        std::env::var_os("POSTHOUSE_OLD_BINARY").context("POSTHOUSE_OLD_BINARY is not set")?;
+#[ignore = "run by `make update-test`"]
+fn previous_release_is_updated_and_rolled_back_under_load() -> Result<()> {
     let options = ClusterOptions {
-        binary: Some(old.into()),
+        binary: Some(previous_binary()?),
         extra_answers: format!("[[users]]\nname = 'dora'\npassword = '{PASSWORD}'\n"),
         ..ClusterOptions::nodes(3)
     };
     let mut cluster = TestCluster::with(options)?;
-    update_with_idle_phone(&mut cluster).with_context(|| cluster.logs())
+    update_under_load(&mut cluster).with_context(|| cluster.logs())
 }
-
-/// Updates the cluster while Dora is away. Her settings and her phone's sync keys must survive.
-fn update_with_idle_phone(cluster: &mut TestCluster) -> Result<()> {
-    change_settings(&Client::new(cluster.node(1), "dora", DOMAIN)?, "old")?;
-    let mut phone = synchronised_phone(cluster.node(1), "dora")?;
-    use_phone(cluster.node(1), &mut phone, "before")?;
-    update_under_load(cluster)?;
-    connect_to(&mut phone, cluster, 2)?;
-    use_phone(cluster.node(2), &mut phone, "after")?;
-    check_settings(&Client::new(cluster.node(3), "dora", DOMAIN)?, "old")
-}
-
-/// The level at which settings and client states moved from the directory to the mailboxes.
-const MAILBOX_DOCUMENTS_LEVEL: u64 = 48;
 
 fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
-    let workloads = WorkloadKind::named(OLD_WORKLOADS)?;
+    let workloads = WorkloadKind::named(WORKLOADS)?;
     let options = LoadOptions { organizers: 1, workloads, ..LoadOptions::default() };
     let mut load = Load::start(cluster, options.clone())?;
     let workloads = load.take_workloads();
     // This phone fails if the server rejects one of its sync keys.
     let phone = load.start_phone(cluster, 1, false)?;
-    let old_level = level(cluster)?;
-    for number in [3, 2, 1] {
-        load.wait_for(1000, TIMEOUT * 3)?;
-        load.wait_for_phone(&phone, 20)?;
-        cluster.stop(number)?;
-        load.refresh(cluster);
-        load.wait_for(200, TIMEOUT)?;
-        cluster.node_mut(number).options_mut().binary = None;
-        cluster.restart(number)?;
-        load.refresh(cluster);
-        cluster.wait_until_healthy()?;
-    }
-    wait(TIMEOUT, || (level(cluster)? >= LEVEL.into()).then_some(()).context("the old level"))?;
-    // Later releases have always kept these documents in the mailboxes.
-    if old_level < MAILBOX_DOCUMENTS_LEVEL {
-        wait_for_migration(cluster)?;
-    }
-    load.wait_for(1000, TIMEOUT * 3)?;
-    load.wait_for_phone(&phone, 20)?;
+    pass_through_releases(cluster, &load, &phone)?;
     let phone_actions = load.phone_actions();
     let history = load.finish();
     phone.check(cluster).context("the phone differs from the server")?;
@@ -249,9 +186,55 @@ fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
     check_meetings(&history, &read_final_meetings(cluster, 1, &options)?, &mut report);
     workloads.check(cluster, 1, &history, &mut report)?;
     report.workloads.insert("ActiveSync: actions".to_owned(), phone_actions);
-    println!("Level {old_level} to {LEVEL}: {report:#?}");
+    println!("{report:#?}");
     ensure!(report.violations.is_empty(), "{:#?}", report.violations);
     let mut counts = report.workloads.values().chain([&report.acknowledged, &report.meetings]);
     ensure!(counts.all(|count| *count > 0), "a workload had no acknowledged operation");
     Ok(())
+}
+
+/// Updates the cluster on trial, rolls it back, and updates it for good. Dora works only between
+/// these steps, and her settings and her phone's sync keys must survive each.
+fn pass_through_releases(cluster: &mut TestCluster, load: &Load, phone: &PhoneLoad) -> Result<()> {
+    let mut idle_phone = synchronised_phone(cluster.node(1), "dora")?;
+    for (release, mark) in
+        [(Release::Trial, "trial"), (Release::Previous, "rollback"), (Release::Current, "update")]
+    {
+        ensure!(
+            level(cluster)? == u64::from(LEVEL - 1),
+            "this is not the previous release's level"
+        );
+        change_settings(&Client::new(cluster.node(1), "dora", DOMAIN)?, mark)?;
+        replace_nodes(cluster, release, load, phone).context(mark)?;
+        connect_to(&mut idle_phone, cluster, 2)?;
+        use_phone(cluster.node(2), &mut idle_phone, mark).context(mark)?;
+        check_settings(&Client::new(cluster.node(3), "dora", DOMAIN)?, mark).context(mark)?;
+    }
+    wait_for_current_level(cluster)?;
+    wait_for_work(load, phone)
+}
+
+/// Restarts one node after another with a release. The clients work in each state in between.
+fn replace_nodes(
+    cluster: &mut TestCluster,
+    release: Release,
+    load: &Load,
+    phone: &PhoneLoad,
+) -> Result<()> {
+    for number in [3, 2, 1] {
+        wait_for_work(load, phone)?;
+        cluster.stop(number)?;
+        load.refresh(cluster);
+        load.wait_for(200, TIMEOUT)?;
+        cluster.node_mut(number).install(release)?;
+        cluster.restart(number)?;
+        load.refresh(cluster);
+        cluster.wait_until_healthy()?;
+    }
+    Ok(())
+}
+
+fn wait_for_work(load: &Load, phone: &PhoneLoad) -> Result<()> {
+    load.wait_for(1000, TIMEOUT * 3)?;
+    load.wait_for_phone(phone, 20)
 }
