@@ -70,11 +70,6 @@ pub(super) fn use_phone(node: &TestNode, phone: &mut Phone, mark: &str) -> Resul
     Ok(())
 }
 
-pub(super) fn wait_for_migration(cluster: &TestCluster) -> Result<()> {
-    let has_migrated = |number| cluster.node(number).log().contains("moved settings and client");
-    wait(TIMEOUT, || (1..=3).any(has_migrated).then_some(()).context("nothing has moved"))
-}
-
 #[test]
 fn user_works_on_a_node_that_is_cut_off() -> Result<()> {
     let cluster = TestCluster::start(2)?;
