@@ -296,7 +296,7 @@ impl TestCluster {
     }
 
     /// Spawns the process of a stopped or killed node.
-    pub(crate) fn launch(&mut self, number: usize) -> Result<()> {
+    pub fn launch(&mut self, number: usize) -> Result<()> {
         self.node_mut(number).launch().with_context(|| format!("node {number}"))?;
         // The proxy must know the process before it connects. Otherwise `register_started` would
         // reset its connections, and the node would report that reset instead of the real state of
@@ -306,7 +306,7 @@ impl TestCluster {
     }
 
     /// Waits until a node that was spawned with [`Self::launch`] serves clients.
-    pub(crate) fn wait_until_serving(&mut self, number: usize) -> Result<()> {
+    pub fn wait_until_serving(&mut self, number: usize) -> Result<()> {
         self.node_mut(number).wait_until_serving().with_context(|| format!("node {number}"))?;
         self.register_started(number);
         Ok(())

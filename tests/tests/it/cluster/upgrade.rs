@@ -155,6 +155,38 @@ fn rolling_update_raises_level_after_the_last_node() -> Result<()> {
     Ok(())
 }
 
+/// The previous release stands in for an older one, whose directory holds the mailboxes' documents.
+#[test]
+#[ignore = "run by `make update-test`"]
+fn previous_release_below_the_floor_serves_again_once_all_nodes_are_updated() -> Result<()> {
+    let environment = vec![("POSTHOUSE_MAX_LEVEL".to_owned(), "47".to_owned())];
+    let binary = Some(previous_binary()?);
+    let mut cluster =
+        TestCluster::with(ClusterOptions { binary, environment, ..ClusterOptions::nodes(3) })?;
+    change_settings(&Client::new(cluster.node(1), "anna", DOMAIN)?, "old")?;
+    let mut phone = synchronised_phone(cluster.node(1), "anna")?;
+    (1..=3).try_for_each(|number| cluster.kill(number))?;
+    for (number, awaited) in [(1, Some("quorum")), (2, Some("start node 3")), (3, None)] {
+        cluster.node_mut(number).options_mut().environment.clear();
+        cluster.node_mut(number).install(Release::Current)?;
+        cluster.launch(number)?;
+        let Some(awaited) = awaited else { break };
+        cluster.node(1).wait_for_log(&["waiting to upgrade", awaited])?;
+        wait(TIMEOUT, || {
+            let error = String::from_utf8(cluster.node(1).command(["status"])?.stderr)?;
+            ensure!(error.contains("serves no clients") && error.contains(awaited), "{error}");
+            Ok(())
+        })?;
+    }
+    (1..=3).try_for_each(|number| cluster.wait_until_serving(number))?;
+    ensure!(level(&cluster)? == u64::from(LEVEL), "a node serves below the floor");
+    cluster.wait_until_healthy()?;
+    check_settings(&Client::new(cluster.node(3), "anna", DOMAIN)?, "old")?;
+    connect_to(&mut phone, &cluster, 2)?;
+    use_phone(cluster.node(2), &mut phone, "new")?;
+    deliver_and_read(&cluster, 1, 3, "new@x")
+}
+
 /// The workloads that need no network namespaces.
 const WORKLOADS: &str = "archive,jmap,ews,list,recoverable,backup";
 
