@@ -234,6 +234,18 @@ pub enum AnswersError {
     File(PathBuf, std::io::Error),
 }
 
+/// Returns the line of a syntax error, and names the characters in it that an editor does not show.
+pub fn error_location(text: &str, error: &toml::de::Error) -> String {
+    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+    let index = before.matches('\n').count();
+    let remark = match text.lines().nth(index).unwrap_or_default() {
+        line if line.contains('\r') => ", which has a carriage return without a line feed",
+        line if line.contains('\u{a0}') => ", which has a no-break space",
+        _ => "",
+    };
+    format!("line {}{remark}", index + 1)
+}
+
 /// Removes the offending value from a parser message, because it may be a password. Key names are
 /// kept.
 fn redact_value(message: &str) -> String {
@@ -254,8 +266,8 @@ impl Answers {
         }
         // The error must not quote the line: it may hold a password.
         let mut answers: Self = toml::from_str(text).map_err(|error| {
-            let line = error.span().map_or(0, |span| text[..span.start].lines().count().max(1));
-            AnswersError::Syntax(format!("line {line}: {}", redact_value(error.message())))
+            let (location, message) = (error_location(text, &error), error.message());
+            AnswersError::Syntax(format!("{location}: {}", redact_value(message)))
         })?;
         if let Some(directory) = &mut answers.directory
             && let Some(path) = &directory.ca_file

@@ -20,7 +20,7 @@ pub mod web;
 
 pub use answers::{
     AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
-    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers, parse_invite_code,
+    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers, error_location, parse_invite_code,
 };
 pub use apply::{
     ApplyError, GeneratedPassword, NodeOpener, SetupOutcome, apply, apply_with_progress,

@@ -108,6 +108,18 @@ fn syntax_error_does_not_quote_password() {
 }
 
 #[test]
+fn syntax_error_names_its_line_and_invisible_characters() {
+    for (text, expected) in [
+        ("host = 'a.test'\n\nhots = 'x'", "line 3: unknown field"),
+        ("host = 'a.test'\r\ndomain\u{a0}= 'x'\r\n", "line 2, which has a no-break space"),
+        ("host = 'a.test'\rdomain = 'x'\r", "line 1, which has a carriage return"),
+    ] {
+        let error = Answers::from_toml(text).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn unknown_key_is_reported_by_name() {
     let text = "host = 'mail.example.test'\ndomain = 'example.test'\npasword = 'x'\n[administrator]\nname = 'admin'";
     let error = Answers::from_toml(text).unwrap_err().to_string();

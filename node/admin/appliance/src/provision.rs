@@ -17,7 +17,7 @@ use std::{
 use anyhow::{Context, Result};
 use data_encoding::HEXLOWER;
 use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
-use posthouse_provisioning::Answers;
+use posthouse_provisioning::{Answers, error_location};
 use posthouse_text::Guess;
 
 use super::{
@@ -181,9 +181,7 @@ struct ValidatedAnswers {
 fn validate(text: &str) -> Result<ValidatedAnswers> {
     // Errors give the line and key but never quote the text, which may contain a password.
     let mut table: toml::Table = toml::from_str(text).map_err(|error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        let line = before.matches('\n').count() + 1;
-        anyhow::anyhow!("line {line}: {}", redact_values(error.message()))
+        anyhow::anyhow!("{}: {}", error_location(text, &error), redact_values(error.message()))
     })?;
     let machine = MachineSettings::extract(&mut table)?;
     let node = match table.is_empty() {
