@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, FailoverTest, FloatingAddressView,
-    InviteView, MoveView, NewInvite,
+    ClusterOperation, ClusterOutcome, ClusterPlan, ClusterStatus, FailoverTest,
+    FloatingAddressView, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -27,7 +27,7 @@ pub struct ClusterResponses {
 pub struct FakeCluster {
     pub responses: Mutex<ClusterResponses>,
     /// The commands received, excluding dry runs.
-    pub orders: Mutex<Vec<ClusterOrder>>,
+    pub orders: Mutex<Vec<ClusterOperation>>,
 }
 
 impl FakeCluster {
@@ -115,7 +115,12 @@ impl ClusterControl for FakeCluster {
         Box::pin(ready(Ok(Vec::new())))
     }
 
-    fn order(&self, _: Actor, order: ClusterOrder, dry_run: bool) -> ClusterResult<ClusterOutcome> {
+    fn order(
+        &self,
+        _: Actor,
+        order: ClusterOperation,
+        dry_run: bool,
+    ) -> ClusterResult<ClusterOutcome> {
         if !dry_run {
             self.orders.lock().push(order);
         }

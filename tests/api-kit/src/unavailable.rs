@@ -12,7 +12,7 @@ use posthouse_api::{
     BackupBytes, BackupControl, BackupRequest, ClusterError, ClusterResult, UpdateControl,
 };
 use posthouse_api_types::{
-    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus,
+    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, RollingUpdate, UpdateCheck, UpdateStatus,
 };
 use posthouse_backup::api::LastBackup;
 use posthouse_directory::Actor;
@@ -50,7 +50,7 @@ impl UpdateControl for NoUpdates {
         refused()
     }
 
-    fn begin(&self, _: Actor, _: Vec<u64>) -> ClusterResult<UpdateRound> {
+    fn begin(&self, _: Actor, _: Vec<u64>) -> ClusterResult<RollingUpdate> {
         refused()
     }
 

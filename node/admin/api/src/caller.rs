@@ -19,7 +19,6 @@ use crate::{HttpContext, Problem, admin_networks, cookie::Cookie};
 /// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = Need)]
 pub enum Permission {
     /// No authentication is required.
     #[serde(rename = "nobody")]

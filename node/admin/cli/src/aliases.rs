@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
-use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, DeadTarget};
+use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, UnresolvedTarget};
 use serde_json::json;
 
 use super::{
@@ -76,7 +76,7 @@ fn split_domain<'a>(name: &'a str, option: Option<&'a str>) -> Result<(&'a str, 
     Ok((local, Some(host)))
 }
 
-fn format_dead_target(target: &DeadTarget) -> String {
+fn format_dead_target(target: &UnresolvedTarget) -> String {
     let removed = if target.removed.is_some() { " (removed user)" } else { "" };
     format!("{}{removed}", target.address)
 }

@@ -5,7 +5,7 @@ use std::io::Write;
 use anyhow::{Context, Result};
 use clap::Args;
 use jiff::Timestamp;
-use posthouse_api_types::{AuditLine, AuditRevert, SettingInput};
+use posthouse_api_types::{AuditEntryView, AuditRevert, SettingInput};
 use posthouse_net::percent;
 
 use super::{
@@ -64,9 +64,9 @@ pub(super) async fn audit(session: &CliSession, arguments: AuditArguments) -> Re
         return session.client.download(&path, |chunk| std::io::stdout().write_all(chunk)).await;
     }
     let path = format!("audit?limit={}&{}", arguments.limit, arguments.query());
-    let lines = session.get_as::<Vec<AuditLine>>(&path).await?;
+    let lines = session.get_as::<Vec<AuditEntryView>>(&path).await?;
     if session.json || lines.is_empty() {
-        return session.print_rows::<AuditLine>(&lines.json, &[], None, &[]);
+        return session.print_rows::<AuditEntryView>(&lines.json, &[], None, &[]);
     }
     // `print_rows` would truncate the action, and with it the values.
     let headings = ["ENTRY", "TIME", "ACTOR", "ACTION"].map(str::to_owned);
@@ -84,7 +84,7 @@ pub(super) async fn audit(session: &CliSession, arguments: AuditArguments) -> Re
 
 async fn revert(session: &CliSession, entry: u64) -> Result<()> {
     let path = format!("audit?limit=1&before={}", entry.saturating_add(1));
-    let lines = session.get_as::<Vec<AuditLine>>(&path).await?.body;
+    let lines = session.get_as::<Vec<AuditEntryView>>(&path).await?.body;
     let line = lines.into_iter().find(|line| line.sequence == entry);
     let line = line.with_context(|| format!("the audit log has no entry {entry}"))?;
     let AuditRevert { name, value } = line

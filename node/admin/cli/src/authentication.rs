@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::{
-    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, ProxyInput, ProxyView,
-    TrustedAuthorityView,
+    CertificateInput, CertificateView, ClientCertificates, ProxyInput, ProxyView, TrustedCaInput,
+    TrustedCaView,
 };
 use posthouse_net::percent;
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ const CERTIFICATES: &[TableColumn<CertificateView>] = &[
     ("REGISTERED", |certificate| json!(format_utc(certificate.registered))),
     ("EXPIRES", |certificate| json!(certificate.ends.map(format_utc))),
 ];
-const CA_COLUMNS: &[TableColumn<TrustedAuthorityView>] = &[
+const CA_COLUMNS: &[TableColumn<TrustedCaView>] = &[
     ("SUBJECT", |ca| json!(ca.subject)),
     ("SHA-256", |ca| json!(ca.fingerprint)),
     ("EXPIRES", |ca| json!(format_utc(ca.ends))),
@@ -171,7 +171,7 @@ pub(super) async fn certificate(
             session.print_rows(&json!(all), &all, None, CA_COLUMNS)
         }
         ClientCertificateCommand::Trust { file } => {
-            let body = AuthorityInput { certificate: read_pem(&file)? };
+            let body = TrustedCaInput { certificate: read_pem(&file)? };
             session.post("client-certificates/cas", &body).await?;
             session.print_success("The CA is now trusted.", &Value::Null)
         }
@@ -186,13 +186,13 @@ pub(super) async fn certificate(
     }
 }
 
-async fn authorities(session: &CliSession) -> Result<Vec<TrustedAuthorityView>> {
+async fn authorities(session: &CliSession) -> Result<Vec<TrustedCaView>> {
     Ok(session.get_as::<ClientCertificates>("client-certificates").await?.body.authorities)
 }
 
 /// Returns the only fingerprint that starts with `text`. A prefix is accepted because tables
 /// truncate fingerprints.
-fn find_fingerprint_by_prefix(authorities: &[TrustedAuthorityView], text: &str) -> Result<String> {
+fn find_fingerprint_by_prefix(authorities: &[TrustedCaView], text: &str) -> Result<String> {
     let text = text.trim_end_matches('…').to_uppercase();
     let mut matching = authorities.iter().filter(|ca| ca.fingerprint.starts_with(&text));
     match (matching.next(), matching.next()) {
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn ca_is_found_by_fingerprint_prefix() {
-        let all = ["AA:01", "AA:02"].map(|fingerprint| TrustedAuthorityView {
+        let all = ["AA:01", "AA:02"].map(|fingerprint| TrustedCaView {
             subject: String::new(),
             fingerprint: fingerprint.to_owned(),
             ends: 0,

@@ -8,8 +8,8 @@ use std::{
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    CalendarImport, CalendarList, CalendarView, OthersCalendarView, PublicationInput,
-    PublicationView,
+    CalendarImport, CalendarList, CalendarView, PublicationInput, PublicationView,
+    SharedCalendarView,
 };
 use posthouse_text::{Encoding, Guess};
 use serde_json::json;
@@ -28,7 +28,7 @@ const OWN_COLUMNS: &[TableColumn<CalendarView>] = &[
     ("ENTRIES", |calendar| json!(calendar.objects)),
     ("SHARED WITH", |calendar| json!(shared_with(&calendar.shares))),
 ];
-const SHARED_COLUMNS: &[TableColumn<OthersCalendarView>] = &[
+const SHARED_COLUMNS: &[TableColumn<SharedCalendarView>] = &[
     ("OWNER", |calendar| json!(calendar.owner.mail)),
     ("KIND", |calendar| json!(calendar.kind)),
     ("NAME", |calendar| json!(calendar.name)),

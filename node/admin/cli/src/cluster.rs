@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum, builder::BoolishValueParser};
-use posthouse_api_types::{ClusterOrder, InviteInput};
+use posthouse_api_types::{ClusterOperation, InviteInput};
 use posthouse_net::percent;
 use serde_json::Value;
 
@@ -211,33 +211,33 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
         // This arm is never reached, because `dispatch` handles the command itself.
         ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::Remove { node, force, confirm } => {
-            let operation = ClusterOrder::Remove { node: session.node_id(&node).await?, force };
+            let operation = ClusterOperation::Remove { node: session.node_id(&node).await?, force };
             session
                 .run_operation(operation, confirm, &format!("Node {node} is being removed."))
                 .await
         }
         ClusterCommand::SkipEntry { group, index, confirm } => {
             let done = "The replicas have recorded the decision, and their nodes are restarting.";
-            session.run_operation(ClusterOrder::SkipEntry { group, index }, confirm, done).await
+            session.run_operation(ClusterOperation::SkipEntry { group, index }, confirm, done).await
         }
         ClusterCommand::Diverged(command) => cluster_diverged::run(session, command).await,
         ClusterCommand::Restored { confirm } => {
             let done = "The synchronisation states are being renewed.";
-            session.run_operation(ClusterOrder::Restored, confirm, done).await
+            session.run_operation(ClusterOperation::Restored, confirm, done).await
         }
         ClusterCommand::Leave { confirm } => {
             let done =
                 "This node is moving its data to other nodes and will then leave the cluster.";
-            session.run_operation(ClusterOrder::Leave, confirm, done).await
+            session.run_operation(ClusterOperation::Leave, confirm, done).await
         }
         ClusterCommand::Replace { node, confirm } => {
-            let operation = ClusterOrder::Replace { node: session.node_id(&node).await? };
+            let operation = ClusterOperation::Replace { node: session.node_id(&node).await? };
             let done = format!("The node that joins with this code replaces {node}.");
             session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::SetSite { node, site, confirm } => {
             let done = format!("Node {node} was assigned to the site {site}.");
-            let operation = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
+            let operation = ClusterOperation::SetSite { node: session.node_id(&node).await?, site };
             session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::SetBranch { site, kind, confirm } => {
@@ -248,7 +248,7 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
             };
             let done = format!("The site {site} was changed.");
             session
-                .run_operation(ClusterOrder::SetBranch { site, independent }, confirm, &done)
+                .run_operation(ClusterOperation::SetBranch { site, independent }, confirm, &done)
                 .await
         }
         ClusterCommand::RotateCa { finish, confirm } => {
@@ -258,10 +258,11 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
                 "The new CA is issuing node certificates. The old CA is retired automatically \
                  when all nodes have one."
             };
-            session.run_operation(ClusterOrder::RotateAuthority { finish }, confirm, done).await
+            session.run_operation(ClusterOperation::RotateAuthority { finish }, confirm, done).await
         }
         ClusterCommand::Promote { store, node, confirm } => {
-            let operation = ClusterOrder::Promote { store, node: session.node_id(&node).await? };
+            let operation =
+                ClusterOperation::Promote { store, node: session.node_id(&node).await? };
             let done = format!("Store {store} continues with the replica on node {node}.");
             session.run_operation(operation, confirm, &done).await
         }

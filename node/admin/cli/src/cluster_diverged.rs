@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use posthouse_api_types::{ClusterOrder, DivergedReplica};
+use posthouse_api_types::{ClusterOperation, DivergedReplica};
 use serde_json::json;
 
 use super::{CliSession, cluster_operation::ConfirmOptions, output::TableColumn, time::format_utc};
@@ -50,11 +50,11 @@ pub(super) async fn run(session: &CliSession, command: DivergedCommand) -> Resul
         DivergedCommand::Restore { id, confirm } => {
             let done =
                 "The restore has started. `posthouse cluster diverged list` shows its result.";
-            session.run_operation(ClusterOrder::RestoreDiverged { id }, confirm, done).await
+            session.run_operation(ClusterOperation::RestoreDiverged { id }, confirm, done).await
         }
         DivergedCommand::Discard { id, confirm } => {
             let done = "The diverged replica was deleted.";
-            session.run_operation(ClusterOrder::DiscardDiverged { id }, confirm, done).await
+            session.run_operation(ClusterOperation::DiscardDiverged { id }, confirm, done).await
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail, ensure};
 use posthouse_api_types::{
-    AdmitInput, InviteInput, InviteView, NewInvite, SettingInput, SettingView, WaitingNode,
+    InviteInput, InviteView, NewInvite, NodeApprovalInput, SettingInput, SettingView, WaitingNode,
 };
 use serde_json::json;
 
@@ -70,7 +70,7 @@ pub(super) async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -
     }
     ensure!(yes || prompt_to_continue(session.json)?, "nothing was changed");
     let path = format!("cluster/invites/{invite}/admit");
-    let response = session.post(&path, &AdmitInput { fingerprint }).await?;
+    let response = session.post(&path, &NodeApprovalInput { fingerprint }).await?;
     session.print_success(
         &format!("{host} was approved and will retry the join automatically."),
         &response,

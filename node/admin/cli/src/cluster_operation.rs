@@ -2,7 +2,9 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
-use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, OrderInput};
+use posthouse_api_types::{
+    ClusterOperation, ClusterOperationInput, ClusterOutcome, ClusterPlan, ClusterStatus,
+};
 
 use super::{
     CliSession, cluster_invites::print_invite, output::sanitized, prompt::prompt_to_continue,
@@ -36,7 +38,7 @@ impl CliSession {
     /// message.
     pub(super) async fn run_operation(
         &self,
-        operation: ClusterOrder,
+        operation: ClusterOperation,
         confirm: ConfirmOptions,
         done: &str,
     ) -> Result<()> {
@@ -50,7 +52,7 @@ impl CliSession {
     /// a dry run, whose output is already complete.
     pub(super) async fn confirm_and_submit(
         &self,
-        operation: ClusterOrder,
+        operation: ClusterOperation,
         confirm: ConfirmOptions,
     ) -> Result<Option<ClusterOutcome>> {
         let preview = self.submit_operation(&operation, true).await?;
@@ -83,10 +85,10 @@ impl CliSession {
 
     async fn submit_operation(
         &self,
-        operation: &ClusterOrder,
+        operation: &ClusterOperation,
         dry_run: bool,
     ) -> Result<ClusterOutcome> {
-        let input = OrderInput { order: operation.clone(), dry_run };
+        let input = ClusterOperationInput { order: operation.clone(), dry_run };
         Ok(self.post_as("cluster/orders", &input).await?.body)
     }
 

@@ -5,9 +5,10 @@ use std::{io::IsTerminal, path::PathBuf};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, JoinInput, JoinedView,
-    KeysInput, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView, SourcePreview,
-    TlsName,
+    AdministratorInput, DirectoryLocation, DirectoryProbeView, DomainAdminCommands,
+    DomainJoinResult, DomainLeaveInput, DomainMembershipNotes, JoinInput, MembershipView,
+    PasswordRotationResult, ServiceKeysInput, ServicePrincipalNamesInput, SourcePreview,
+    SourceTlsMode,
 };
 use posthouse_net::percent;
 use serde_json::json;
@@ -219,7 +220,7 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
         DirectoryCommand::RotateKey { which, now } => rotate_key(session, &which, now).await,
         DirectoryCommand::SetNames { which, by, names } => {
             let id = id(session, &which).await?;
-            let input = NamesInput {
+            let input = ServicePrincipalNamesInput {
                 by: by.to_input()?,
                 names: Some(names).filter(|names| !names.is_empty()),
             };
@@ -238,7 +239,7 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
                 bail!("nothing was changed");
             }
             let by = user.map(|user| AdminCredentials { user, password }.to_input()).transpose()?;
-            let input = LeaveInput { by, keep_source };
+            let input = DomainLeaveInput { by, keep_source };
             let response = session.post_as(&format!("directories/{id}/leave"), &input).await?;
             notes(
                 session,
@@ -249,7 +250,7 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
         }
         DirectoryCommand::Keys { source, by, names, replace } => {
             let id = source_id(session, &source).await?;
-            let input = KeysInput { by: by.to_input()?, names, replace };
+            let input = ServiceKeysInput { by: by.to_input()?, names, replace };
             session.print_object(&session.post(&format!("sources/{id}/keys"), &input).await?)
         }
         DirectoryCommand::Commands { domain, computer, names } => {
@@ -268,7 +269,7 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
     let mut place = arguments.place.to_location()?;
     let probe = session.post_as::<DirectoryProbeView>("directories/discover", &place).await?;
     let fingerprint = arguments.trust.as_deref();
-    if matches!(probe.tls, TlsName::Kerberos) && fingerprint.is_some() {
+    if matches!(probe.tls, SourceTlsMode::Kerberos) && fingerprint.is_some() {
         bail!(
             "--trust needs TLS, but this domain would use Kerberos sealing: add --ldaps, or omit --trust"
         );
@@ -285,13 +286,13 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
     if dry_run {
         return preview_join(session, &input).await;
     }
-    let joined = session.post_as::<JoinedView>("directories", &input).await?;
+    let joined = session.post_as::<DomainJoinResult>("directories", &input).await?;
     if session.json {
         return session.print_object(&joined.json);
     }
     let MembershipView { domain, account, hosts, .. } = &joined.membership;
     say!("Joined {} as {}.", sanitized(domain), sanitized(account));
-    if matches!(probe.tls, TlsName::Kerberos) {
+    if matches!(probe.tls, SourceTlsMode::Kerberos) {
         say!("The connection is encrypted by Kerberos sealing, and needs no certificate.");
     }
     say!("A test sign-in as {} succeeded.", sanitized(&joined.proven));
@@ -358,8 +359,8 @@ fn trust(
 
 async fn rotate_key(session: &CliSession, which: &MembershipSelector, now: bool) -> Result<()> {
     let path = format!("directories/{}/rotate?now={now}", id(session, which).await?);
-    let rotated = session.post_as::<RotatedView>(&path, &json!({})).await?;
-    let RotatedView { before, after, overlap_until } = rotated.body;
+    let rotated = session.post_as::<PasswordRotationResult>(&path, &json!({})).await?;
+    let PasswordRotationResult { before, after, overlap_until } = rotated.body;
     let former = match now {
         true => "Tickets for previous keys are rejected.".to_owned(),
         false => {
@@ -372,7 +373,10 @@ async fn rotate_key(session: &CliSession, which: &MembershipSelector, now: bool)
     session.print_success(&format!("The key version is now {after}. {former}"), &rotated.json)
 }
 
-fn print_commands(session: &CliSession, response: &ApiResponse<Vec<CommandsView>>) -> Result<()> {
+fn print_commands(
+    session: &CliSession,
+    response: &ApiResponse<Vec<DomainAdminCommands>>,
+) -> Result<()> {
     if session.json {
         return session.print_object(&response.json);
     }
@@ -398,7 +402,7 @@ fn notes(
     session: &CliSession,
     success_message: &str,
     warning_prefix: &str,
-    response: &ApiResponse<NotesView>,
+    response: &ApiResponse<DomainMembershipNotes>,
 ) -> Result<()> {
     let notes: Vec<String> = response.notes.iter().map(|note| sanitized(note)).collect();
     let text = if notes.is_empty() {
@@ -431,9 +435,9 @@ impl DirectoryConnection {
             Some(path) => read_pem(path)?,
         };
         let flags = [
-            (self.ldaps, TlsName::Ldaps),
-            (self.start_tls, TlsName::StartTls),
-            (self.kerberos, TlsName::Kerberos),
+            (self.ldaps, SourceTlsMode::Ldaps),
+            (self.start_tls, SourceTlsMode::StartTls),
+            (self.kerberos, SourceTlsMode::Kerberos),
         ];
         let tls = flags.into_iter().find_map(|(is_set, tls)| is_set.then_some(tls));
         Ok(DirectoryLocation {

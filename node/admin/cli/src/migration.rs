@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use posthouse_migration::{
     MigrationJob, MigrationPlan, MigrationSettings,
     api::{
-        FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
+        DiscoveredOwner, DiscoveredOwnerList, MigrationCutoverInput, MigrationInput, MigrationList,
         MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
         MigrationUsersInput,
     },
@@ -34,7 +34,7 @@ const MIGRATION_COLUMNS: &[TableColumn<MigrationPlan>] = &[
     ("STATE", |plan| json!(plan.state)),
     ("SPLIT DOMAIN", |plan| json!(plan.settings.shares_domain)),
 ];
-const DISCOVERED_COLUMNS: &[TableColumn<FoundOwner>] = &[
+const DISCOVERED_COLUMNS: &[TableColumn<DiscoveredOwner>] = &[
     ("SOURCE NAME", |owner| json!(owner.login)),
     ("LOCAL USER", |owner| json!(owner.user)),
     ("FILES", |owner| json!(owner.paths)),
@@ -385,7 +385,7 @@ async fn set(
 /// Lists the owners of the files in a file source.
 async fn list_owners(session: &CliSession, name: &str) -> Result<()> {
     let path = path(session, name).await?;
-    let found = session.get_as::<FoundOwners>(&format!("{path}/found")).await?;
+    let found = session.get_as::<DiscoveredOwnerList>(&format!("{path}/found")).await?;
     session.print_rows(&found.json, &found.items, None, DISCOVERED_COLUMNS)?;
     for problem in &found.problems {
         eprintln!("{}", sanitized(problem));
@@ -408,8 +408,9 @@ async fn add_users(session: &CliSession, arguments: AddUsersArguments) -> Result
         MigrationUserInput { user: user.to_owned(), login: login.to_owned(), password: None }
     }));
     if found {
-        let owners = session.get_as::<FoundOwners>(&format!("{path}/found")).await?.body.items;
-        people.extend(owners.into_iter().filter_map(|FoundOwner { user, login, .. }| {
+        let owners =
+            session.get_as::<DiscoveredOwnerList>(&format!("{path}/found")).await?.body.items;
+        people.extend(owners.into_iter().filter_map(|DiscoveredOwner { user, login, .. }| {
             Some(MigrationUserInput { user: user?, login, password: None })
         }));
     }

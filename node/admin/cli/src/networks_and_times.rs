@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{
-    AllTimes, NetworkGroupInput, NetworkGroupView, NetworkGroups, TimesInput, TimesView,
+    NetworkGroupInput, NetworkGroupView, NetworkGroups, ScheduleInput, ScheduleList, ScheduleView,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -16,7 +16,7 @@ const NETWORKS: &[TableColumn<NetworkGroupView>] = &[
     ("USED BY", |group| json!(group.used_by)),
 ];
 
-const TIMES: &[TableColumn<TimesView>] = &[
+const TIMES: &[TableColumn<ScheduleView>] = &[
     ("NAME", |range| json!(range.name)),
     ("TIMES", |range| json!(range.times)),
     ("USED BY", |range| json!(range.used_by)),
@@ -61,11 +61,11 @@ pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> 
 pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
     match command {
         NamedListCommand::List => {
-            let list = session.get_as::<AllTimes>("schedules").await?;
+            let list = session.get_as::<ScheduleList>("schedules").await?;
             session.print_rows(&list.json, &list.items, None, TIMES)
         }
         NamedListCommand::Set { name, parts, description } => {
-            let input = TimesInput { times: parts.join(", "), description };
+            let input = ScheduleInput { times: parts.join(", "), description };
             set(session, "schedules", &name, &input).await
         }
         NamedListCommand::Remove { name } => remove(session, "schedules", &name).await,

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use clap::Args;
 use posthouse_api_types::{
-    AccessEntry, AccessReview, OffboardInput, ProcedureResult, SecureInput, SignInSummary,
+    AccessEntry, AccessReview, OffboardInput, ProcedureResult, SecureAccountInput, SignInSummary,
     UncheckedPart,
 };
 use serde::Serialize;
@@ -85,7 +85,8 @@ fn print_unchecked(parts: &[UncheckedPart]) {
 
 pub(super) async fn secure(session: &CliSession, arguments: SecureArguments) -> Result<()> {
     let SecureArguments { common, disable } = arguments;
-    run(session, "secure", &common, &SecureInput { keep: common.keep.clone(), disable }).await
+    run(session, "secure", &common, &SecureAccountInput { keep: common.keep.clone(), disable })
+        .await
 }
 
 pub(super) async fn offboard(session: &CliSession, arguments: OffboardArguments) -> Result<()> {

@@ -3,8 +3,8 @@
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    ForwardingForm, ForwardingModeName, QueueEntry, ScheduledCancellation, ScheduledMessage,
-    ScheduledMessageList, SendingPatch, SendingView,
+    ForwardingForm, QueueEntry, ScheduledCancellation, ScheduledMessage, ScheduledMessageList,
+    SendingPatch, SendingView, SplitDomainForwardingMode,
 };
 use serde_json::{Value, json};
 
@@ -184,9 +184,9 @@ async fn forwarding(session: &CliSession, arguments: ForwardingArguments) -> Res
     let path = format!("domains/{}/split-domain/forwarding", session.id("domains", &domain).await?);
     let stored = session.get_as::<ForwardingForm>(&path).await?;
     let mode = match (immediate, etrn, &schedule) {
-        (true, ..) => ForwardingModeName::Immediate,
-        (_, true, _) => ForwardingModeName::Etrn,
-        (.., Some(_)) => ForwardingModeName::Schedule,
+        (true, ..) => SplitDomainForwardingMode::Immediate,
+        (_, true, _) => SplitDomainForwardingMode::Etrn,
+        (.., Some(_)) => SplitDomainForwardingMode::Schedule,
         _ if exclude_aliases.is_none() => return session.print_object(&stored.json),
         _ => stored.mode,
     };

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Result, bail};
 use clap::Args;
-use posthouse_api_types::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus};
+use posthouse_api_types::{ClusterNode, ClusterNodeState, ClusterOperation, ClusterStatus};
 use posthouse_datadir::client::AdminClient;
 
 use super::{CliSession, cluster_operation::ConfirmOptions};
@@ -45,7 +45,7 @@ pub(super) async fn recover(
     for name in &arguments.lost {
         lost.push(session.node_id(name.trim()).await?);
     }
-    let operation = ClusterOrder::Recover { lost: lost.clone() };
+    let operation = ClusterOperation::Recover { lost: lost.clone() };
     let Some(outcome) = session.confirm_and_submit(operation, arguments.confirm).await? else {
         return Ok(());
     };

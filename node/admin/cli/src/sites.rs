@@ -4,7 +4,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_api_types::{
     AccountSiteView, MailboxPlacementPage, MailboxPlacementState, MailboxPlacementView,
-    SettingInput, SiteMovesInput, SiteMovesView, SiteReasonName, SiteRuleKind, SiteRuleView,
+    SettingInput, SiteAssignmentReason, SiteMovesInput, SiteMovesView, SiteRuleKind, SiteRuleView,
     SiteRulesView,
 };
 use serde_json::{Value, json};
@@ -85,10 +85,10 @@ pub(super) fn describe_site(view: &AccountSiteView) -> String {
 
 fn describe_reason(mailbox: &MailboxPlacementView) -> String {
     match mailbox.reason {
-        SiteReasonName::Account => "assigned".to_owned(),
-        SiteReasonName::Rule => format!("rule {}", mailbox.rule.unwrap_or_default()),
-        SiteReasonName::Default => "default".to_owned(),
-        SiteReasonName::Mailbox => "none".to_owned(),
+        SiteAssignmentReason::Account => "assigned".to_owned(),
+        SiteAssignmentReason::Rule => format!("rule {}", mailbox.rule.unwrap_or_default()),
+        SiteAssignmentReason::Default => "default".to_owned(),
+        SiteAssignmentReason::Mailbox => "none".to_owned(),
     }
 }
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    ChooseInput, DomainView, EntryInput, MappingView, ModeName, ScimCredentials, ScimSourceInput,
-    SourcePreview, SourceReport, SourceView,
+    DomainView, MappingPreviewInput, MappingView, ScimCredentials, ScimSourceInput, SourcePreview,
+    SourceReport, SourceSelectionInput, SourceSelectionMode, SourceView,
 };
 use posthouse_datadir::client::ApiError;
 use serde_json::{Value, json};
@@ -187,7 +187,7 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         SourceCommand::ConfirmRemovals { name } => synchronise(session, &name, "confirm").await,
         SourceCommand::Preview { name, entry, mapping } => {
             let id = source_id(session, &name).await?;
-            let mut body = json!(EntryInput { entry, mapping: None });
+            let mut body = json!(MappingPreviewInput { entry, mapping: None });
             // Send the mapping file as untyped JSON and leave its validation to the node.
             body["mapping"] = json!(mapping.as_deref().map(read_json_file).transpose()?);
             let found = session.post(&format!("sources/{id}/entry"), &body).await?;
@@ -196,13 +196,16 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         SourceCommand::Mapping { name, set } => mapping(session, &name, set).await,
         SourceCommand::Choose { name, entries, remove } => {
             let path = format!("sources/{}/chosen", source_id(session, &name).await?);
-            let view =
-                session.post_as::<MappingView>(&path, &ChooseInput { entries, remove }).await?;
+            let view = session
+                .post_as::<MappingView>(&path, &SourceSelectionInput { entries, remove })
+                .await?;
             let text = match view.mapping.mode {
-                ModeName::Chosen => {
+                SourceSelectionMode::Chosen => {
                     "The selection was saved. Only the selected accounts are synchronised."
                 }
-                ModeName::All => "The selection was saved. All accounts are synchronised.",
+                SourceSelectionMode::All => {
+                    "The selection was saved. All accounts are synchronised."
+                }
             };
             session.print_success(text, &view.json)
         }

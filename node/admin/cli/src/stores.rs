@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use posthouse_api_types::{ClusterOrder, MoveView};
+use posthouse_api_types::{ClusterOperation, MoveView};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -134,7 +134,7 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
                 "The mailbox of {user} is being moved; `posthouse store moves` shows the progress."
             );
             session
-                .run_operation(ClusterOrder::MoveMailbox { account, store }, confirm, &done)
+                .run_operation(ClusterOperation::MoveMailbox { account, store }, confirm, &done)
                 .await
         }
         StoreCommand::Misplaced { limit } => sites::misplaced(session, limit).await,
@@ -142,16 +142,18 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
         StoreCommand::Moves => moves(session).await,
         StoreCommand::Cancel { id, confirm } => {
             let done = "The move was cancelled; the mailbox remains in its original store.";
-            session.run_operation(ClusterOrder::CancelMove { id: id.parse()? }, confirm, done).await
+            session
+                .run_operation(ClusterOperation::CancelMove { id: id.parse()? }, confirm, done)
+                .await
         }
         StoreCommand::Drain { node, confirm } => {
-            let operation = ClusterOrder::Drain { node: session.node_id(&node).await? };
+            let operation = ClusterOperation::Drain { node: session.node_id(&node).await? };
             let done =
                 format!("Node {node} is being drained; `posthouse store list` shows the progress.");
             session.run_operation(operation, confirm, &done).await
         }
         StoreCommand::Undrain { node, confirm } => {
-            let operation = ClusterOrder::Activate { node: session.node_id(&node).await? };
+            let operation = ClusterOperation::Activate { node: session.node_id(&node).await? };
             session
                 .run_operation(operation, confirm, &format!("Node {node} is back in service."))
                 .await
@@ -159,17 +161,20 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
         StoreCommand::SetReplicas { store, replicas, confirm } => {
             let done = format!("The replica count of store {store} was set to {replicas}.");
             session
-                .run_operation(ClusterOrder::SetReplicas { store, replicas }, confirm, &done)
+                .run_operation(ClusterOperation::SetReplicas { store, replicas }, confirm, &done)
                 .await
         }
         StoreCommand::SetSite { store, site, confirm } => {
             let done = format!(
                 "Store {store} was assigned to the site {site}; `posthouse store list` shows the progress."
             );
-            session.run_operation(ClusterOrder::SetStoreSite { store, site }, confirm, &done).await
+            session
+                .run_operation(ClusterOperation::SetStoreSite { store, site }, confirm, &done)
+                .await
         }
         StoreCommand::Transfer { store, node, confirm } => {
-            let operation = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };
+            let operation =
+                ClusterOperation::Transfer { store, node: session.node_id(&node).await? };
             session
                 .run_operation(operation, confirm, &format!("Node {node} now leads store {store}."))
                 .await

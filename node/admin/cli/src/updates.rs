@@ -6,8 +6,8 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::{
-    FetchInput, InstallReleaseInput, MAX_BODY, OfferedUpdate, RoundInput, UpdateCheck, UpdateRound,
-    UpdateSettings, UpdateStatus,
+    InstallReleaseInput, MAX_BODY, OfferedUpdate, RollingUpdate, RollingUpdateInput, UpdateCheck,
+    UpdateDownloadInput, UpdateSettings, UpdateStatus,
 };
 use serde_json::{Value, json};
 
@@ -69,8 +69,8 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
                 true => fetch(session, &source).await?,
                 false => upload(session, &source).await?,
             }
-            let input = RoundInput { nodes: node_ids };
-            let round = session.post_as::<UpdateRound>("updates/round", &input).await?;
+            let input = RollingUpdateInput { nodes: node_ids };
+            let round = session.post_as::<RollingUpdate>("updates/round", &input).await?;
             let text = format!(
                 "{} is being installed on the nodes {:?}, one at a time: see `posthouse update \
                  cluster status`.",
@@ -163,7 +163,7 @@ async fn upload(session: &CliSession, path: &str) -> Result<()> {
 
 /// Makes the node download the update, and waits for the download to complete.
 async fn fetch(session: &CliSession, url: &str) -> Result<()> {
-    session.post("updates/fetch", &FetchInput { url: url.to_owned() }).await?;
+    session.post("updates/fetch", &UpdateDownloadInput { url: url.to_owned() }).await?;
     wait_for_download(session).await
 }
 

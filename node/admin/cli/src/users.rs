@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_api_types::{
-    AccountInput, MustChange, NewPassword, NewState, PendingAccessChange, RightsName,
+    AccountInput, AccountStateInput, AdminRole, MustChange, NewPassword, PendingAccessChange,
     SearchIndexRebuild, UserInput, UserPage, UserView,
 };
 use serde_json::{Value, json};
@@ -240,11 +240,11 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             leavers::mail(session, "users", &name, mail, None).await
         }
         UserCommand::Disable { names, because } => {
-            let state = NewState { enabled: false, because };
+            let state = AccountStateInput { enabled: false, because };
             set_state(session, &names, &state, "can no longer sign in").await
         }
         UserCommand::Enable { names } => {
-            let state = NewState { enabled: true, because: String::new() };
+            let state = AccountStateInput { enabled: true, because: String::new() };
             set_state(session, &names, &state, "can sign in").await
         }
         UserCommand::Unlock { name } => {
@@ -266,7 +266,7 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
 async fn set_state(
     session: &CliSession,
     names: &[String],
-    state: &NewState,
+    state: &AccountStateInput,
     message: &str,
 ) -> Result<()> {
     let sites = unreachable_sites(session).await;
@@ -351,7 +351,7 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
             display_name: add.display_name,
             ..AccountInput::named(&add.name)
         },
-        rights: serde_json::from_value::<RightsName>(json!(add.rights))
+        rights: serde_json::from_value::<AdminRole>(json!(add.rights))
             .context("invalid value for --rights")?,
         password: Some(password.expose().to_owned()),
         must_change_password: add.must_change,

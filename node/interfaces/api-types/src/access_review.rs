@@ -130,7 +130,7 @@ pub struct AccessReview {
 /// The options for securing an account.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-pub struct SecureInput {
+pub struct SecureAccountInput {
     /// The IDs of the entries to leave as they are. All others are dealt with, including those that
     /// were added after the review.
     pub keep: Vec<String>,

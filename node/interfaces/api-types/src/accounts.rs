@@ -8,7 +8,7 @@ use uuid::Uuid;
 /// The administrative rights of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum RightsName {
+pub enum AdminRole {
     /// No administrative rights.
     #[default]
     None,
@@ -22,7 +22,7 @@ pub enum RightsName {
     Full,
 }
 
-impl From<Rights> for RightsName {
+impl From<Rights> for AdminRole {
     fn from(rights: Rights) -> Self {
         match rights {
             Rights::None => Self::None,
@@ -34,14 +34,14 @@ impl From<Rights> for RightsName {
     }
 }
 
-impl From<RightsName> for Rights {
-    fn from(rights: RightsName) -> Self {
+impl From<AdminRole> for Rights {
+    fn from(rights: AdminRole) -> Self {
         match rights {
-            RightsName::None => Self::None,
-            RightsName::OwnDomain => Self::OwnDomain,
-            RightsName::HelpDesk => Self::HelpDesk,
-            RightsName::ReadOnly => Self::ReadOnly,
-            RightsName::Full => Self::Full,
+            AdminRole::None => Self::None,
+            AdminRole::OwnDomain => Self::OwnDomain,
+            AdminRole::HelpDesk => Self::HelpDesk,
+            AdminRole::ReadOnly => Self::ReadOnly,
+            AdminRole::Full => Self::Full,
         }
     }
 }

@@ -14,12 +14,12 @@ pub struct AliasView {
     /// The delivery targets: full addresses, or names in the alias's domain.
     pub targets: Vec<String>,
     /// The targets that do not exist, such as removed users.
-    pub dead_targets: Vec<DeadTarget>,
+    pub dead_targets: Vec<UnresolvedTarget>,
 }
 
 /// A local address that belongs to no account.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct DeadTarget {
+pub struct UnresolvedTarget {
     /// The address.
     pub address: String,
     /// An explanation of why the address does not exist.

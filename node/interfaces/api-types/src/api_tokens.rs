@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::RightsName;
+use crate::AdminRole;
 
 /// An API token, without its secret. Times are in milliseconds since the Unix epoch.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -18,9 +18,9 @@ pub struct ApiTokenView {
     /// The owner's name and domain.
     pub owner_name: String,
     /// The role with which the token was created.
-    pub role: RightsName,
+    pub role: AdminRole,
     /// The part of the role that the owner still has.
-    pub effective_rights: RightsName,
+    pub effective_rights: AdminRole,
     /// The networks from which the token is accepted; empty for all.
     pub networks: Vec<String>,
     /// The time of creation.
@@ -40,7 +40,7 @@ pub struct ApiTokenInput {
     /// The name, which must be unique among the owner's tokens.
     pub name: String,
     /// The role, which the owner's rights must include.
-    pub role: RightsName,
+    pub role: AdminRole,
     /// The number of days until the token expires, up to 3650.
     #[serde(default = "ApiTokenInput::default_valid_days")]
     pub valid_days: u32,

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 /// An audit log entry.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct AuditLine {
+pub struct AuditEntryView {
     /// The sequence number, which increases with each entry.
     pub sequence: u64,
     /// The time of the entry, in milliseconds since the Unix epoch.

@@ -40,7 +40,7 @@ pub struct CalendarView {
 
 /// A calendar or address book that another account has shared.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct OthersCalendarView {
+pub struct SharedCalendarView {
     /// The collection ID, which is unique per owner.
     pub id: String,
     /// The kind of objects in the collection.
@@ -65,7 +65,7 @@ pub struct CalendarList {
     /// The user's own collections.
     pub items: Vec<CalendarView>,
     /// The collections shared with the user.
-    pub others: Vec<OthersCalendarView>,
+    pub others: Vec<SharedCalendarView>,
     /// The owners whose shared collections cannot be listed at the moment.
     pub silent: Vec<ColleagueView>,
 }
@@ -100,7 +100,7 @@ pub struct PublicationInput {
 
 /// An entry that was not imported.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct NotImported {
+pub struct SkippedImportEntry {
     /// The subject or the contact's name; may be empty.
     pub what: String,
     /// The reason why the entry was rejected.
@@ -119,7 +119,7 @@ pub struct CalendarImport {
     /// The number of entries that were rejected.
     pub refused: usize,
     /// The reasons for the first 20 rejections.
-    pub reasons: Vec<NotImported>,
+    pub reasons: Vec<SkippedImportEntry>,
     /// The number of entries that were not processed before the time limit. Import the file again
     /// to continue.
     pub left: usize,
@@ -127,7 +127,7 @@ pub struct CalendarImport {
     /// were guessed. After 100 warnings, a last one counts the rest.
     #[serde(default)]
     #[schema(required)]
-    pub warnings: Vec<NotImported>,
+    pub warnings: Vec<SkippedImportEntry>,
     /// Set if the charset was guessed. The parameter `charset` selects another.
     #[serde(default)]
     pub guess: Option<CharsetGuess>,

@@ -37,7 +37,7 @@ pub struct ClientCertificates {
     /// Whether mail clients are asked for a certificate (setting `auth.certificates.ask`).
     pub asked: bool,
     /// The CAs whose certificates are trusted to identify users.
-    pub authorities: Vec<TrustedAuthorityView>,
+    pub authorities: Vec<TrustedCaView>,
     /// Up to 200 registered certificates, earliest expiry first.
     pub registered: Vec<UserCertificate>,
     /// The total number of registered certificates.
@@ -46,7 +46,7 @@ pub struct ClientCertificates {
 
 /// A CA that is trusted to issue client certificates.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct TrustedAuthorityView {
+pub struct TrustedCaView {
     /// The CA's subject.
     pub subject: String,
     /// The SHA-256 fingerprint.
@@ -68,7 +68,7 @@ pub struct UserCertificate {
 
 /// The CAs to trust.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct AuthorityInput {
+pub struct TrustedCaInput {
     /// One or more certificates in PEM format.
     pub certificate: String,
 }

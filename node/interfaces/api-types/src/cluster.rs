@@ -31,7 +31,7 @@ pub struct ClusterStatus {
     /// The actions that the cluster is about to take automatically.
     pub planned: Vec<PlannedAction>,
     /// The CA that issues node certificates.
-    pub authority: AuthorityView,
+    pub authority: ClusterCaView,
     /// What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
     /// is in progress.
     pub recovery: String,
@@ -252,7 +252,7 @@ pub struct PlannedAction {
 
 /// The cluster's certificate authority.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct AuthorityView {
+pub struct ClusterCaView {
     /// The SHA-256 fingerprint of the CA certificate, in hexadecimal.
     pub fingerprint: String,
     /// The number of days until the CA certificate expires.
@@ -390,7 +390,7 @@ pub enum MoveState {
 /// A command that changes the cluster. Every command supports a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
-pub enum ClusterOrder {
+pub enum ClusterOperation {
     /// Removes a node permanently. Without `force`, the command is rejected while the node has data
     /// that no other node has.
     Remove {
@@ -516,7 +516,7 @@ pub enum ClusterOrder {
     },
 }
 
-impl fmt::Display for ClusterOrder {
+impl fmt::Display for ClusterOperation {
     /// Formats the command as it appears in the audit log, after "requested to".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -612,7 +612,7 @@ pub struct InviteInput {
 /// The approval of a node that is waiting to join.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct AdmitInput {
+pub struct NodeApprovalInput {
     /// The node's fingerprint, as shown in the invite's `waiting` field.
     pub fingerprint: String,
 }
@@ -620,9 +620,9 @@ pub struct AdmitInput {
 /// A request to change the cluster.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct OrderInput {
+pub struct ClusterOperationInput {
     /// The command to run.
-    pub order: ClusterOrder,
+    pub order: ClusterOperation,
     /// Whether to return the plan without carrying it out.
     #[serde(default)]
     pub dry_run: bool,

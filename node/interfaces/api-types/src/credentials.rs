@@ -63,7 +63,6 @@ pub struct NewAppPassword {
 
 /// The user or IP address to unlock.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Locked)]
 pub struct UnlockInput {
     /// A user name or an IP address.
     pub name: String,

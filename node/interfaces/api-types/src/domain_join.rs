@@ -5,11 +5,10 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::TlsName;
+use crate::SourceTlsMode;
 
 /// The connection settings of a directory.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
-#[schema(as = DirectoryPlace)]
 pub struct DirectoryLocation {
     /// DNS name of the domain, such as `ad.example.test`.
     pub domain: String,
@@ -21,7 +20,7 @@ pub struct DirectoryLocation {
     /// one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub tls: Option<TlsName>,
+    pub tls: Option<SourceTlsMode>,
     /// The certificates to trust, in PEM format: either CA certificates or the controllers' own
     /// certificates. If empty, a connected domain keeps its own, and a new one uses the system's CAs.
     #[serde(default)]
@@ -30,14 +29,13 @@ pub struct DirectoryLocation {
 
 /// The result of probing a directory without signing in.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = DirectoryLook)]
 pub struct DirectoryProbeView {
     /// Controllers, in the order in which they are tried.
     pub controllers: Vec<String>,
     /// The controller that was probed.
     pub controller: String,
     /// The protection that a join would use.
-    pub tls: TlsName,
+    pub tls: SourceTlsMode,
     /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
     pub clock_difference: Option<i64>,
     /// Whether the controller's certificate is trusted, or none is needed. If not, nothing is sent to the controller.
@@ -45,7 +43,7 @@ pub struct DirectoryProbeView {
     /// The reason why the certificate is not trusted.
     pub distrust: String,
     /// The certificate that an administrator can accept after comparing its fingerprint.
-    pub certificate: Option<ShownCertificate>,
+    pub certificate: Option<ControllerCertificate>,
     /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
     /// own. The list is empty until the domain is configured as a source.
     pub trusts: Vec<String>,
@@ -53,7 +51,7 @@ pub struct DirectoryProbeView {
 
 /// A certificate that a controller presents.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct ShownCertificate {
+pub struct ControllerCertificate {
     /// The subject.
     pub subject: String,
     /// The issuer.
@@ -151,7 +149,7 @@ pub struct MembershipView {
 
 /// The result of joining a domain.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct JoinedView {
+pub struct DomainJoinResult {
     #[serde(flatten)]
     pub membership: MembershipView,
     /// Whether the account was created rather than taken over.
@@ -169,7 +167,7 @@ pub struct JoinedView {
 
 /// The result of changing the machine account's password.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct RotatedView {
+pub struct PasswordRotationResult {
     /// The previous key version.
     pub before: u32,
     /// The new key version.
@@ -181,7 +179,7 @@ pub struct RotatedView {
 
 /// Options for leaving a domain.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct LeaveInput {
+pub struct DomainLeaveInput {
     /// The administrator who deletes the machine account. If omitted, the account stays in the
     /// directory.
     #[serde(default)]
@@ -194,7 +192,7 @@ pub struct LeaveInput {
 
 /// A request to register service principal names.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct NamesInput {
+pub struct ServicePrincipalNamesInput {
     #[serde(flatten)]
     pub by: AdministratorInput,
     /// Host names by which clients reach the cluster, in addition to the nodes' own names. If
@@ -205,14 +203,14 @@ pub struct NamesInput {
 
 /// Steps that were not completed, and notes for the administrator.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct NotesView {
+pub struct DomainMembershipNotes {
     /// One sentence or name each.
     pub notes: Vec<String>,
 }
 
 /// Commands for a domain administrator, for use when this cluster may not create its own account.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct CommandsView {
+pub struct DomainAdminCommands {
     /// Where to run the commands.
     pub title: String,
     /// The commands, one per line.
@@ -237,7 +235,7 @@ pub struct FindingView {
 /// A request to create service keys.
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct KeysInput {
+pub struct ServiceKeysInput {
     #[serde(flatten)]
     pub by: AdministratorInput,
     /// Host names by which clients reach the cluster, in addition to the nodes' own names.

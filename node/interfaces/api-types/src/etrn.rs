@@ -8,7 +8,6 @@ use crate::{RelayInput, RelayView};
 
 /// A server that is polled with ETRN, and its schedule.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = PickupView)]
 pub struct EtrnServerView {
     /// The ID of the entry.
     pub id: Uuid,
@@ -32,7 +31,6 @@ pub struct EtrnServerView {
 /// A server to poll with ETRN.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = PickupInput)]
 pub struct EtrnServerInput {
     /// The server.
     pub server: RelayInput,

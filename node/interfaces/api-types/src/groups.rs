@@ -4,11 +4,12 @@ use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use crate::accounts::{AccountInput, AccountView, RightsName};
+use crate::accounts::{AccountInput, AccountView, AdminRole};
 
 /// The senders who may send mail to a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
+#[schema(as = GroupSenderPolicy)]
 pub enum Senders {
     /// Anyone, including external senders.
     Anyone,
@@ -75,6 +76,7 @@ pub struct GroupCondition {
 
 /// A member of a group.
 #[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = GroupMemberView)]
 pub struct Member {
     /// The account ID.
     pub id: Uuid,
@@ -109,7 +111,7 @@ pub struct GroupView {
     /// Number of direct members.
     pub member_count: usize,
     /// The rights that members receive.
-    pub rights: RightsName,
+    pub rights: AdminRole,
     /// Whether members can exchange mail only within their own domain.
     pub own_domain_only: bool,
     /// Whether members may send mail from the group's addresses.
@@ -142,7 +144,7 @@ pub struct GroupInput {
     pub members: Vec<Uuid>,
     /// The rights that members receive.
     #[serde(default)]
-    pub rights: RightsName,
+    pub rights: AdminRole,
     /// Whether members can exchange mail only within their own domain.
     #[serde(default)]
     pub own_domain_only: bool,

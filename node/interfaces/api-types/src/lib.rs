@@ -80,30 +80,31 @@ pub mod validate;
 
 pub use access_review::{
     AccessEntry, AccessFailure, AccessKind, AccessReview, OffboardInput, Procedure,
-    ProcedureResult, SecureInput, SignInSummary, UncheckedPart,
+    ProcedureResult, SecureAccountInput, SignInSummary, UncheckedPart,
 };
-pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
-pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
+pub use accounts::{AccountInput, AccountView, AdminRole, PersonView};
+pub use aliases::{AliasInput, AliasPage, AliasView, UnresolvedTarget};
 pub use antivirus::{
     AntivirusRequirement, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
 };
 pub use api_tokens::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
-pub use audit::{AuditChange, AuditLine, AuditRevert};
+pub use audit::{AuditChange, AuditEntryView, AuditRevert};
 pub use calendars::{
     CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, CharsetGuess,
-    NotImported, OthersCalendarView, PublicationInput, PublicationView,
+    PublicationInput, PublicationView, SharedCalendarView, SkippedImportEntry,
 };
 pub use client_certificates::{
-    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
+    CertificateInput, CertificateView, ClientCertificates, TrustedCaInput, TrustedCaView,
     UserCertificate,
 };
 pub use clock::{ClockConfirmation, ClockView};
 pub use cluster::{
-    AdmitInput, AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder,
-    ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,
-    FailedLogEntry, InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView,
-    NewInvite, OrderInput, PlannedAction, UnreachableSites, WaitingNode,
+    ClusterCaView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOperation,
+    ClusterOperationInput, ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus,
+    ClusterStore, DomainGroupView, FailedLogEntry, InviteInput, InviteState, InviteView,
+    MembershipChange, MoveState, MoveView, NewInvite, NodeApprovalInput, PlannedAction,
+    UnreachableSites, WaitingNode,
 };
 pub use connections::{
     ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,
@@ -121,9 +122,10 @@ pub use disclaimers::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput}
 pub use disks::{DataDiskInput, DiskStatus, NodeDisks, UnusedDisk};
 pub use diverged::{DivergedReplica, DivergedState};
 pub use domain_join::{
-    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
-    JoinInput, JoinedView, KeysInput, LeaveInput, MembershipView, NamesInput, NotesView,
-    RotatedView, ShownCertificate,
+    AdministratorInput, ControllerCertificate, DirectoryLocation, DirectoryProbeView,
+    DomainAdminCommands, DomainJoinResult, DomainLeaveInput, DomainMembershipNotes, FindingView,
+    JoinInput, MembershipView, PasswordRotationResult, ServiceKeysInput,
+    ServicePrincipalNamesInput,
 };
 pub use domains::{DomainInput, DomainView};
 pub use etrn::{EtrnServerInput, EtrnServerView};
@@ -156,8 +158,8 @@ pub use mailing_lists::{
     MemberImportState, ModerationInput,
 };
 pub use mapping::{
-    ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,
-    PasswordChangeName,
+    ClassMappingView, FieldMappingView, MappingInput, MappingPreviewInput, MappingView,
+    SourcePasswordChangeMethod, SourceSelectionInput, SourceSelectionMode,
 };
 pub use memberships::{MailboxRightsView, Memberships, UserGroupView};
 pub use message_removals::{
@@ -175,9 +177,9 @@ pub use quarantine::{
     ReleaseInput,
 };
 pub use queue::{
-    ForwardingForm, ForwardingModeName, QueueAction, QueueBatch, QueueBatchResult, QueueEntry,
-    QueueMatch, QueueMatches, QueueRecipient, ScheduledCancellation, ScheduledMessage,
-    ScheduledMessageList, SendingPatch, SendingView,
+    ForwardingForm, QueueAction, QueueBatch, QueueBatchResult, QueueEntry, QueueMatch,
+    QueueMatches, QueueRecipient, ScheduledCancellation, ScheduledMessage, ScheduledMessageList,
+    SendingPatch, SendingView, SplitDomainForwardingMode,
 };
 pub use recoverable_items::{
     FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
@@ -188,7 +190,7 @@ pub use relay::{
     DkimSignatures, RelayInput, RelayOAuthClient, RelayTest, RelayTestInput, RelayTlsMode,
     RelayView,
 };
-pub use resolve::{ResolutionView, StepView, TargetView};
+pub use resolve::{DeliveryTargetView, ResolutionStepView, ResolutionView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
 pub use rule_targets::RuleTarget;
@@ -205,7 +207,7 @@ pub use sign_in::{
 };
 pub use sites::{
     AccountSiteView, MailboxPlacementPage, MailboxPlacementState, MailboxPlacementView,
-    MailboxSites, SiteMovesInput, SiteMovesView, SiteReasonName, SiteRuleKind, SiteRuleView,
+    MailboxSites, SiteAssignmentReason, SiteMovesInput, SiteMovesView, SiteRuleKind, SiteRuleView,
     SiteRulesView,
 };
 pub use source_preview::{
@@ -213,28 +215,29 @@ pub use source_preview::{
     SourceOmissions, SourcePreview, SourcePreviewEntry, SourceProblem,
 };
 pub use sources::{
-    KindName, ScimCredentials, ScimSourceInput, SourceReport, SourceView, SyncConflictView, TlsName,
+    ScimCredentials, ScimSourceInput, SourceReport, SourceTlsMode, SourceType, SourceView,
+    SyncConflictView,
 };
 pub use status::{
     AlertView, ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem,
 };
 pub use templates::{Template, TemplateView};
-pub use time_ranges::{AllTimes, TimesInput, TimesView};
+pub use time_ranges::{ScheduleInput, ScheduleList, ScheduleView};
 pub use tls::{
-    HandshakeFailureView, OrdersView, Pkcs12Input, PresentedCertificate, SignedCertificateInput,
-    SigningRequestInput, SigningRequestView, TlsInput, TlsKeyType, TlsView,
+    AcmeOrdersView, HandshakeFailureView, Pkcs12Input, PresentedCertificate,
+    SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsInput, TlsKeyType, TlsView,
 };
 pub use tls_policies::{TlsPolicyInput, TlsPolicyLevel, TlsPolicyView};
 pub use token::LocalToken;
 pub use top_addresses::{AddressTotal, TopAddresses};
 pub use updates::{
-    AvailableRelease, FetchInput, InstallReleaseInput, InstalledRelease, MANUAL_UPDATE_NOTE,
-    NodeUpdate, OfferedUpdate, RoundInput, RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB,
-    UpdateCheck, UpdateRound, UpdateSettings, UpdateStatus,
+    AvailableRelease, InstallReleaseInput, InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate,
+    OfferedUpdate, RollingUpdate, RollingUpdateInput, RollingUpdateState, UPDATE_CHECK_JOB,
+    UPDATE_WINDOW_JOB, UpdateCheck, UpdateDownloadInput, UpdateSettings, UpdateStatus,
 };
 pub use users::{
-    DirectoryState, MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState,
-    PendingAccessChange, RemovalView, UserInput, UserPage, UserView,
+    AccountStateInput, DirectoryState, MailboxPurpose, MailboxTransferView, MustChange,
+    NewPassword, PendingAccessChange, RemovalView, UserInput, UserPage, UserView,
 };
 pub use validate::InvalidField;
 

@@ -219,6 +219,7 @@ pub struct LogLines {
 
 /// The result of reporting a misclassified message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = MisclassificationResult)]
 pub struct Correction {
     /// The reason why the filter was not trained; empty on success.
     pub problem: String,
@@ -239,7 +240,6 @@ pub struct DnsRecords {
 /// The correct classification of a message.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = MessageOpinion)]
 pub struct SpamTrainingInput {
     /// True for spam that was missed, false for legitimate mail that was classified as spam.
     pub spam: bool,

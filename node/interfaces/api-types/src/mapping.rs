@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 /// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum ModeName {
+pub enum SourceSelectionMode {
     /// All entries that match the filters.
     #[default]
     All,
@@ -38,14 +38,14 @@ pub struct MappingInput {
     pub realm: String,
     /// Which entries are mapped.
     #[serde(default)]
-    pub mode: ModeName,
+    pub mode: SourceSelectionMode,
     /// The keys of the users, groups and other entries that are mapped in `chosen` mode. Selecting
     /// a group includes all its members.
     #[serde(default)]
     pub chosen: Vec<String>,
     /// How users' password changes are sent to the directory.
     #[serde(default)]
-    pub password_change: PasswordChangeName,
+    pub password_change: SourcePasswordChangeMethod,
     /// The number of hours for which cached passwords are accepted while the directory is
     /// unreachable; 0 disables the cache. If omitted, the global setting applies.
     #[serde(default)]
@@ -55,7 +55,7 @@ pub struct MappingInput {
 /// How the password changes of a source's users are sent to the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum PasswordChangeName {
+pub enum SourcePasswordChangeMethod {
     /// The method depends on the kind of directory.
     #[default]
     Auto,
@@ -69,7 +69,7 @@ pub enum PasswordChangeName {
 
 /// The mapping of one field.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct FieldView {
+pub struct FieldMappingView {
     /// The field name.
     pub name: String,
     /// A description of the field.
@@ -82,7 +82,7 @@ pub struct FieldView {
 
 /// The mapping of one class of entries.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct ClassView {
+pub struct ClassMappingView {
     /// The class name.
     pub name: String,
     /// The default filter for this kind of directory; empty if no entries are mapped.
@@ -97,16 +97,16 @@ pub struct MappingView {
     /// The customised values.
     pub mapping: MappingInput,
     /// All fields that can be changed.
-    pub fields: Vec<FieldView>,
+    pub fields: Vec<FieldMappingView>,
     /// All classes; empty for Active Directory, whose classes are fixed.
-    pub classes: Vec<ClassView>,
+    pub classes: Vec<ClassMappingView>,
     /// The reason why the stored mapping is unusable; empty if it is valid.
     pub problem: String,
 }
 
 /// An entry on which to preview a mapping.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct EntryInput {
+pub struct MappingPreviewInput {
     /// Login name, address, name, key or distinguished name.
     pub entry: String,
     /// The mapping to preview. The default is the stored mapping.
@@ -116,7 +116,7 @@ pub struct EntryInput {
 
 /// Accounts to select or deselect.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct ChooseInput {
+pub struct SourceSelectionInput {
     /// The entries, each given by login name, address, name, key or distinguished name.
     pub entries: Vec<String>,
     /// Whether to deselect the accounts instead of selecting them.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{AccessLevel, RightsName};
+use crate::{AccessLevel, AdminRole};
 
 /// A group that contains a user.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -17,7 +17,7 @@ pub struct UserGroupView {
     /// Whether the user is a member only through another group.
     pub nested: bool,
     /// The administrative rights that the group confers.
-    pub rights: RightsName,
+    pub rights: AdminRole,
 }
 
 /// Another mailbox in which a user has rights, directly or through a group.

@@ -148,7 +148,7 @@ pub struct SendingPatch {
 /// When mail is forwarded to the other server of a split domain.
 #[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum ForwardingModeName {
+pub enum SplitDomainForwardingMode {
     /// Mail is forwarded when it arrives.
     Immediate,
     /// Mail is forwarded during a schedule, and after ETRN.
@@ -162,7 +162,7 @@ pub enum ForwardingModeName {
 #[serde(deny_unknown_fields)]
 pub struct ForwardingForm {
     /// When mail is forwarded.
-    pub mode: ForwardingModeName,
+    pub mode: SplitDomainForwardingMode,
     /// The name of the schedule. It applies only to the mode `schedule`.
     #[serde(default)]
     pub schedule: String,

@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 /// The kind of items in a folder.
 #[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = BinKind)]
 pub enum FolderContentKind {
     /// Messages.
     Mail,
@@ -23,7 +22,6 @@ pub enum FolderContentKind {
 
 /// The folder from which an item was deleted.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinOrigin)]
 pub struct OriginalFolderView {
     /// The value to pass as `folder` in a search or a recovery.
     pub name: String,
@@ -37,7 +35,6 @@ pub struct OriginalFolderView {
 
 /// A recoverable item.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinItem)]
 pub struct RecoverableItemView {
     /// The value to pass in `items` in a recovery.
     pub id: String,
@@ -65,7 +62,6 @@ pub struct RecoverableItemView {
 
 /// A page of recoverable items, most recently deleted first.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinItemList)]
 pub struct RecoverableItemList {
     /// The items. A search can return a short or empty page and still have more results.
     pub items: Vec<RecoverableItemView>,
@@ -77,7 +73,6 @@ pub struct RecoverableItemList {
 
 /// The recoverable items of one folder.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinFolderView)]
 pub struct RecoverableFolderView {
     /// The folder.
     pub folder: OriginalFolderView,
@@ -91,7 +86,6 @@ pub struct RecoverableFolderView {
 
 /// The folders that have recoverable items, sorted by name.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinFolderList)]
 pub struct RecoverableFolderList {
     /// The folders.
     pub items: Vec<RecoverableFolderView>,
@@ -103,7 +97,6 @@ pub struct RecoverableFolderList {
 /// `all` is required.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = BinChoice)]
 pub struct ItemSelectionInput {
     /// Up to 1000 item IDs. Items that are not recoverable any more are skipped.
     pub items: Option<Vec<String>>,
@@ -122,7 +115,6 @@ pub struct ItemSelectionInput {
 
 /// The result of recovering or erasing items.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = BinOutcome)]
 pub struct RecoveryResultView {
     /// The number of items recovered or erased.
     pub items: u64,
@@ -138,7 +130,6 @@ pub struct RecoveryResultView {
 /// An action in the mailbox audit log.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = TrailAction)]
 pub enum MailboxAuditAction {
     /// A message was moved to another folder.
     Moved,
@@ -158,7 +149,6 @@ pub enum MailboxAuditAction {
 
 /// An entry in the mailbox audit log.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = TrailLine)]
 pub struct MailboxAuditEntryView {
     /// The time of the action.
     pub at: u64,
@@ -189,7 +179,6 @@ pub struct MailboxAuditEntryView {
 
 /// Mailbox audit log entries of the last 30 days, newest first.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = TrailList)]
 pub struct MailboxAuditList {
     /// The entries.
     pub items: Vec<MailboxAuditEntryView>,

@@ -8,7 +8,6 @@ use uuid::Uuid;
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-#[schema(as = Protection)]
 pub enum RelayTlsMode {
     /// Mandatory STARTTLS.
     #[default]

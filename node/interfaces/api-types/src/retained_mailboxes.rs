@@ -8,7 +8,6 @@ use crate::users::MailboxTransferView;
 
 /// The retained mailbox of a removed user.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptView)]
 pub struct RetainedMailboxView {
     /// The ID of the removed user.
     pub id: Uuid,
@@ -36,7 +35,6 @@ pub struct RetainedMailboxView {
 
 /// A page of retained mailboxes, most recently removed first.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptPage)]
 pub struct RetainedMailboxPage {
     /// The mailboxes on this page.
     pub items: Vec<RetainedMailboxView>,
@@ -46,7 +44,6 @@ pub struct RetainedMailboxPage {
 
 /// The target of a mailbox transfer.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptHeir)]
 pub struct TransferTargetInput {
     /// The user who receives the mailbox.
     pub mail_to: Uuid,

@@ -79,7 +79,6 @@ pub struct ShareInput {
 /// A delegate to add or change.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = DeputyInput)]
 pub struct DelegateInput {
     /// Address, name or id of a user or a group.
     pub who: String,

@@ -77,7 +77,7 @@ pub struct SiteRulesView {
 /// Why an account has its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum SiteReasonName {
+pub enum SiteAssignmentReason {
     /// The site is assigned directly to the account.
     Account,
     /// A rule matches.
@@ -112,7 +112,7 @@ pub struct MailboxPlacementView {
     /// The account's site.
     pub site: String,
     /// Why the account has this site.
-    pub reason: SiteReasonName,
+    pub reason: SiteAssignmentReason,
     /// The number of the matching rule, counted from 1.
     pub rule: Option<usize>,
     /// The site that holds the mailbox.

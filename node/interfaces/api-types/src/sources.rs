@@ -27,7 +27,7 @@ pub struct SourceReport {
 /// The protection of the connection to a source.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum TlsName {
+pub enum SourceTlsMode {
     /// LDAPS.
     #[default]
     Ldaps,
@@ -40,7 +40,7 @@ pub enum TlsName {
 /// The kind of directory.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum KindName {
+pub enum SourceType {
     /// Active Directory (Microsoft or Samba).
     #[default]
     ActiveDirectory,
@@ -52,18 +52,18 @@ pub enum KindName {
     Scim,
 }
 
-impl From<KindName> for SourceKind {
-    fn from(kind: KindName) -> Self {
+impl From<SourceType> for SourceKind {
+    fn from(kind: SourceType) -> Self {
         match kind {
-            KindName::ActiveDirectory => Self::ActiveDirectory,
-            KindName::OpenDirectory => Self::OpenDirectory,
-            KindName::Ldap => Self::Ldap,
-            KindName::Scim => Self::Scim,
+            SourceType::ActiveDirectory => Self::ActiveDirectory,
+            SourceType::OpenDirectory => Self::OpenDirectory,
+            SourceType::Ldap => Self::Ldap,
+            SourceType::Scim => Self::Scim,
         }
     }
 }
 
-impl From<SourceKind> for KindName {
+impl From<SourceKind> for SourceType {
     fn from(kind: SourceKind) -> Self {
         match kind {
             SourceKind::ActiveDirectory => Self::ActiveDirectory,
@@ -82,7 +82,7 @@ pub struct SourceView {
     /// Name for administrators.
     pub name: String,
     /// The kind of directory.
-    pub kind: KindName,
+    pub kind: SourceType,
     /// The mail domain into which accounts are mapped.
     pub domain: Uuid,
     /// Name of the directory's domain.
@@ -91,7 +91,7 @@ pub struct SourceView {
     /// through SRV records.
     pub controllers: Vec<String>,
     /// The TLS mode.
-    pub tls: TlsName,
+    pub tls: SourceTlsMode,
     /// The trusted CAs (PEM). If empty, the system's CAs are used.
     pub ca: String,
     /// Account to bind with.

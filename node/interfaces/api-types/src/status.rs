@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 /// The status of the node.
 #[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = NodeStatusView)]
 pub struct Status {
     /// The server version.
     pub version: String,
@@ -67,6 +68,7 @@ pub enum ChecklistState {
 
 /// The numbers of accounts, domains, sources and queued messages.
 #[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ObjectCounts)]
 pub struct Counts {
     /// Domains.
     pub domains: usize,

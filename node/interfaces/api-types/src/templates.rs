@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::accounts::RightsName;
+use crate::accounts::AdminRole;
 
 /// The initial settings of new users.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -18,7 +18,7 @@ pub struct Template {
     /// Restricts the template to this domain.
     pub domain: Option<Uuid>,
     /// The users' administrative rights.
-    pub rights: RightsName,
+    pub rights: AdminRole,
     /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
     /// applies.
     pub quota_bytes: Option<u64>,

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 /// A named time range.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct TimesView {
+pub struct ScheduleView {
     /// The name of the time range.
     pub name: String,
     /// The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`.
@@ -18,15 +18,15 @@ pub struct TimesView {
 
 /// All time ranges.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct AllTimes {
+pub struct ScheduleList {
     /// The time ranges, sorted by name.
-    pub items: Vec<TimesView>,
+    pub items: Vec<ScheduleView>,
 }
 
 /// The definition of a time range.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct TimesInput {
+pub struct ScheduleInput {
     /// Comma-separated intervals, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`
     /// or `2026-12-24 - 2027-01-01`. If both date intervals and weekly intervals are given, a time
     /// must fall within one of each kind.

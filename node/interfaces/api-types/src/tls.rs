@@ -34,7 +34,7 @@ pub struct TlsView {
     #[serde(rename = "misfits")]
     pub handshake_failures: Vec<HandshakeFailureView>,
     /// The ACME status.
-    pub orders: OrdersView,
+    pub orders: AcmeOrdersView,
     /// The certificate that the responding node presents, including one from the internal CA.
     pub presented: Option<PresentedCertificate>,
     /// The pending certificate signing request, if there is one.
@@ -43,7 +43,6 @@ pub struct TlsView {
 
 /// A failed TLS handshake.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = MisfitView)]
 pub struct HandshakeFailureView {
     /// The client's IP address.
     pub address: String,
@@ -55,7 +54,7 @@ pub struct HandshakeFailureView {
 
 /// The status of ACME certificate orders (RFC 8555).
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct OrdersView {
+pub struct AcmeOrdersView {
     /// Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
     /// service.
     pub agreed: bool,

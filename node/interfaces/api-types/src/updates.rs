@@ -22,7 +22,7 @@ pub struct UpdateStatus {
     /// All nodes.
     pub nodes: Vec<NodeUpdate>,
     /// The last rolling update, whichever node coordinated it.
-    pub round: Option<UpdateRound>,
+    pub round: Option<RollingUpdate>,
     /// The result of this node's last check for a release.
     #[serde(default)]
     pub check: UpdateCheck,
@@ -126,7 +126,7 @@ pub struct InstalledRelease {
 
 /// A rolling update. Nodes are updated one at a time, and the first failure stops it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct UpdateRound {
+pub struct RollingUpdate {
     /// The version.
     pub version: String,
     /// The coordinating node, which is updated last.
@@ -136,7 +136,7 @@ pub struct UpdateRound {
     /// The remaining nodes. The first one is being updated.
     pub waiting: Vec<u64>,
     /// The state of the rolling update.
-    pub state: RoundState,
+    pub state: RollingUpdateState,
     /// The current activity, or the reason why the rolling update was stopped.
     pub note: String,
 }
@@ -144,7 +144,7 @@ pub struct UpdateRound {
 /// The state of a rolling update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum RoundState {
+pub enum RollingUpdateState {
     /// The rolling update is in progress.
     #[default]
     Running,
@@ -157,7 +157,7 @@ pub enum RoundState {
 /// The location of an update.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct FetchInput {
+pub struct UpdateDownloadInput {
     /// The URL of the update. Updates are signed, so `http` is sufficient.
     pub url: String,
 }
@@ -165,7 +165,7 @@ pub struct FetchInput {
 /// The nodes to update.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct RoundInput {
+pub struct RollingUpdateInput {
     /// The node IDs; empty for all appliances.
     #[serde(default)]
     pub nodes: Vec<u64>,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::accounts::{AccountInput, AccountView, PersonView, RightsName};
+use crate::accounts::{AccountInput, AccountView, AdminRole, PersonView};
 
 /// The purpose of a user's mailbox.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -77,9 +77,9 @@ pub struct UserView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_hold: Option<bool>,
     /// The rights assigned directly to the user.
-    pub rights: RightsName,
+    pub rights: AdminRole,
     /// The rights including those from groups.
-    pub effective_rights: RightsName,
+    pub effective_rights: AdminRole,
     /// The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
     /// applies.
     pub quota_bytes: Option<u64>,
@@ -152,7 +152,7 @@ pub struct UserInput {
     pub must_change_password: bool,
     /// The rights assigned directly to the user.
     #[serde(default)]
-    pub rights: RightsName,
+    pub rights: AdminRole,
     /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
     /// applies.
     #[serde(default)]
@@ -198,6 +198,7 @@ pub struct NewPassword {
 
 /// Whether a password change is required at the next sign-in.
 #[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = PasswordChangeRequirement)]
 pub struct MustChange {
     /// Whether the user must change the password.
     pub must_change: bool,
@@ -205,7 +206,7 @@ pub struct MustChange {
 
 /// The new state of an account.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct NewState {
+pub struct AccountStateInput {
     /// Whether the account is enabled.
     pub enabled: bool,
     /// The reason for disabling the account. The default is `disabled by an administrator`.
@@ -239,7 +240,6 @@ pub struct RemovalView {
 
 /// The transfer of a removed user's mailbox to another user.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = SuccessorView)]
 pub struct MailboxTransferView {
     /// The ID of the target user.
     pub id: Uuid,

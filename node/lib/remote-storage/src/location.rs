@@ -18,7 +18,6 @@ const NOBODY_ID: u32 = 65534;
 /// stored separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
-#[schema(as = PlaceLocation)]
 pub enum StorageLocation {
     /// An existing directory on the node that runs the job.
     Folder {

@@ -14,8 +14,8 @@ mod rights;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use posthouse_api_types::{
-    AccessEntry, AccessFailure, AccessKind, NewState, OffboardInput, Procedure, ProcedureResult,
-    SecureInput, UncheckedPart,
+    AccessEntry, AccessFailure, AccessKind, AccountStateInput, OffboardInput, Procedure,
+    ProcedureResult, SecureAccountInput, UncheckedPart,
 };
 use posthouse_calendar::CalendarService;
 use posthouse_devices::DeviceService;
@@ -127,7 +127,7 @@ impl<'a> Case<'a> {
         // A user who is disabled only in the external directory could be enabled there again.
         let is_synchronised = self.user.origin != AccountOrigin::Local;
         if self.user.state == AccountState::Enabled || is_synchronised {
-            let state = NewState { enabled: false, because: because.to_owned() };
+            let state = AccountStateInput { enabled: false, because: because.to_owned() };
             user_state::set_state(self.admin, self.user.id.0, &state).await?;
         }
         Ok(())
@@ -246,7 +246,7 @@ pub async fn review(
 pub async fn secure(
     context: &ProcedureContext<'_>,
     id: Uuid,
-    input: &SecureInput,
+    input: &SecureAccountInput,
 ) -> Result<ProcedureResult, AccountError> {
     let case = Case::open(context, id, Procedure::Secure)?;
     case.check_not_caller()?;

@@ -1,6 +1,6 @@
 //! Tests of the service without the API, whose own tests cover the individual rules.
 
-use posthouse_api_types::{AccountInput, NewState, UserInput};
+use posthouse_api_types::{AccountInput, AccountStateInput, UserInput};
 use posthouse_directory::{DomainId, Rights, User, new_id};
 use posthouse_testkit::{TestNode, actor};
 
@@ -42,7 +42,7 @@ async fn domain_administrator_is_limited_by_domain_and_rights() {
     let anna = node.mailbox("anna").0;
     let local = context(&node, Some(node.domain));
     let foreign = context(&node, Some(DomainId(new_id())));
-    let disable = NewState { enabled: false, because: String::new() };
+    let disable = AccountStateInput { enabled: false, because: String::new() };
 
     let result = user_state::set_state(&local, root.0, &disable).await;
     assert!(matches!(result, Err(AccountError::Forbidden(_))), "{result:?}");

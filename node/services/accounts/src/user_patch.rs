@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use posthouse_api_types::{NewState, PersonView, RightsName, validate};
+use posthouse_api_types::{AccountStateInput, AdminRole, PersonView, validate};
 use posthouse_directory::{
     Account, AccountId, AccountKind, Change, ChangeError, ChangeRefusedError, User,
 };
@@ -34,7 +34,7 @@ pub struct UserChange {
     /// Personal details, by field name.
     person: BTreeMap<String, String>,
     /// The rights assigned directly to the user.
-    rights: Option<RightsName>,
+    rights: Option<AdminRole>,
     /// The storage quota in bytes; 0 means unlimited.
     quota_bytes: Option<u64>,
     /// The maximum number of items; 0 means unlimited.
@@ -55,11 +55,11 @@ pub struct UserChange {
 
 impl UserChange {
     /// Returns the new state if the update changes nothing else.
-    pub fn only_state(&self) -> Option<NewState> {
+    pub fn only_state(&self) -> Option<AccountStateInput> {
         let enabled = self.enabled?;
         let because = self.because.clone();
         let plain = Self { enabled: Some(enabled), because: because.clone(), ..Self::default() };
-        (*self == plain).then_some(NewState { enabled, because })
+        (*self == plain).then_some(AccountStateInput { enabled, because })
     }
 
     /// Returns a copy of the account with this update applied.

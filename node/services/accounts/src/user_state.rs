@@ -1,6 +1,6 @@
 //! Sets a user's password, enables, disables or signs out the user, and ends a lockout.
 
-use posthouse_api_types::{InvalidField, MustChange, NewPassword, NewState, validate};
+use posthouse_api_types::{AccountStateInput, InvalidField, MustChange, NewPassword, validate};
 use posthouse_auth::BlockKind;
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
@@ -102,7 +102,7 @@ pub async fn set_must_change(
 pub async fn set_state(
     context: &AdminContext,
     id: Uuid,
-    input: &NewState,
+    input: &AccountStateInput,
 ) -> Result<Applied, AccountError> {
     let account = account::find_modifiable(context, "user", id)?;
     if input.enabled {

@@ -129,7 +129,6 @@ pub struct ArchiveRetention {
 
 /// A page of search results.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = ArchiveFound)]
 pub struct ArchiveSearchResults {
     /// The messages, newest first.
     pub items: Vec<ArchivedMessage>,

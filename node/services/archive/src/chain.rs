@@ -24,7 +24,7 @@ const MAX_BYTES_PER_CALL: usize = 64 << 20;
 
 /// The result of one stage of an integrity check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = ArchiveCheck)]
+#[schema(as = ArchiveVerificationReport)]
 pub struct VerificationReport {
     /// The number of messages that were read and are unchanged.
     pub messages: u32,

@@ -36,7 +36,7 @@ pub use legal_holds::{Hold, MailboxHolds, holds};
 pub use rights::{ArchiveSearcher, SearchRight};
 pub use rules::{ArchivePolicy, ArchiveRetentionRule, DomainScope, is_enabled};
 pub use seals::{Seal, SealState};
-pub use views::{ArchivedMessage, OpenedMessage, format_time};
+pub use views::{ArchivedMessage, ArchivedMessageContent, format_time};
 
 /// The cluster-wide archive. The value is cheap to clone.
 #[derive(Clone)]

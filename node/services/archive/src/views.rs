@@ -52,7 +52,7 @@ pub struct ArchivedRecipient {
 
 /// An archived message with its text.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct OpenedMessage {
+pub struct ArchivedMessageContent {
     /// The envelope.
     pub envelope: ArchivedMessage,
     /// The body text, truncated if it is long. HTML is converted to plain text.
@@ -114,7 +114,7 @@ impl ArchivedMessage {
     }
 }
 
-impl OpenedMessage {
+impl ArchivedMessageContent {
     /// Parses the message, which takes time proportional to its size.
     pub fn new(envelope: ArchivedMessage, message: &[u8]) -> Self {
         let parsed = MessageParser::default().parse(message);

@@ -14,7 +14,6 @@ use crate::schedule::local_time;
 /// Only days, weeks and months that have a restore point are counted, so no restore point expires
 /// while backups are not running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupRetention)]
 pub struct BackupRetention {
     /// Keep all restore points for this many days.
     pub days: u32,

@@ -10,7 +10,6 @@ use utoipa::ToSchema;
 
 /// When a plan runs, in the node's time zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupTimetable)]
 pub struct BackupSchedule {
     /// The days of the week, from 1 (Monday) to 7 (Sunday).
     pub weekdays: Vec<u8>,

@@ -103,7 +103,6 @@ pub struct PlanView {
 /// A job of a backup plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = BackupJob)]
 pub enum BackupJob {
     /// Creates a restore point.
     #[default]
@@ -115,7 +114,6 @@ pub enum BackupJob {
 
 /// The progress of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupProgress)]
 pub struct BackupProgress {
     /// The type of job.
     pub job: BackupJob,
@@ -142,7 +140,6 @@ impl BackupProgress {
 
 /// The result of a backup run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupRun)]
 pub struct BackupReport {
     /// When the run started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
@@ -177,7 +174,6 @@ pub struct BackupReport {
 
 /// The result of a restore test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupRehearsal)]
 pub struct RestoreTestReport {
     /// When the test started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
@@ -205,7 +201,6 @@ pub struct RestoreTestReport {
 
 /// An alert about a backup plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = BackupTrouble)]
 pub struct BackupAlert {
     /// A key that stays the same for the same problem.
     pub key: String,

@@ -8,7 +8,7 @@ mod validity;
 
 use posthouse_alerts::{Finding, kind};
 use posthouse_api_types::{
-    HandshakeFailureView, OrdersView, PresentedCertificate, TlsInput, TlsView,
+    AcmeOrdersView, HandshakeFailureView, PresentedCertificate, TlsInput, TlsView,
 };
 use posthouse_auth::{Authenticator, CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_cluster::Environment;
@@ -223,13 +223,13 @@ pub fn view(context: &CertificateContext) -> Result<TlsView, CertificateError> {
     })
 }
 
-fn orders_view(context: &CertificateContext) -> OrdersView {
+fn orders_view(context: &CertificateContext) -> AcmeOrdersView {
     let found = orders(context);
     let agreed = found.is_some();
     let found = found.unwrap_or_default();
     let left_out =
         if agreed { AcmeNames::from_settings(&context.directory).omitted } else { Vec::new() };
-    OrdersView {
+    AcmeOrdersView {
         agreed,
         left_out,
         directory: context.directory.text(key::ACME_DIRECTORY),

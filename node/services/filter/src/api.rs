@@ -116,7 +116,6 @@ pub struct ScriptText {
 
 /// A user's mail rules.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = SortingView)]
 pub struct UserRulesView {
     /// The rules and the out-of-office reply; empty if a hand-written script is active.
     pub rules: UserRules,

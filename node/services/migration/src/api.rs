@@ -29,7 +29,6 @@ pub struct MigrationInput {
 
 /// A user in a migration.
 #[derive(Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Mover)]
 pub struct MigrationUserView {
     #[serde(flatten)]
     pub person: MigrationUser,
@@ -45,7 +44,6 @@ pub struct MigrationUserView {
 
 /// The users of a migration.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = MoverList)]
 pub struct MigrationUserList {
     /// The users, sorted by address.
     pub items: Vec<MigrationUserView>,
@@ -54,7 +52,6 @@ pub struct MigrationUserList {
 /// A user to migrate.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = MoverInput)]
 pub struct MigrationUserInput {
     /// The local user: ID, name or address.
     pub user: String,
@@ -71,7 +68,6 @@ pub struct MigrationUserInput {
 /// Users to add or update.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = MoversInput)]
 pub struct MigrationUsersInput {
     /// Individual users.
     #[serde(default)]
@@ -87,7 +83,6 @@ pub struct MigrationUsersInput {
 /// A migration run to start.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = MoversRun)]
 pub struct MigrationRunInput {
     /// The kind of run.
     pub job: MigrationJob,
@@ -99,7 +94,6 @@ pub struct MigrationRunInput {
 /// nor `domain` is given, all users are switched.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-#[schema(as = MoversSwitch)]
 pub struct MigrationCutoverInput {
     /// Switches these users.
     pub users: Option<Vec<Uuid>>,
@@ -111,7 +105,7 @@ pub struct MigrationCutoverInput {
 
 /// A person whose files were found at a migration source.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct FoundOwner {
+pub struct DiscoveredOwner {
     /// The name at the source.
     pub login: String,
     /// The owner's directories and files.
@@ -122,9 +116,9 @@ pub struct FoundOwner {
 
 /// The owners of files at the sources of a migration.
 #[derive(Serialize, Deserialize, ToSchema)]
-pub struct FoundOwners {
+pub struct DiscoveredOwnerList {
     /// The owners, sorted by name.
-    pub items: Vec<FoundOwner>,
+    pub items: Vec<DiscoveredOwner>,
     /// The locations that could not be read.
     pub problems: Vec<String>,
 }

@@ -28,7 +28,6 @@ use self::{mailbox::PathAllocator, pack::ExportSink};
 /// The file format for exported mail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = ExportFormat)]
 pub enum ExportFormat {
     /// One file per folder (mboxrd).
     #[default]
@@ -40,7 +39,6 @@ pub enum ExportFormat {
 /// How the exported files are combined into one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = ExportPacking)]
 pub enum ExportPacking {
     /// A ZIP archive of any size.
     #[default]

@@ -28,7 +28,6 @@ pub enum Security {
 /// How to sign in to the mailboxes of an IMAP server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "by", rename_all = "snake_case")]
-#[schema(as = MigrationSignOn)]
 pub enum MigrationLogin {
     /// With each user's own password.
     #[default]

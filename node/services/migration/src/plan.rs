@@ -9,7 +9,6 @@ use crate::MigrationSource;
 
 /// The settings of a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationSettings)]
 pub struct MigrationSettings {
     /// The display name of the migration.
     pub name: String,
@@ -62,7 +61,6 @@ impl MigrationSettings {
 /// The state of a migration, which determines the runs that start automatically.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = MigrationState)]
 pub enum MigrationState {
     /// There is no periodic synchronisation.
     #[default]
@@ -77,7 +75,6 @@ pub enum MigrationState {
 
 /// A migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationPlan)]
 pub struct MigrationPlan {
     /// The ID of the migration.
     pub id: Uuid,
@@ -92,7 +89,6 @@ pub struct MigrationPlan {
 /// The cutover stage of a user.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = MigrationStage)]
 pub enum MigrationStage {
     /// The user works on the source server, which receives new mail. Changes there are synchronised
     /// to this server.
@@ -106,7 +102,6 @@ pub enum MigrationStage {
 
 /// A user in a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationPerson)]
 pub struct MigrationUser {
     /// The ID of the local account.
     pub account: Uuid,

@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 /// The type of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = MigrationJob)]
 pub enum MigrationJob {
     /// Signs in and counts the items. Nothing is stored.
     #[default]
@@ -22,7 +21,6 @@ pub enum MigrationJob {
 /// The status of a user's current or most recent run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = MigrationActivity)]
 pub enum MigrationActivity {
     /// There has been no run yet.
     #[default]
@@ -42,7 +40,6 @@ pub enum MigrationActivity {
 /// A quantity of migrated data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[schema(as = MigrationAmount)]
 pub struct MigrationAmount {
     /// The number of messages.
     pub messages: u64,
@@ -111,7 +108,6 @@ impl MigrationCount {
 /// The progress of a user's current or most recent run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[schema(as = MigrationProgress)]
 pub struct MigrationProgress {
     /// The status of the run.
     pub activity: MigrationActivity,
@@ -149,7 +145,6 @@ pub struct MigrationProgress {
 
 /// A source folder and the local folder to which it is mapped.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationFolder)]
 pub struct MigrationFolder {
     /// The name in the source.
     pub there: String,
@@ -163,7 +158,6 @@ pub struct MigrationFolder {
 
 /// An item that was not imported, or was imported with changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationRemark)]
 pub struct MigrationRemark {
     /// The source folder, which may be empty.
     pub folder: String,
@@ -181,7 +175,6 @@ pub struct MigrationRemark {
 
 /// The report of a user's last run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MigrationReport)]
 pub struct MigrationReport {
     /// The type of the run.
     pub job: MigrationJob,

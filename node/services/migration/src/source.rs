@@ -19,7 +19,6 @@ use crate::{
 /// A migration source: a server or a set of files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[schema(as = MigrationOrigin)]
 pub enum MigrationSource {
     /// Mail on an IMAP server.
     Imap {

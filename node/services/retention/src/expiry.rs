@@ -40,7 +40,6 @@ const LAST_RUN_SPACE: &str = "clean-out";
 
 /// A retention policy.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = KeepingView)]
 pub struct RetentionView {
     /// The values set at this level.
     pub set: RetentionRules,
@@ -53,7 +52,6 @@ pub struct RetentionView {
 /// The result of a retention policy run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[schema(as = CleanOutRun)]
 pub struct ExpiryRun {
     /// When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
     pub at: u64,

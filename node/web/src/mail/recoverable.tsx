@@ -16,7 +16,7 @@ export function Recoverable({ accountId }: { accountId: string }) {
   // Each mailbox can have its own retention period.
   const { data: other } = useQuery({
     queryKey: ["recovery-days", accountId], enabled: mayRecover && !isOwn, gcTime: 0,
-    queryFn: () => request<Schemas["BinFolderList"]>("get", `${homeOf(accountId, ownAccount())}/recoverable-items/folders`),
+    queryFn: () => request<Schemas["RecoverableFolderList"]>("get", `${homeOf(accountId, ownAccount())}/recoverable-items/folders`),
   });
   const days = isOwn ? ownDays : other?.days;
   if (!mayRecover) return t("You cannot recover items from this mailbox yourself. Its owner or an administrator may be able to.");

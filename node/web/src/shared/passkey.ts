@@ -24,14 +24,14 @@ function common(credential: PublicKeyCredential, authenticatorData: ArrayBuffer 
   return { credential_id: encode(credential.rawId), client_data: encode(credential.response.clientDataJSON), authenticator_data: encode(authenticatorData) };
 }
 
-export async function signInWithPasskey(device: DeviceOptions, password: string): Promise<Schemas["WhoAmI"]> {
+export async function signInWithPasskey(device: DeviceOptions, password: string): Promise<Schemas["CurrentUser"]> {
   const { challenge, host } = await api("post", "/session/passkey");
   const credential = await perform(navigator.credentials.get({ publicKey: { challenge: decode(challenge), rpId: host, userVerification: "required" } }));
   const { authenticatorData, userHandle, signature } = credential.response as AuthenticatorAssertionResponse;
   return api("put", "/session/passkey", { body: { response: common(credential, authenticatorData), user_handle: encode(userHandle), signature: encode(signature), password, ...device } });
 }
 
-export async function registerPasskey(name: string, user: Schemas["WhoAmI"], proof: Proof): Promise<void> {
+export async function registerPasskey(name: string, user: Schemas["CurrentUser"], proof: Proof): Promise<void> {
   const options = await api("post", "/session/passkeys/challenge", { body: proof });
   const credential = await perform(navigator.credentials.create({
     publicKey: {

@@ -3,7 +3,7 @@ import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { api, Problem, type Schemas } from "./api/client";
 import { t } from "./language";
 
-export type WhoAmI = Schemas["WhoAmI"];
+export type WhoAmI = Schemas["CurrentUser"];
 
 /** What the user has said about the device at sign-in. */
 export interface DeviceOptions { public?: boolean; stay_signed_in: boolean }

@@ -18,7 +18,7 @@ export interface Appearance {
 export interface Start {
   release?: string;
   appearance: Appearance;
-  session: Schemas["WhoAmI"] | null;
+  session: Schemas["CurrentUser"] | null;
   preferences: Record<string, unknown> | null;
   /** A sign-on by the desktop's ticket can work here. */
   tickets?: boolean;

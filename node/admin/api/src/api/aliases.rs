@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_accounts::{account, aliases};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AliasInput, AliasPage, AliasView, DeadTarget};
+use posthouse_api_types::{AliasInput, AliasPage, AliasView, UnresolvedTarget};
 use posthouse_directory::{Account, AccountKind};
 use posthouse_retention::retained::FormerAddresses;
 use uuid::Uuid;
@@ -22,10 +22,10 @@ pub(super) fn dead_target(
     former: &FormerAddresses<'_>,
     caller: &Caller,
     address: String,
-) -> Option<DeadTarget> {
+) -> Option<UnresolvedTarget> {
     let end = former.undeliverable(&address).filter(|end| caller.can_see(end.domain))?;
     let (kept_mailbox, removed) = end.retained.map(|(id, at)| (id.0, at.0)).unzip();
-    Some(DeadTarget { address, why: end.description().to_owned(), kept_mailbox, removed })
+    Some(UnresolvedTarget { address, why: end.description().to_owned(), kept_mailbox, removed })
 }
 
 fn alias_view(context: &HttpContext, caller: &Caller, account: &Account) -> AliasView {

@@ -12,7 +12,7 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use posthouse_accounts::account::actor_name;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AuditChange, AuditLine, AuditRevert, format_utc};
+use posthouse_api_types::{AuditChange, AuditEntryView, AuditRevert, format_utc};
 use posthouse_directory::{Actor, AuditEntry, ChangeError, Difference, ValueChange};
 use posthouse_import::csv;
 use serde::Deserialize;
@@ -160,13 +160,13 @@ fn change_view(ValueChange { field, difference }: ValueChange) -> AuditChange {
     }
 }
 
-fn view(context: &HttpContext, entry: AuditEntry) -> AuditLine {
+fn view(context: &HttpContext, entry: AuditEntry) -> AuditEntryView {
     let text = entry.line();
     let revert = entry.details.revert.and_then(|setting| {
         let value = serde_json::from_str(setting.value.as_deref().unwrap_or("null")).ok()?;
         Some(AuditRevert { name: setting.name, value })
     });
-    AuditLine {
+    AuditEntryView {
         sequence: entry.sequence,
         at: entry.at.0,
         who: actor_name(&context.directory, &entry.actor),
@@ -185,7 +185,7 @@ async fn list_audit(
     State(context): State<Arc<HttpContext>>,
     Params(filter): Params<AuditFilter>,
     Params(page): Params<AuditPage>,
-) -> Result<Json<Vec<AuditLine>>, Problem> {
+) -> Result<Json<Vec<AuditEntryView>>, Problem> {
     let search = AuditSearch::new(context.clone(), filter)?;
     let entries = search.entries(page.before, page.limit.min(AuditPage::MAX)).await?;
     Ok(Json(entries.into_iter().map(|entry| view(&context, entry)).collect()))

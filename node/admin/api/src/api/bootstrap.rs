@@ -22,7 +22,6 @@ use crate::{Caller, HttpContext};
 
 /// The initial data of the web UI.
 #[derive(Serialize, ToSchema)]
-#[schema(as = Start)]
 pub(crate) struct BootstrapData {
     /// The server version; empty for unauthenticated clients.
     release: String,
@@ -31,7 +30,7 @@ pub(crate) struct BootstrapData {
     /// sign-in page shows.
     appearance: Value,
     /// The signed-in caller.
-    session: Option<session::WhoAmI>,
+    session: Option<session::CurrentUser>,
     /// The user's webmail preferences.
     preferences: Value,
     /// Whether single sign-on is available to this client.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, OthersCalendarView};
+use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, SharedCalendarView};
 use posthouse_calendar::{
     CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope, granted_access, property,
 };
@@ -120,7 +120,7 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
             };
             let Some(access) = granted_access(&opened, &folder).filter(shows) else { continue };
             let slug = url::shared_slug(folder.id);
-            others.push(OthersCalendarView {
+            others.push(SharedCalendarView {
                 id: folder.id.0.to_string(),
                 kind: kind_of(folder.purpose),
                 name: display_name(&folder),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
+    CertificateInput, CertificateView, ClientCertificates, TrustedCaInput, TrustedCaView,
     UserCertificate,
 };
 use posthouse_auth::{CredentialId, RegisteredCertificate, Registrar, TrustedCa};
@@ -187,7 +187,7 @@ const MAX_LISTED: usize = 200;
 async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<ClientCertificates> {
     let authority = |one: TrustedCa| {
         let TrustedCa { subject, fingerprint, not_after } = one;
-        TrustedAuthorityView { subject, fingerprint, ends: not_after }
+        TrustedCaView { subject, fingerprint, ends: not_after }
     };
     let mut all = context.auth.all_certificates();
     let total = all.len();
@@ -213,7 +213,7 @@ async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<Cl
 async fn trust_authority(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(input): Input<AuthorityInput>,
+    Input(input): Input<TrustedCaInput>,
 ) -> Result<StatusCode, Problem> {
     context.auth.trust_cas(caller.actor, &input.certificate).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    AdmitInput, ClusterOrder, ClusterOutcome, ClusterStatus, InviteInput, InviteView, MoveView,
-    NewInvite, OrderInput,
+    ClusterOperation, ClusterOperationInput, ClusterOutcome, ClusterStatus, InviteInput,
+    InviteView, MoveView, NewInvite, NodeApprovalInput,
 };
 use posthouse_directory::{AccountId, Change, key};
 use serde::Serialize;
@@ -19,6 +19,7 @@ const SECONDS_PER_MINUTE: u64 = 60;
 
 /// Whether settings can currently be changed on this node.
 #[derive(Serialize, ToSchema)]
+#[schema(as = WriteAvailability)]
 pub(crate) struct Writable {
     /// Whether settings are writable.
     settings_writable: bool,
@@ -150,7 +151,7 @@ async fn admit_node(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<AdmitInput>,
+    Input(input): Input<NodeApprovalInput>,
 ) -> Result<StatusCode, Problem> {
     let fingerprint = validate::line("fingerprint", &input.fingerprint)?.to_owned();
     context.cluster.admit(caller.actor.clone(), id, fingerprint.clone()).await?;
@@ -172,9 +173,9 @@ async fn list_moves(
 async fn give_order(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(input): Input<OrderInput>,
+    Input(input): Input<ClusterOperationInput>,
 ) -> Result<Json<ClusterOutcome>, Problem> {
-    let OrderInput { order, dry_run } = input;
+    let ClusterOperationInput { order, dry_run } = input;
     let order = validate(&context, order)?;
     if !dry_run {
         audit(&context, &caller, format!("requested to {}", describe(&context, &order))).await;
@@ -194,18 +195,18 @@ fn site_name(site: &str) -> Result<String, Problem> {
     Ok(site)
 }
 
-fn validate(context: &HttpContext, order: ClusterOrder) -> Result<ClusterOrder, Problem> {
+fn validate(context: &HttpContext, order: ClusterOperation) -> Result<ClusterOperation, Problem> {
     match order {
-        ClusterOrder::SetSite { node, site } => {
-            Ok(ClusterOrder::SetSite { node, site: site_name(&site)? })
+        ClusterOperation::SetSite { node, site } => {
+            Ok(ClusterOperation::SetSite { node, site: site_name(&site)? })
         }
-        ClusterOrder::SetStoreSite { store, site } => {
-            Ok(ClusterOrder::SetStoreSite { store, site: site_name(&site)? })
+        ClusterOperation::SetStoreSite { store, site } => {
+            Ok(ClusterOperation::SetStoreSite { store, site: site_name(&site)? })
         }
-        ClusterOrder::SetBranch { site, independent } => {
-            Ok(ClusterOrder::SetBranch { site: site_name(&site)?, independent })
+        ClusterOperation::SetBranch { site, independent } => {
+            Ok(ClusterOperation::SetBranch { site: site_name(&site)?, independent })
         }
-        ClusterOrder::MoveMailbox { account, .. }
+        ClusterOperation::MoveMailbox { account, .. }
             if context.directory.account(AccountId(account)).is_none() =>
         {
             Err(Problem::not_found("user"))
@@ -214,9 +215,9 @@ fn validate(context: &HttpContext, order: ClusterOrder) -> Result<ClusterOrder, 
     }
 }
 
-fn describe(context: &HttpContext, order: &ClusterOrder) -> String {
+fn describe(context: &HttpContext, order: &ClusterOperation) -> String {
     match order {
-        ClusterOrder::MoveMailbox { account, store } => {
+        ClusterOperation::MoveMailbox { account, store } => {
             let account = context.directory.account(AccountId(*account));
             let name = account.map(|account| account.name.clone()).unwrap_or_default();
             format!("move the mailbox of {name} to store {store}")

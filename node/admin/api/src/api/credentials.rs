@@ -55,7 +55,6 @@ pub(crate) struct NewTotpView {
 /// The account password and, if required, a second-factor code.
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
-#[schema(as = Proof)]
 pub(crate) struct ReauthenticationInput {
     /// The password. It may be empty for ten minutes after a sign-in with a passkey or at the
     /// identity provider.
@@ -68,7 +67,6 @@ pub(crate) struct ReauthenticationInput {
 
 /// A code of the second factor.
 #[derive(Deserialize, ToSchema)]
-#[schema(as = Code)]
 pub(crate) struct TotpCodeInput {
     /// The code.
     pub(super) code: String,

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
-    JoinInput, JoinedView, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView,
-    ShownCertificate, SourcePreview,
+    AdministratorInput, ControllerCertificate, DirectoryLocation, DirectoryProbeView,
+    DomainAdminCommands, DomainJoinResult, DomainLeaveInput, DomainMembershipNotes, FindingView,
+    JoinInput, MembershipView, PasswordRotationResult, ServicePrincipalNamesInput, SourcePreview,
 };
 use posthouse_auth::membership::{
     CheckStatus, DoctorFinding, JoinRequest, MachineAccount, Membership, MembershipError, services,
@@ -211,7 +211,7 @@ async fn probe_directory(
         clock_difference: probe.skew,
         trusted: probe.trusted,
         distrust: probe.certificate_error,
-        certificate: probe.certificate.map(|shown| ShownCertificate {
+        certificate: probe.certificate.map(|shown| ControllerCertificate {
             subject: shown.subject,
             issuer: shown.issuer,
             fingerprint: shown.fingerprint,
@@ -240,18 +240,18 @@ async fn preview_directory_join(
 /// Joins a directory. This creates the machine account, its service principal names and its keys,
 /// tests a sign-in, and adds a source that uses the account.
 #[operation(POST "/directories", Full, tag = "directories",
-    responses((status = 201, body = JoinedView)))]
+    responses((status = 201, body = DomainJoinResult)))]
 async fn join_directory(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<JoinInput>,
-) -> Result<(StatusCode, Json<JoinedView>), Problem> {
+) -> Result<(StatusCode, Json<DomainJoinResult>), Problem> {
     let request = join_request(&context, input).await?;
     let report = open_membership(&context).join(caller.actor, request).await.map_err(problem)?;
     let member = MachineAccount { source: report.source, machine: report.machine };
     Ok((
         StatusCode::CREATED,
-        Json(JoinedView {
+        Json(DomainJoinResult {
             membership: membership_view(member),
             created: report.created,
             proven: report.test_principal,
@@ -270,10 +270,10 @@ async fn rotate_directory_key(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
     Params(params): Params<RotationParams>,
-) -> Result<Json<RotatedView>, Problem> {
+) -> Result<Json<PasswordRotationResult>, Problem> {
     let rotated = open_membership(&context).rotate(caller.actor, SourceId(id), params.now).await;
     let report = rotated.map_err(problem)?;
-    Ok(Json(RotatedView {
+    Ok(Json(PasswordRotationResult {
         before: report.before,
         after: report.after,
         overlap_until: report.overlap_until,
@@ -289,13 +289,13 @@ async fn set_directory_names(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<NamesInput>,
-) -> Result<Json<NotesView>, Problem> {
+    Input(input): Input<ServicePrincipalNamesInput>,
+) -> Result<Json<DomainMembershipNotes>, Problem> {
     let names = input.names.as_deref().map(|names| hosts("names", names)).transpose()?;
     let administrator = credentials(input.by)?;
     let membership = open_membership(&context);
     let set = membership.set_names(caller.actor, SourceId(id), &administrator, names).await;
-    Ok(Json(NotesView { notes: set.map_err(problem)? }))
+    Ok(Json(DomainMembershipNotes { notes: set.map_err(problem)? }))
 }
 
 /// Leaves a directory.
@@ -304,12 +304,12 @@ async fn leave_directory(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<LeaveInput>,
-) -> Result<Json<NotesView>, Problem> {
+    Input(input): Input<DomainLeaveInput>,
+) -> Result<Json<DomainMembershipNotes>, Problem> {
     let by = input.by.map(credentials).transpose()?;
     let left =
         open_membership(&context).leave(caller.actor, SourceId(id), by, input.keep_source).await;
-    Ok(Json(NotesView { notes: left.map_err(problem)? }))
+    Ok(Json(DomainMembershipNotes { notes: left.map_err(problem)? }))
 }
 
 /// Returns commands for a domain administrator, for use when this cluster may not create its own
@@ -318,14 +318,16 @@ async fn leave_directory(
 async fn directory_commands(
     State(context): State<Arc<HttpContext>>,
     Params(query): Params<CommandsQuery>,
-) -> Result<Json<Vec<CommandsView>>, Problem> {
+) -> Result<Json<Vec<DomainAdminCommands>>, Problem> {
     let domain = host("domain", &query.domain)?;
     let account = join::computer_account_name(&query.computer).map_err(|e| problem(e.into()))?;
     let names: Vec<String> = query.names.split(',').map(str::to_owned).collect();
     let hosts = open_membership(&context).hosts(&hosts("names", &names)?);
     let commands = join::keytab_commands(&domain, &account, &hosts, &services());
-    let view =
-        |join::KeytabCommands { title, lines }| CommandsView { title: title.to_owned(), lines };
+    let view = |join::KeytabCommands { title, lines }| DomainAdminCommands {
+        title: title.to_owned(),
+        lines,
+    };
     Ok(Json(commands.into_iter().map(view).collect()))
 }
 

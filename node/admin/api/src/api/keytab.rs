@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::KeysInput;
+use posthouse_api_types::ServiceKeysInput;
 use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -46,7 +46,7 @@ async fn make_keys(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<KeysInput>,
+    Input(input): Input<ServiceKeysInput>,
 ) -> Result<Json<KeytabView>, Problem> {
     let source = sources::find_ldap(&context, id)?.id;
     let (by, names) =

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, SourceEntryPreview,
+    ClassMappingView, FieldMappingView, MappingInput, MappingPreviewInput, MappingView,
+    SourceEntryPreview, SourceSelectionInput,
 };
 use posthouse_directory::{
     AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
@@ -36,14 +37,15 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> MappingView {
     };
     let options = EffectiveOptions::new(spec.kind, given.clone());
     let attributes = |field: Field| options.attributes(field).into_iter().map(str::to_owned);
-    let fields = FIELDS.iter().filter(|row| row.is_editable(spec.kind)).map(|row| FieldView {
-        name: row.name.to_owned(),
-        description: row.description.to_owned(),
-        defaults: row.defaults(spec.kind).iter().map(|&name| name.to_owned()).collect(),
-        attributes: attributes(row.field).collect(),
-    });
+    let fields =
+        FIELDS.iter().filter(|row| row.is_editable(spec.kind)).map(|row| FieldMappingView {
+            name: row.name.to_owned(),
+            description: row.description.to_owned(),
+            defaults: row.defaults(spec.kind).iter().map(|&name| name.to_owned()).collect(),
+            attributes: attributes(row.field).collect(),
+        });
     let classes = CLASSES.iter().filter(|_| spec.kind != SourceKind::ActiveDirectory);
-    let classes = classes.map(|row| ClassView {
+    let classes = classes.map(|row| ClassMappingView {
         name: row.name.to_owned(),
         default: row.default_filter(spec.kind).to_owned(),
         filter: options.filter(row.class).unwrap_or_default().to_owned(),
@@ -111,7 +113,7 @@ async fn set_mapping(
 async fn preview_entry(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<EntryInput>,
+    Input(input): Input<MappingPreviewInput>,
 ) -> Result<Json<SourceEntryPreview>, Problem> {
     let spec = find_ldap(&context, id)?;
     let options = match &input.mapping {
@@ -127,7 +129,7 @@ async fn choose_entries(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<ChooseInput>,
+    Input(input): Input<SourceSelectionInput>,
 ) -> Result<Json<MappingView>, Problem> {
     let spec = find_ldap(&context, id)?;
     let mut options = stored_options(&context, &spec)?;

@@ -9,8 +9,8 @@ use posthouse_import::files::KERIO_PUBLIC_USER;
 use posthouse_migration::{
     MigrationReport, MigrationUser, NewMigrationUser,
     api::{
-        FoundOwner, FoundOwners, MigrationCutoverInput, MigrationRunInput, MigrationUserInput,
-        MigrationUserList, MigrationUserView, MigrationUsersInput,
+        DiscoveredOwner, DiscoveredOwnerList, MigrationCutoverInput, MigrationRunInput,
+        MigrationUserInput, MigrationUserList, MigrationUserView, MigrationUsersInput,
     },
 };
 use uuid::Uuid;
@@ -146,7 +146,7 @@ async fn migration_user_report(
 async fn discover_migration_users(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
-) -> Result<Json<FoundOwners>, Problem> {
+) -> Result<Json<DiscoveredOwnerList>, Problem> {
     let owners = migrations(&context).file_owners(id).await?;
     // Beside a server, the account for public folders needs the name of a user instead.
     let has_server =
@@ -157,11 +157,11 @@ async fn discover_migration_users(
             _ => owner.name.clone(),
         };
         let user = find_user(&context, &name).map(|user| address(&context, &user));
-        FoundOwner { login: owner.name, paths: owner.paths, user }
+        DiscoveredOwner { login: owner.name, paths: owner.paths, user }
     });
     let problems =
         owners.problems.iter().map(|it| format!("{}: {}", it.subject, it.reason)).collect();
-    Ok(Json(FoundOwners { items: items.collect(), problems }))
+    Ok(Json(DiscoveredOwnerList { items: items.collect(), problems }))
 }
 
 /// Requests a single migration run: a survey, a dry run or a copy.

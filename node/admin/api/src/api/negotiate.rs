@@ -20,7 +20,7 @@ use posthouse_http::{
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::session::{WhoAmI, login_error, session_client, start_session};
+use super::session::{CurrentUser, login_error, session_client, start_session};
 use crate::{HttpContext, Problem, problem::Params};
 
 /// The kind of session to start.
@@ -51,7 +51,7 @@ pub(super) fn is_automatic(context: &HttpContext, peer: &Peer) -> bool {
 /// Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a
 /// token receives a challenge.
 #[operation(GET "/session/negotiate", Anonymous, tag = "session",
-    responses((status = 200, body = WhoAmI), (status = 401, description = "A token is required, or the token was rejected")))]
+    responses((status = 200, body = CurrentUser), (status = 401, description = "A token is required, or the token was rejected")))]
 pub(crate) async fn negotiate(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,

@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 
 use super::{
     credentials::caller_account,
-    session::{WhoAmI, login_error, session_client, start_session},
+    session::{CurrentUser, login_error, session_client, start_session},
 };
 use crate::{Caller, HttpContext, Input, Problem, cookie::Cookie};
 
@@ -131,7 +131,7 @@ async fn begin_oidc_sign_in(
 
 /// Completes a sign-in at the identity provider and sets the session cookie.
 #[operation(PUT "/session/oidc", Anonymous, without_quorum, tag = "session",
-    responses((status = 200, body = WhoAmI)))]
+    responses((status = 200, body = CurrentUser)))]
 async fn finish_oidc_sign_in(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,

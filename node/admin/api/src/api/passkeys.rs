@@ -25,7 +25,7 @@ use super::{
     accounts,
     credentials::{ReauthenticationInput, caller_account, check_not_last_factor, reauthenticate},
     relay::apply_audited,
-    session::{WhoAmI, login_error, session_client, start_session},
+    session::{CurrentUser, login_error, session_client, start_session},
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
@@ -134,7 +134,7 @@ async fn begin_passkey_sign_in(State(context): State<Arc<HttpContext>>) -> Json<
 
 /// Signs in with a passkey and sets the session cookie.
 #[operation(PUT "/session/passkey", Anonymous, without_quorum, tag = "session",
-    responses((status = 200, body = WhoAmI)))]
+    responses((status = 200, body = CurrentUser)))]
 async fn sign_in_with_passkey(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,

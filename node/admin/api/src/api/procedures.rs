@@ -8,7 +8,9 @@ use posthouse_accounts::{
     sign_ins,
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AccessReview, OffboardInput, Procedure, ProcedureResult, SecureInput};
+use posthouse_api_types::{
+    AccessReview, OffboardInput, Procedure, ProcedureResult, SecureAccountInput,
+};
 use posthouse_directory::AccountId;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -60,7 +62,7 @@ async fn secure_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<SecureInput>,
+    Input(input): Input<SecureAccountInput>,
 ) -> Result<Json<ProcedureResult>, Problem> {
     Ok(Json(procedures::secure(&services(&context, &caller), id, &input).await?))
 }

@@ -13,7 +13,6 @@ use crate::Input;
 /// A storage location to test.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = PlaceTrialInput)]
 pub(crate) struct StorageTestInput {
     /// The location.
     location: StorageLocation,
@@ -28,7 +27,6 @@ pub(crate) struct StorageTestInput {
 
 /// The result of a storage test.
 #[derive(Default, Serialize, ToSchema)]
-#[schema(as = PlaceTrial)]
 pub(crate) struct StorageTestResult {
     /// The number of files and directories at the location.
     entries: usize,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_accounts::forwards;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{ResolutionView, StepView, TargetView};
+use posthouse_api_types::{DeliveryTargetView, ResolutionStepView, ResolutionView};
 use posthouse_directory::DeliveryTarget;
 use posthouse_retention::retained::FormerAddresses;
 use serde::Deserialize;
@@ -60,15 +60,15 @@ async fn resolve_address(
         steps: found
             .steps
             .into_iter()
-            .map(|step| StepView { address: step.address, found: step.found })
+            .map(|step| ResolutionStepView { address: step.address, found: step.found })
             .collect(),
         limit: found.limit,
     }))
 }
 
-fn view(context: &HttpContext, target: &DeliveryTarget) -> TargetView {
+fn view(context: &HttpContext, target: &DeliveryTarget) -> DeliveryTargetView {
     match target {
-        DeliveryTarget::Mailbox(id) => TargetView {
+        DeliveryTarget::Mailbox(id) => DeliveryTargetView {
             address: context
                 .directory
                 .account(*id)
@@ -76,6 +76,8 @@ fn view(context: &HttpContext, target: &DeliveryTarget) -> TargetView {
                 .unwrap_or_default(),
             user: Some(id.0),
         },
-        DeliveryTarget::Remote(address) => TargetView { address: address.clone(), user: None },
+        DeliveryTarget::Remote(address) => {
+            DeliveryTargetView { address: address.clone(), user: None }
+        }
     }
 }

@@ -16,7 +16,7 @@ use posthouse_http::Peer;
 
 use super::{
     credentials::{NewTotpView, RecoveryCodes, TotpCodeInput, begin_enrolment, wrong_code},
-    session::{WhoAmI, login_error, start_session},
+    session::{CurrentUser, login_error, start_session},
 };
 use crate::{HttpContext, Input, Problem, cookie::Cookie};
 
@@ -64,7 +64,7 @@ fn resume(
 
 /// Completes a sign-in after the error `second_step_code`, and sets the session cookie.
 #[operation(POST "/session/second-step/code", Anonymous, without_quorum, tag = "session",
-    responses((status = 200, body = WhoAmI)))]
+    responses((status = 200, body = CurrentUser)))]
 async fn complete_sign_in(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,

@@ -10,7 +10,7 @@ use axum::{
 };
 use posthouse_accounts::user_state;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{FailureView, RightsName};
+use posthouse_api_types::{AdminRole, FailureView};
 use posthouse_auth::{
     AuthError, DeviceKind, Identity, PasswordChangeError, PendingLogin, SecondStep, SessionClient,
     WebSessionId,
@@ -27,7 +27,6 @@ use crate::{Caller, HttpContext, Input, Problem, caller::session_token, cookie::
 /// A sign-in request.
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
-#[schema(as = SignOn)]
 pub(crate) struct LoginInput {
     /// Login name, address, or `DOMAIN\name`.
     name: String,
@@ -54,7 +53,7 @@ pub(crate) struct LoginInput {
 
 /// The signed-in caller.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct WhoAmI {
+pub(crate) struct CurrentUser {
     /// The account ID; null for the local command line.
     id: Option<Uuid>,
     /// Login name.
@@ -66,7 +65,7 @@ pub(crate) struct WhoAmI {
     /// The account's domain.
     domain: Option<Uuid>,
     /// The caller's administrative rights.
-    rights: RightsName,
+    rights: AdminRole,
     /// The authentication mechanism.
     mechanism: String,
     /// Whether the password is stored locally and can be changed here.
@@ -100,11 +99,11 @@ pub(crate) struct WhoAmI {
     two_factor_due: Option<u64>,
 }
 
-pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
+pub(super) fn view(context: &HttpContext, caller: &Caller) -> CurrentUser {
     let account = caller.account.as_deref();
     let user = account.and_then(|account| account.user());
     let limits = account.map(|one| context.auth.session_timeouts(one.domain, caller.computer));
-    WhoAmI {
+    CurrentUser {
         id: account.map(|account| account.id.0),
         name: account.map_or("command line", |account| &account.name).to_owned(),
         display_name: account.map(|account| account.display_name.clone()).unwrap_or_default(),
@@ -141,7 +140,7 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
 /// can be changed only in the external directory). If the two-factor policy asks for more, any way
 /// of signing in fails with `second_step_code`, `second_step_enrolment` or `second_step_passkey`.
 #[operation(POST "/session", Anonymous, without_quorum, operation_id = "sign_on", tag = "session",
-    responses((status = 200, body = WhoAmI)))]
+    responses((status = 200, body = CurrentUser)))]
 async fn login(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,
@@ -320,7 +319,7 @@ pub(crate) fn seat(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> S
 
 /// Returns the signed-in caller.
 #[operation(GET "/session", Authenticated, tag = "session")]
-async fn who_am_i(State(context): State<Arc<HttpContext>>, caller: Caller) -> Json<WhoAmI> {
+async fn who_am_i(State(context): State<Arc<HttpContext>>, caller: Caller) -> Json<CurrentUser> {
     Json(view(&context, &caller))
 }
 

@@ -16,7 +16,7 @@ use crate::HttpContext;
 
 /// The set-up status. This API runs only after the set-up is complete.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct SetupDone {
+pub(crate) struct SetupStatusView {
     /// Always `done`.
     stage: &'static str,
     /// The URL of the sign-in page.
@@ -25,8 +25,8 @@ pub(crate) struct SetupDone {
 
 /// Reports that the set-up is complete.
 #[operation(GET "/setup", Anonymous, tag = "setup")]
-async fn setup_state(State(context): State<Arc<HttpContext>>) -> Json<SetupDone> {
-    Json(SetupDone { stage: "done", address: format!("https://{}/", context.host) })
+async fn setup_state(State(context): State<Arc<HttpContext>>) -> Json<SetupStatusView> {
+    Json(SetupStatusView { stage: "done", address: format!("https://{}/", context.host) })
 }
 
 /// Returns this OpenAPI document.

@@ -10,7 +10,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_accounts::sites;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    KindName, MappingInput, SiteRulesView, SourcePreview, SourceReport, SourceView, TlsName,
+    MappingInput, SiteRulesView, SourcePreview, SourceReport, SourceTlsMode, SourceType, SourceView,
 };
 use posthouse_directory::{
     Change, DocumentSpace, Domain, DomainId, SourceId, SourceKind, SourceSpec, new_id,
@@ -36,7 +36,7 @@ pub(crate) struct SourceInput {
     name: String,
     /// The kind of directory. It cannot be changed later.
     #[serde(default)]
-    kind: KindName,
+    kind: SourceType,
     /// The mail domain into which accounts are mapped. The default is the primary domain.
     #[serde(default)]
     domain: Option<Uuid>,
@@ -48,7 +48,7 @@ pub(crate) struct SourceInput {
     controllers: Vec<String>,
     /// The TLS mode.
     #[serde(default)]
-    tls: TlsName,
+    tls: SourceTlsMode,
     /// The trusted CAs (PEM). If empty, the system's CAs are used.
     #[serde(default)]
     ca: String,
@@ -79,7 +79,7 @@ pub(crate) struct SourceInput {
 
 /// A source to preview.
 #[derive(Deserialize, ToSchema)]
-pub(crate) struct PreviewInput {
+pub(crate) struct SourcePreviewInput {
     #[serde(flatten)]
     source: SourceInput,
     /// The stored source whose password and mapping are used if none are given.
@@ -90,7 +90,7 @@ pub(crate) struct PreviewInput {
     mapping: Option<MappingInput>,
 }
 
-impl PreviewInput {
+impl SourcePreviewInput {
     /// Returns the source to read, its mapping and the bind password.
     pub(super) fn resolve(
         &self,
@@ -160,7 +160,7 @@ impl SourceInput {
         context: &HttpContext,
         before: Option<&SourceSpec>,
     ) -> Result<SourceSpec, Problem> {
-        if matches!(self.kind, KindName::Scim) {
+        if matches!(self.kind, SourceType::Scim) {
             let remedy = "Run posthouse source add-scim, or use POST /sources/scim.";
             return Err(
                 Problem::invalid("kind", "a SCIM connection has no LDAP settings").remedy(remedy)
@@ -364,7 +364,7 @@ async fn remove_source(
 #[operation(POST "/sources/preview", Full, without_quorum, tag = "sources")]
 async fn preview_source(
     State(context): State<Arc<HttpContext>>,
-    Input(input): Input<PreviewInput>,
+    Input(input): Input<SourcePreviewInput>,
 ) -> Result<Json<SourcePreview>, Problem> {
     let (spec, options, password) = input.resolve(&context)?;
     context.sources.preview(spec, options, password).await.map(Json).map_err(sync_error)

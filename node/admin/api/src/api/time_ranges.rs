@@ -4,26 +4,26 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AllTimes, TimesInput, TimesView};
+use posthouse_api_types::{ScheduleInput, ScheduleList, ScheduleView};
 use posthouse_directory::{EtrnServer, TimeRange, TimeSchedule};
 
 use super::relay::apply_audited;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
-fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
+fn view(context: &HttpContext, name: String, range: TimeRange) -> ScheduleView {
     let uses = context.directory.get_all::<EtrnServer>().into_iter();
     let uses = uses.filter(|(_, etrn)| etrn.during.to_lowercase() == name.to_lowercase());
     let used_by = uses.map(|(_, etrn)| format!("ETRN server {}", etrn.server.host)).collect();
     let used_by = [used_by, super::collection::users_of_schedule(context, &name)].concat();
     let used_by = [used_by, super::queue::sending::users_of_schedule(context, &name)].concat();
-    TimesView { name, times: range.times, description: range.description, used_by }
+    ScheduleView { name, times: range.times, description: range.description, used_by }
 }
 
 /// Lists the named time ranges.
 #[operation(GET "/schedules", Read, operation_id = "list_schedules", tag = "settings")]
-async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<AllTimes> {
+async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<ScheduleList> {
     let all = context.directory.time_ranges().into_iter();
-    Json(AllTimes { items: all.map(|(name, range)| view(&context, name, range)).collect() })
+    Json(ScheduleList { items: all.map(|(name, range)| view(&context, name, range)).collect() })
 }
 
 /// Creates or replaces a named time range.
@@ -32,8 +32,8 @@ async fn put_times(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,
-    Input(input): Input<TimesInput>,
-) -> Result<Json<TimesView>, Problem> {
+    Input(input): Input<ScheduleInput>,
+) -> Result<Json<ScheduleView>, Problem> {
     let name = name.to_lowercase();
     if !TimeRange::is_valid_name(&name) {
         return Err(Problem::invalid(

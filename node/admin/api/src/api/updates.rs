@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{FetchInput, OfferedUpdate, RoundInput, UpdateRound, UpdateStatus};
+use posthouse_api_types::{
+    OfferedUpdate, RollingUpdate, RollingUpdateInput, UpdateDownloadInput, UpdateStatus,
+};
 use posthouse_directory::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -25,6 +27,7 @@ pub(crate) struct ChunkParams {
 
 /// The release that the node is now starting.
 #[derive(Serialize, ToSchema)]
+#[schema(as = RollbackResult)]
 pub(crate) struct Reverted {
     /// The version of the release.
     version: String,
@@ -64,7 +67,7 @@ async fn put_update_part(
 async fn fetch_update(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(input): Input<FetchInput>,
+    Input(input): Input<UpdateDownloadInput>,
 ) -> Result<StatusCode, Problem> {
     let url = validate::bounded("url", &input.url, validate::MAX_TEXT_BYTES, false)?;
     if !(url.starts_with("http://") || url.starts_with("https://")) {
@@ -78,12 +81,12 @@ async fn fetch_update(
 /// Starts a rolling update with the staged release. Nodes are updated one at a time, until the
 /// first failure.
 #[operation(POST "/updates/round", Full, tag = "updates",
-    responses((status = 202, body = UpdateRound)))]
+    responses((status = 202, body = RollingUpdate)))]
 async fn begin_round(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(input): Input<RoundInput>,
-) -> Result<(StatusCode, Json<UpdateRound>), Problem> {
+    Input(input): Input<RollingUpdateInput>,
+) -> Result<(StatusCode, Json<RollingUpdate>), Problem> {
     let round = context.updates.begin(caller.actor.clone(), input.nodes).await?;
     let text = format!("started updating the nodes {:?} to {}", round.waiting, round.version);
     audit(&context, &caller, text).await;

@@ -10,7 +10,7 @@ use axum::{
 };
 use posthouse_accounts::user_state::{self, Applied};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{MustChange, NewPassword, NewState, PendingAccessChange};
+use posthouse_api_types::{AccountStateInput, MustChange, NewPassword, PendingAccessChange};
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
@@ -52,7 +52,7 @@ async fn set_state(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-    Input(input): Input<NewState>,
+    Input(input): Input<AccountStateInput>,
 ) -> Result<Response, Problem> {
     let applied = user_state::set_state(&context.admin(&caller), id, &input).await?;
     Ok(share(&context, applied).await)

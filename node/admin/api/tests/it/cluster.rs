@@ -1,6 +1,6 @@
 //! Tests the cluster endpoints against a fake cluster.
 
-use posthouse_api_types::{ClusterOrder, ClusterPlan};
+use posthouse_api_types::{ClusterOperation, ClusterPlan};
 use posthouse_directory::Rights;
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ async fn a_dry_run_shows_the_plan_and_changes_nothing() {
     let done = expect(order(&mut admin, remove, false).await, 200);
     assert_eq!(done["done"], true);
     let received = node.cluster.orders.lock().clone();
-    assert_eq!(received, [ClusterOrder::Remove { node: 3, force: false }]);
+    assert_eq!(received, [ClusterOperation::Remove { node: 3, force: false }]);
     assert!(audit(&mut admin).await.contains("requested to remove node 3"));
 }
 

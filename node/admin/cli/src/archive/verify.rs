@@ -3,7 +3,7 @@
 use std::{fs, io::BufReader, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_api_types::AuditLine;
+use posthouse_api_types::AuditEntryView;
 use posthouse_archive::{
     EXPORT_AUDIT_PREFIX, ExportVerification, Seal, VerificationReport, api::ArchiveVolume,
     verify_export,
@@ -61,7 +61,7 @@ pub(super) async fn export(target: &Target, file: &Path, json: bool) -> Result<(
     let Ok(client) = target.client() else { return print_result(&checked, None, json) };
     let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
     let path = format!("audit?search={}", percent::encode(&line));
-    let lines = CliSession { client, json }.get_as::<Vec<AuditLine>>(&path).await;
+    let lines = CliSession { client, json }.get_as::<Vec<AuditEntryView>>(&path).await;
     // Accept only an entry that starts with the text, because an archive search for the same text
     // would also leave a matching audit log entry.
     let logged = lines.ok().map(|lines| lines.iter().any(|entry| entry.text.starts_with(&line)));

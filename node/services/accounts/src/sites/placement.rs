@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use posthouse_api_types::{
-    MailboxPlacementPage, MailboxPlacementState as State, MailboxPlacementView, SiteMovesInput,
-    SiteMovesView, SiteReasonName,
+    MailboxPlacementPage, MailboxPlacementState as State, MailboxPlacementView,
+    SiteAssignmentReason, SiteMovesInput, SiteMovesView,
 };
 use posthouse_directory::{
     Account, AccountEntry, AccountId, Change, Directory, MailboxMove, MailboxPlacer, MoveState,
@@ -40,10 +40,10 @@ impl<'a> Survey<'a> {
     ) -> Option<MailboxPlacementView> {
         let mailbox_site = self.directory.mailbox_site(account.id)?;
         let (reason, rule) = match assigned.as_ref().map(|assigned| assigned.reason) {
-            Some(SiteReason::Account) => (SiteReasonName::Account, None),
-            Some(SiteReason::Rule(index)) => (SiteReasonName::Rule, Some(index + 1)),
-            Some(SiteReason::Default) => (SiteReasonName::Default, None),
-            None => (SiteReasonName::Mailbox, None),
+            Some(SiteReason::Account) => (SiteAssignmentReason::Account, None),
+            Some(SiteReason::Rule(index)) => (SiteAssignmentReason::Rule, Some(index + 1)),
+            Some(SiteReason::Default) => (SiteAssignmentReason::Default, None),
+            None => (SiteAssignmentReason::Mailbox, None),
         };
         let site = assigned.map_or_else(|| mailbox_site.clone(), |assigned| assigned.site);
         let state = if site == mailbox_site {

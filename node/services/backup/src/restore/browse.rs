@@ -14,7 +14,6 @@ use crate::{
 
 /// A page of the mailboxes in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedMailboxes)]
 pub struct SavedMailboxPage {
     /// The time of the restore point, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
@@ -29,7 +28,6 @@ pub struct SavedMailboxPage {
 
 /// A mailbox in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedMailbox)]
 pub struct SavedMailboxView {
     /// The mailbox id.
     pub id: Uuid,
@@ -49,7 +47,6 @@ pub struct SavedMailboxView {
 
 /// A folder, calendar or address book in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedFolder)]
 pub struct SavedFolderView {
     /// The path that identifies the folder in requests.
     pub path: String,
@@ -65,7 +62,6 @@ pub struct SavedFolderView {
 
 /// A message, event or contact.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedItem)]
 pub struct SavedItemView {
     /// The item's number (UID) in its folder.
     pub number: u32,
@@ -89,7 +85,6 @@ impl SavedItemView {
 
 /// An item with its folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedHit)]
 pub struct SavedItemHit {
     /// The path of the folder.
     pub path: String,
@@ -101,7 +96,6 @@ pub struct SavedItemHit {
 
 /// A page of items, grouped by folder, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SavedItems)]
 pub struct SavedItemPage {
     /// The items on this page.
     pub items: Vec<SavedItemHit>,

@@ -10,7 +10,6 @@ use super::{FolderKind, browse::SavedItemView};
 /// What to restore, and where.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = RestoreOrder)]
 pub struct RestoreRequest {
     /// The backup plan that the restore point belongs to.
     pub plan: Uuid,
@@ -39,7 +38,6 @@ pub struct RestoreRequest {
 /// The restore mode, which determines how existing items are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = RestoreWay)]
 pub enum RestoreMode {
     /// Keep existing items, and restore everything into new folders and calendars.
     #[default]
@@ -54,7 +52,6 @@ pub enum RestoreMode {
 /// The state of a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = RestoreState)]
 pub enum RestoreState {
     /// The preview is being prepared.
     Previewing,
@@ -81,7 +78,6 @@ impl RestoreState {
 
 /// A restore job.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Restore)]
 pub struct RestoreView {
     /// The id of the restore.
     pub id: Uuid,
@@ -105,7 +101,6 @@ pub struct RestoreView {
 
 /// The changes that a restore would make or has made.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = RestoreReport)]
 pub struct RestoreReport {
     /// The totals.
     pub counts: RestoreCounts,
@@ -144,7 +139,6 @@ impl RestoreReport {
 
 /// The numbers of messages, events and contacts, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = RestoreCounts)]
 pub struct RestoreCounts {
     /// Items that are restored.
     pub added: u64,
@@ -191,7 +185,7 @@ impl RestoreCounts {
 
 /// The changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = RestoreLine)]
+#[schema(as = RestorePreviewFolder)]
 pub struct PreviewLine {
     /// The mailbox in the restore point.
     pub mailbox: Uuid,
@@ -209,7 +203,6 @@ pub struct PreviewLine {
 
 /// A page of the changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = RestoreChanges)]
 pub struct RestoreChangePage {
     /// The changes on this page.
     pub items: Vec<RestoreChangeView>,
@@ -219,7 +212,6 @@ pub struct RestoreChangePage {
 
 /// The change that a restore would make to one item.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = RestoreChange)]
 pub struct RestoreChangeView {
     /// The action.
     #[serde(rename = "deed")]
@@ -231,7 +223,6 @@ pub struct RestoreChangeView {
 /// What a restore does with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = RestoreDeed)]
 pub enum RestoreAction {
     /// The item is restored.
     Add,

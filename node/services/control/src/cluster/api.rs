@@ -4,8 +4,8 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_alerts::Finding;
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView, InviteState,
-    InviteView, MoveView, NewInvite,
+    ClusterOperation, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView,
+    InviteState, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
@@ -243,7 +243,7 @@ impl ClusterControl for ClusterApi {
     fn order(
         &self,
         actor: Actor,
-        operation: ClusterOrder,
+        operation: ClusterOperation,
         dry_run: bool,
     ) -> ClusterResult<ClusterOutcome> {
         let cluster = self.0.clone();

@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use posthouse_api_types::{ClusterOrder, ClusterPlan, DivergedReplica, DivergedState, format_utc};
+use posthouse_api_types::{
+    ClusterOperation, ClusterPlan, DivergedReplica, DivergedState, format_utc,
+};
 use posthouse_datadir::DataDirectory;
 use posthouse_directory::{Actor, lost_audit_entries};
 use serde::{Deserialize, Serialize};
@@ -95,13 +97,17 @@ impl Cluster {
     }
 
     /// Warns if another operation renews synchronisation states or abandons a diverged replica.
-    pub(super) fn warn_about_lost_changes(&self, operation: &ClusterOrder, plan: &mut ClusterPlan) {
+    pub(super) fn warn_about_lost_changes(
+        &self,
+        operation: &ClusterOperation,
+        plan: &mut ClusterPlan,
+    ) {
         let leaving = match operation {
-            ClusterOrder::Promote { .. } | ClusterOrder::Recover { .. } => {
+            ClusterOperation::Promote { .. } | ClusterOperation::Recover { .. } => {
                 return plan.warnings.push(RESYNC_WARNING.into());
             }
-            ClusterOrder::Remove { node, .. } => *node,
-            ClusterOrder::Leave => self.parts.node,
+            ClusterOperation::Remove { node, .. } => *node,
+            ClusterOperation::Leave => self.parts.node,
             _ => return,
         };
         if self.diverged_replicas().iter().any(|replica| replica.node == leaving) {

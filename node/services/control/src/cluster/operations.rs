@@ -1,6 +1,6 @@
 //! Plans and executes the cluster operations that administrators request.
 
-use posthouse_api_types::{ClusterOrder, ClusterPlan, NewInvite};
+use posthouse_api_types::{ClusterOperation, ClusterPlan, NewInvite};
 use posthouse_cluster::{GroupId, NodeId, placement};
 use posthouse_directory::{
     AccountId, Actor, Branch, Change, MailboxMove, MembershipState, MoveState, NodeInfo, StoreId,
@@ -19,16 +19,16 @@ impl Cluster {
     /// any reasons to refuse it.
     pub(super) async fn plan_operation(
         &self,
-        operation: &ClusterOrder,
+        operation: &ClusterOperation,
     ) -> Result<ClusterPlan, ClusterError> {
         self.poll_all_statuses().await;
         let mut plan = ClusterPlan::default();
         match operation {
-            ClusterOrder::Remove { node, force } => {
+            ClusterOperation::Remove { node, force } => {
                 self.plan_remove(*node, *force, &mut plan).await?
             }
-            ClusterOrder::Leave => self.plan_leave(&mut plan).await?,
-            ClusterOrder::Replace { node } => {
+            ClusterOperation::Leave => self.plan_leave(&mut plan).await?,
+            ClusterOperation::Replace { node } => {
                 self.plan_remove(*node, false, &mut plan).await?;
                 if self.is_reachable(*node) {
                     plan.refuses.push(format!(
@@ -38,40 +38,44 @@ impl Cluster {
                 }
                 plan.steps.push("an invite code is created for the replacement node".into());
             }
-            ClusterOrder::SetSite { node, site } => {
+            ClusterOperation::SetSite { node, site } => {
                 self.plan_site_change(*node, site, &mut plan)?
             }
-            ClusterOrder::SetStoreSite { store, site } => {
+            ClusterOperation::SetStoreSite { store, site } => {
                 self.plan_store_site(*store, site, &mut plan).await?
             }
-            ClusterOrder::SetBranch { site, independent } => {
+            ClusterOperation::SetBranch { site, independent } => {
                 self.plan_branch(site, *independent, &mut plan).await
             }
-            ClusterOrder::RotateAuthority { finish } => self.plan_rotation(*finish, &mut plan)?,
-            ClusterOrder::Promote { store, node } => {
+            ClusterOperation::RotateAuthority { finish } => {
+                self.plan_rotation(*finish, &mut plan)?
+            }
+            ClusterOperation::Promote { store, node } => {
                 self.plan_promotion(*store, *node, &mut plan).await?
             }
-            ClusterOrder::Recover { lost } => {
+            ClusterOperation::Recover { lost } => {
                 self.plan_recovery(&lost.iter().copied().collect(), &mut plan).await?
             }
-            ClusterOrder::MoveMailbox { account, store } => {
+            ClusterOperation::MoveMailbox { account, store } => {
                 self.plan_move(*account, *store, &mut plan)?
             }
-            ClusterOrder::SkipEntry { group, index } => {
+            ClusterOperation::SkipEntry { group, index } => {
                 self.plan_skip(GroupId(*group), *index, &mut plan).await?
             }
-            ClusterOrder::RestoreDiverged { id } => self.plan_diverged_restore(id, &mut plan)?,
-            ClusterOrder::DiscardDiverged { id } => {
+            ClusterOperation::RestoreDiverged { id } => {
+                self.plan_diverged_restore(id, &mut plan)?
+            }
+            ClusterOperation::DiscardDiverged { id } => {
                 self.plan_diverged_discard(id, &mut plan).await?
             }
-            ClusterOrder::Restored => self.plan_renewal(&mut plan),
-            ClusterOrder::CancelMove { id } => self.plan_cancel(*id, &mut plan)?,
-            ClusterOrder::Drain { node } => self.plan_drain(*node, &mut plan).await?,
-            ClusterOrder::Activate { node } => self.plan_activation(*node, &mut plan)?,
-            ClusterOrder::SetReplicas { store, replicas } => {
+            ClusterOperation::Restored => self.plan_renewal(&mut plan),
+            ClusterOperation::CancelMove { id } => self.plan_cancel(*id, &mut plan)?,
+            ClusterOperation::Drain { node } => self.plan_drain(*node, &mut plan).await?,
+            ClusterOperation::Activate { node } => self.plan_activation(*node, &mut plan)?,
+            ClusterOperation::SetReplicas { store, replicas } => {
                 self.plan_replica_count(*store, *replicas, &mut plan)?
             }
-            ClusterOrder::Transfer { store, node } => {
+            ClusterOperation::Transfer { store, node } => {
                 self.plan_leader_transfer(*store, *node, &mut plan)?
             }
         }
@@ -79,10 +83,10 @@ impl Cluster {
         if let Err(reason) = self.writable()
             && !matches!(
                 operation,
-                ClusterOrder::Promote { .. }
-                    | ClusterOrder::SkipEntry { .. }
-                    | ClusterOrder::Recover { .. }
-                    | ClusterOrder::Transfer { .. }
+                ClusterOperation::Promote { .. }
+                    | ClusterOperation::SkipEntry { .. }
+                    | ClusterOperation::Recover { .. }
+                    | ClusterOperation::Transfer { .. }
             )
         {
             plan.refuses.push(reason);
@@ -161,12 +165,12 @@ impl Cluster {
     pub(super) async fn execute_operation(
         &self,
         actor: Actor,
-        operation: ClusterOrder,
+        operation: ClusterOperation,
     ) -> Result<Option<NewInvite>, ClusterError> {
         let change = match operation {
-            ClusterOrder::Remove { node, force } => Change::RemoveNode { id: node, force },
-            ClusterOrder::Leave => return self.begin_leave(actor).await.map(|()| None),
-            ClusterOrder::Replace { node } => {
+            ClusterOperation::Remove { node, force } => Change::RemoveNode { id: node, force },
+            ClusterOperation::Leave => return self.begin_leave(actor).await.map(|()| None),
+            ClusterOperation::Replace { node } => {
                 let remove = Change::RemoveNode { id: node, force: false };
                 self.parts
                     .directory
@@ -175,15 +179,15 @@ impl Cluster {
                     .map_err(to_cluster_error)?;
                 return self.replacement_invite(actor).await.map(Some);
             }
-            ClusterOrder::SetSite { node, site } => Change::SetSite { node, site },
-            ClusterOrder::SetStoreSite { store, site } => {
+            ClusterOperation::SetSite { node, site } => Change::SetSite { node, site },
+            ClusterOperation::SetStoreSite { store, site } => {
                 Change::put(StoreId(store), &StoreSite { site })
             }
-            ClusterOrder::SetBranch { site, independent } => {
+            ClusterOperation::SetBranch { site, independent } => {
                 let branch = independent.map(|independent| Branch { independent });
                 Change::put_or_remove(site, branch.as_ref())
             }
-            ClusterOrder::RotateAuthority { finish } => {
+            ClusterOperation::RotateAuthority { finish } => {
                 let done = match finish {
                     false => self.begin_rotation(actor).await,
                     true => self.finish_rotation(actor).await,
@@ -192,43 +196,43 @@ impl Cluster {
                     .map(|()| None)
                     .map_err(|e| ClusterError::Unavailable(format!("{e:#}")));
             }
-            ClusterOrder::Promote { store, node } => {
+            ClusterOperation::Promote { store, node } => {
                 self.promote(GroupId(store), node).await?;
                 return Ok(None);
             }
-            ClusterOrder::Recover { lost } => {
+            ClusterOperation::Recover { lost } => {
                 let lost = lost.into_iter().collect();
                 return self.begin_recovery(actor, lost).await.map(|()| None);
             }
-            ClusterOrder::MoveMailbox { account, store } => {
+            ClusterOperation::MoveMailbox { account, store } => {
                 let queued =
                     self.queue_move_change(actor.clone(), AccountId(account), StoreId(store));
                 queued.ok_or_else(|| ClusterError::NotFound("user".into()))?
             }
-            ClusterOrder::SkipEntry { group, index } => {
+            ClusterOperation::SkipEntry { group, index } => {
                 return self.skip_entry(actor, GroupId(group), index).await.map(|()| None);
             }
-            ClusterOrder::RestoreDiverged { id } => {
+            ClusterOperation::RestoreDiverged { id } => {
                 return self.act_on_copy(&id, DivergedAction::Restore(actor)).await.map(|_| None);
             }
-            ClusterOrder::DiscardDiverged { id } => {
+            ClusterOperation::DiscardDiverged { id } => {
                 return self.act_on_copy(&id, DivergedAction::Discard).await.map(|_| None);
             }
-            ClusterOrder::Restored => return self.request_renewals().await.map(|()| None),
-            ClusterOrder::CancelMove { id } => {
+            ClusterOperation::Restored => return self.request_renewals().await.map(|()| None),
+            ClusterOperation::CancelMove { id } => {
                 Change::MoveState { id: id.as_u128(), state: MoveState::Cancelling }
             }
-            ClusterOrder::Drain { node } => {
+            ClusterOperation::Drain { node } => {
                 Change::SetNodeState { node, state: MembershipState::Draining }
             }
-            ClusterOrder::Activate { node } => {
+            ClusterOperation::Activate { node } => {
                 Change::SetNodeState { node, state: MembershipState::Active }
             }
-            ClusterOrder::SetReplicas { store, replicas } => {
+            ClusterOperation::SetReplicas { store, replicas } => {
                 let wanted = u8::try_from(replicas).unwrap_or(StoreInfo::MAX_REPLICAS);
                 Change::PutStore(StoreInfo { wanted, ..self.store_info(store)? })
             }
-            ClusterOrder::Transfer { store, node } => {
+            ClusterOperation::Transfer { store, node } => {
                 self.transfer_leadership(GroupId(store), node).await?;
                 return Ok(None);
             }

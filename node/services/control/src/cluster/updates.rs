@@ -20,7 +20,7 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use posthouse_api_types::{RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB, UpdateRound};
+use posthouse_api_types::{RollingUpdate, RollingUpdateState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, web_client::AddressPolicy, write_file};
 use posthouse_jobs::{Job, ServiceTasks, fail_run};
@@ -287,9 +287,9 @@ impl UpdateManager {
     }
 
     /// Returns the running rollout that this node coordinates, if there is one.
-    fn running_rollout(&self) -> Option<UpdateRound> {
+    fn running_rollout(&self) -> Option<RollingUpdate> {
         let state = self.state.lock();
         let round = state.rollout.as_ref().map(|round| round.shown.clone());
-        round.filter(|round| round.state == RoundState::Running)
+        round.filter(|round| round.state == RollingUpdateState::Running)
     }
 }

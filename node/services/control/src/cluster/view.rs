@@ -2,7 +2,7 @@
 
 use posthouse_alerts::{Finding, kind};
 use posthouse_api_types::{
-    AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
+    ClusterCaView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
     ClusterStore, DomainGroupView, MembershipChange, PlannedAction, UnreachableSites,
 };
 use posthouse_cluster::{
@@ -198,8 +198,8 @@ impl Cluster {
         planned.iter().map(action).collect()
     }
 
-    fn ca_view(&self, nodes: &[NodeInfo], statuses: &NodeStatuses) -> AuthorityView {
-        let Ok(cas) = self.cluster_cas() else { return AuthorityView::default() };
+    fn ca_view(&self, nodes: &[NodeInfo], statuses: &NodeStatuses) -> ClusterCaView {
+        let Ok(cas) = self.cluster_cas() else { return ClusterCaView::default() };
         let (fingerprint, next) = cas.fingerprints();
         let newest = next.clone().unwrap_or_else(|| fingerprint.clone());
         let behind = |node: &&NodeInfo| {
@@ -210,7 +210,7 @@ impl Cluster {
             true => nodes.iter().filter(behind).map(|node| node.id).collect(),
             false => Vec::new(),
         };
-        AuthorityView {
+        ClusterCaView {
             fingerprint,
             days: Some(cas.days_left(self.parts.env.clock.now())),
             next_fingerprint: next.unwrap_or_default(),

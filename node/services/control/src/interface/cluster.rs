@@ -5,7 +5,7 @@ use std::{net::IpAddr, time::Duration};
 
 use posthouse_alerts::Finding;
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView, InviteView,
+    ClusterOperation, ClusterOutcome, ClusterStatus, FailoverTest, FloatingAddressView, InviteView,
     MoveView, NewInvite,
 };
 use posthouse_cluster::env::BoxFuture;
@@ -108,7 +108,7 @@ pub trait ClusterControl: Send + Sync {
     fn order(
         &self,
         actor: Actor,
-        order: ClusterOrder,
+        order: ClusterOperation,
         dry_run: bool,
     ) -> ClusterResult<ClusterOutcome>;
 }

@@ -2,7 +2,7 @@
 //! web UI and the command line use it.
 
 use bytes::Bytes;
-use posthouse_api_types::{NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus};
+use posthouse_api_types::{NodeDisks, OfferedUpdate, RollingUpdate, UpdateCheck, UpdateStatus};
 use posthouse_directory::Actor;
 
 use super::ClusterResult;
@@ -31,7 +31,7 @@ pub trait UpdateControl: Send + Sync {
 
     /// Starts a rolling update of `nodes` with the staged release. An empty list means all
     /// appliances.
-    fn begin(&self, actor: Actor, nodes: Vec<u64>) -> ClusterResult<UpdateRound>;
+    fn begin(&self, actor: Actor, nodes: Vec<u64>) -> ClusterResult<RollingUpdate>;
 
     /// Stops the rolling update that this node coordinates. A node that is being updated finishes.
     fn stop(&self) -> ClusterResult<()>;

@@ -23,7 +23,6 @@ const MAX_REGEX_SIZE: usize = 256 << 10;
 /// How a value is compared. Comparisons ignore case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-#[schema(as = How)]
 pub enum MatchType {
     /// The field contains the text.
     #[default]
@@ -47,6 +46,7 @@ pub enum MatchType {
 /// A condition that a message must meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
+#[schema(as = UserRuleCondition)]
 pub struct Condition {
     /// The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
     /// `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),

@@ -31,6 +31,7 @@ pub enum MailScope {
 /// The action of a mail rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
+#[schema(as = MailRuleAction)]
 pub enum Decision {
     /// Accepts the message, whatever its spam score.
     #[default]

@@ -19,6 +19,7 @@ const RULES_PREFIX: &str = "# rules 1 ";
 /// An action that a rule applies to a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase", tag = "do", content = "with")]
+#[schema(as = UserRuleAction)]
 pub enum Action {
     /// Moves the message to this folder, which is created if necessary.
     Move(String),
@@ -57,7 +58,6 @@ pub struct UserRule {
 /// An out-of-office reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[schema(as = Away)]
 pub struct OutOfOffice {
     /// Whether the reply is sent.
     pub enabled: bool,

@@ -19,7 +19,6 @@ const MAX_LISTED_FOLDERS: usize = 20;
 
 /// The messages that a retention policy would delete now.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = CleanOutPreview)]
 pub struct ExpiryPreview {
     /// The number of messages that would be deleted from the scanned mailboxes.
     pub messages: u64,
@@ -36,7 +35,6 @@ pub struct ExpiryPreview {
 
 /// A folder that would lose messages.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = CleanOutLine)]
 pub struct ExpiryPreviewFolder {
     /// The owner of the folder.
     pub user: String,

@@ -21,7 +21,6 @@ const MAX_FOLDER_NAME_BYTES: usize = 1000;
 /// the rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-#[schema(as = KeepingRules)]
 pub struct RetentionRules {
     /// How long deleted items remain recoverable. The maximum is 365 and the default is 30. It
     /// cannot be set for individual users.

@@ -21,7 +21,6 @@ const MAX_ADDRESSES: usize = 20;
 
 /// A mail folder.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptFolder)]
 pub struct RetainedFolder {
     /// The folder id.
     pub id: u64,
@@ -35,7 +34,6 @@ pub struct RetainedFolder {
 
 /// A message in a list.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptLine)]
 pub struct RetainedMessageSummary {
     /// The UID of the message in its folder.
     pub uid: u32,
@@ -53,7 +51,6 @@ pub struct RetainedMessageSummary {
 
 /// A page of the messages in a folder, newest first.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptLines)]
 pub struct RetainedMessagePage {
     /// The messages on this page, at most 50.
     pub items: Vec<RetainedMessageSummary>,
@@ -63,7 +60,6 @@ pub struct RetainedMessagePage {
 
 /// A message with its text.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = KeptLetter)]
 pub struct RetainedMessage {
     /// The summary of the message.
     #[serde(flatten)]

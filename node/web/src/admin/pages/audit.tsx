@@ -13,7 +13,7 @@ import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { midnight, useSave } from "./archive/parts";
 
-type Line = Schemas["AuditLine"];
+type Line = Schemas["AuditEntryView"];
 type Revert = Schemas["AuditRevert"];
 type Filter = { search: string; object: string; first: string; last: string };
 

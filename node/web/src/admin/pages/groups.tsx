@@ -88,10 +88,10 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
   const addresses = useAddresses(account, before?.addresses);
   const [members, setMembers] = useState((before?.members ?? []).map((member) => chosenAccount(member, member.kind)));
-  const [rights, setRights] = useState<Schemas["RightsName"]>(before?.rights ?? "none");
+  const [rights, setRights] = useState<Schemas["AdminRole"]>(before?.rights ?? "none");
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
   const [sendAs, setSendAs] = useState(before?.members_may_send_as ?? false);
-  const [senders, setSenders] = useState<Schemas["Senders"]>(before?.mapped && !before.senders_decided_here ? "directory" : before?.senders ?? "anyone");
+  const [senders, setSenders] = useState<Schemas["GroupSenderPolicy"]>(before?.mapped && !before.senders_decided_here ? "directory" : before?.senders ?? "anyone");
   const [senderAccounts, setSenderAccounts] = useState((before?.sender_accounts ?? []).map((sender) => chosenAccount(sender, sender.kind)));
   const [externalSenders, setExternalSenders] = useState((before?.named_senders.external ?? []).join("\n"));
   const [isDynamic, setDynamic] = useState(before?.kind === "dynamic");
@@ -135,9 +135,9 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
         {before && <GroupFolderField id={before.id} label={t("Also deliver to this public folder")} readOnly={readOnly} />}
         <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly || (isDynamic && rights === "none")}
           description={isDynamic ? t("A dynamic group cannot confer an admin role.") : undefined}
-          onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
+          onChange={(value) => setRights((value ?? "none") as Schemas["AdminRole"])} />
         <Select label={t("Allowed senders")} data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
-          onChange={(value) => setSenders((value ?? "anyone") as Schemas["Senders"])} />
+          onChange={(value) => setSenders((value ?? "anyone") as Schemas["GroupSenderPolicy"])} />
         {senders === "some" && (
           <>
             <People title={t("Named senders")} add={t("Add a sender")} none={t("No user or group may send")} kinds={["user", "group"]} people={senderAccounts} set={setSenderAccounts} readOnly={readOnly} />

@@ -152,7 +152,7 @@ function JoinEditor({ close }: { close: () => void }) {
   const [filter, setFilter] = useState("");
   const [replace, setReplace] = useState(false);
   // What the controller showed last, and the fingerprint that was agreed to: agreement is to one certificate only.
-  const [shown, setShown] = useState<Schemas["ShownCertificate"] | null>(null);
+  const [shown, setShown] = useState<Schemas["ControllerCertificate"] | null>(null);
   const [agreed, setAgreed] = useState<string | null>(null);
   const place = () => ({ domain: domain.trim(), controllers: lines(controllers), tls: tls === "auto" ? undefined : tls, ca: "" });
   const look = useMutation({ mutationFn: () => api("post", "/directories/discover", { body: place() }) });

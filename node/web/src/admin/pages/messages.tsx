@@ -200,7 +200,7 @@ function Wrong({ event }: { event: Event }) {
     onSuccess: () => queries.invalidateQueries({ queryKey: ["messages"] }),
   });
   const allow = useMutation({
-    mutationFn: async ({ author, domains }: Schemas["Correction"]) => {
+    mutationFn: async ({ author, domains }: Schemas["MisclassificationResult"]) => {
       for (const id of domains) {
         const lists = await api("get", "/domains/{id}/senders", { at: { id } });
         const body = { allow: [...(lists.allow ?? []), author], block: (lists.block ?? []).filter((one) => one !== author.toLowerCase()) };

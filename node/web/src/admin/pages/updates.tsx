@@ -11,7 +11,7 @@ import { useRights } from "../../shared/session";
 import { UpdateCheckSection } from "./update-check";
 
 type Status = Schemas["UpdateStatus"];
-type Round = Schemas["UpdateRound"];
+type Round = Schemas["RollingUpdate"];
 
 /** Largest part of a file that the node takes at a time. */
 const PART = 1 << 20;

@@ -6,7 +6,7 @@ import { when } from "../../shared/format";
 import { said, t } from "../../shared/language";
 
 /** Addresses that nobody has, with what is known of them. */
-export function DeadTargets({ targets }: { targets: Schemas["DeadTarget"][] }) {
+export function DeadTargets({ targets }: { targets: Schemas["UnresolvedTarget"][] }) {
   if (targets.length === 0) return null;
   return (
     <Alert color="yellow" variant="light" role="note">

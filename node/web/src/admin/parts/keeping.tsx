@@ -8,8 +8,8 @@ import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/fe
 import { useDraft, useSaveBlocker, useSection, useUnsavedWarning } from "../../shared/parts/form";
 import { Listing } from "../../shared/parts/listing";
 
-type View = Schemas["KeepingView"];
-type Rules = Schemas["KeepingRules"];
+type View = Schemas["RetentionView"];
+type Rules = Schemas["RetentionRules"];
 type Days = number | string;
 /** For all, for a domain, or for a user. */
 export type KeepingAt = "" | `/domains/${string}` | `/users/${string}`;
@@ -104,7 +104,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
   );
 }
 
-function Preview({ preview, bin, isShorter }: { preview: Schemas["CleanOutPreview"]; bin?: number | null; isShorter: boolean }) {
+function Preview({ preview, bin, isShorter }: { preview: Schemas["ExpiryPreview"]; bin?: number | null; isShorter: boolean }) {
   const mailboxes = plural(preview.mailboxes, "{n} mailbox", "{n} mailboxes");
   return (
     <Stack gap="xs">

@@ -6,7 +6,7 @@ import { api, type Schemas, sentence } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 
-export type Order = Schemas["ClusterOrder"];
+export type Order = Schemas["ClusterOperation"];
 export type Outcome = Schemas["ClusterOutcome"];
 
 const give = (order: Order, dry_run: boolean) => api("post", "/cluster/orders", { body: { order, dry_run } });

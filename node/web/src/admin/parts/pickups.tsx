@@ -12,7 +12,7 @@ import { serverInput, ServerFields, Talk } from "./relay";
 import { RemoveButton } from "../../shared/parts/remove";
 import { Sortable } from "./sortable";
 
-type Pickup = Schemas["PickupView"];
+type Pickup = Schemas["EtrnServerView"];
 
 /** Servers where mail waits until they are asked for it. */
 export function Pickups({ domains }: { domains: string[] }) {

@@ -7,7 +7,7 @@ import { api, type Schemas, sentence } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 
-type Location = Schemas["PlaceLocation"];
+type Location = Schemas["StorageLocation"];
 
 export interface Place {
   location: Location;

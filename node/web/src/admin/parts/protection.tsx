@@ -3,12 +3,12 @@ import { Select } from "@mantine/core";
 import type { Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 
-export type JoinProtection = Schemas["TlsName"] | "auto";
+export type JoinProtection = Schemas["SourceTlsMode"] | "auto";
 
 /** The ways to protect a directory connection. Only Active Directory offers Kerberos sealing. */
 export function protections(
   isActiveDirectory: boolean,
-): { value: Schemas["TlsName"]; label: string }[] {
+): { value: Schemas["SourceTlsMode"]; label: string }[] {
   return [
     { value: "ldaps", label: t("LDAPS (port 636)") },
     { value: "start_tls", label: t("StartTLS (port 389)") },

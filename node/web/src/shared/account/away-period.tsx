@@ -7,7 +7,7 @@ import { t } from "../language";
 import { DAY, fromLocalTime, toLocalTime } from "../local-time";
 import { useDraft } from "../parts/form";
 
-type Away = Schemas["Away"];
+type Away = Schemas["OutOfOffice"];
 interface FieldProps { label: string; description?: string; disabled?: boolean; value: string; onChange: (value: string) => void }
 export interface PeriodInputs { zone: string; DateField: ComponentType<FieldProps>; TimeField: ComponentType<FieldProps> }
 /** One end of the period. Without a time, the period includes the whole day. */
@@ -18,7 +18,7 @@ const nativeField = (type: string) => ({ onChange, ...rest }: FieldProps): React
 const NATIVE_INPUTS: PeriodInputs = { zone: Intl.DateTimeFormat().resolvedOptions().timeZone, DateField: nativeField("date"), TimeField: nativeField("time") };
 
 /** Returns the reply with its exact times, which the API returns separately. */
-export const awayOf = (view: Schemas["SortingView"]): Away => ({ ...view.rules.away, starts_at: view.away_starts_at ?? null, ends_at: view.away_ends_at ?? null });
+export const awayOf = (view: Schemas["UserRulesView"]): Away => ({ ...view.rules.away, starts_at: view.away_starts_at ?? null, ends_at: view.away_ends_at ?? null });
 
 /** Returns an empty string for NaN. */
 const utcDay = (instant: number): string => (new Date(instant).toJSON() ?? "").slice(0, 10);

@@ -19,8 +19,8 @@ import { FolderSelect } from "./folder-select";
 
 type Rules = Schemas["UserRules"];
 type Rule = Schemas["UserRule"];
-type Away = Schemas["Away"];
-type Action = Schemas["Action"];
+type Away = Schemas["OutOfOffice"];
+type Action = Schemas["UserRuleAction"];
 export interface ReplyFieldProps { label: string; away: Away; change: (next: Partial<Away>) => void }
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
@@ -34,9 +34,9 @@ const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
 
 export function useOwnRules(home: Home = OWN) {
   const queries = useQueryClient();
-  const sorting = useQuery({ queryKey: ["own-rules", home], queryFn: () => request<Schemas["SortingView"]>("get", `${home}/rules`), staleTime: 0 });
+  const sorting = useQuery({ queryKey: ["own-rules", home], queryFn: () => request<Schemas["UserRulesView"]>("get", `${home}/rules`), staleTime: 0 });
   const save = useMutation({
-    mutationFn: (body: Rules) => request<Schemas["SortingView"]>("put", `${home}/rules`, body),
+    mutationFn: (body: Rules) => request<Schemas["UserRulesView"]>("put", `${home}/rules`, body),
     onSuccess: (saved) => queries.setQueryData(["own-rules", home], saved),
   });
   return { sorting, save };
@@ -44,7 +44,7 @@ export function useOwnRules(home: Home = OWN) {
 
 /** `sender` opens the editor with a new rule for this address. */
 export function SortingPage({ rulesOnly, sender, home = OWN, mailboxSelect, ScriptAlert = CustomScriptAlert }: {
-  rulesOnly?: boolean; sender?: string; home?: Home; mailboxSelect?: ReactNode; ScriptAlert?: ComponentType<{ view: Schemas["SortingView"] }>;
+  rulesOnly?: boolean; sender?: string; home?: Home; mailboxSelect?: ReactNode; ScriptAlert?: ComponentType<{ view: Schemas["UserRulesView"] }>;
 }) {
   const { sorting, save } = useOwnRules(home);
   return (
@@ -69,7 +69,7 @@ export function SortingPage({ rulesOnly, sender, home = OWN, mailboxSelect, Scri
   );
 }
 
-export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
+export function CustomScriptAlert({ view }: { view: Schemas["UserRulesView"] }) {
   if (!view.by_hand) return null;
   return (
     <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: view.by_hand })}>

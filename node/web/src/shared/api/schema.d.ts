@@ -8206,14 +8206,14 @@ export interface components {
         /** @description An alias. */
         AliasView: components["schemas"]["AccountView"] & {
             /** @description The targets that do not exist, such as removed users. */
-            dead_targets: components["schemas"]["DeadTarget"][];
+            dead_targets: components["schemas"]["UnresolvedTarget"][];
             /** @description The delivery targets: full addresses, or names in the alias's domain. */
             targets: string[];
         };
         /** @description All time ranges. */
         AllTimes: {
             /** @description The time ranges, sorted by name. */
-            items: components["schemas"]["TimesView"][];
+            items: components["schemas"]["ScheduleView"][];
         };
         /** @description A requirement of ClamAV that a node does not meet. */
         AntivirusRequirement: {
@@ -8241,7 +8241,7 @@ export interface components {
              */
             owner?: string | null;
             /** @description The role, which the owner's rights must include. */
-            role: components["schemas"]["RightsName"];
+            role: components["schemas"]["AdminRole"];
             /**
              * Format: int32
              * @description The number of days until the token expires, up to 3650.
@@ -8256,7 +8256,7 @@ export interface components {
              */
             created: number;
             /** @description The part of the role that the owner still has. */
-            effective_rights: components["schemas"]["RightsName"];
+            effective_rights: components["schemas"]["AdminRole"];
             /**
              * Format: int64
              * @description The time from which the token is rejected.
@@ -8286,7 +8286,7 @@ export interface components {
             /** @description The owner's name and domain. */
             owner_name: string;
             /** @description The role with which the token was created. */
-            role: components["schemas"]["RightsName"];
+            role: components["schemas"]["AdminRole"];
         };
         /** @description An app password to create. */
         AppPasswordInput: {
@@ -8799,10 +8799,10 @@ export interface components {
              * @description The id of the plan.
              */
             id: string;
-            last?: components["schemas"]["BackupRun"] | null;
+            last?: components["schemas"]["BackupReport"] | null;
             last_good?: components["schemas"]["RestorePoint"] | null;
             /** @description The backup target. */
-            location: components["schemas"]["PlaceLocation"];
+            location: components["schemas"]["StorageLocation"];
             /** @description The name of the plan. */
             name: string;
             /**
@@ -8815,7 +8815,7 @@ export interface components {
             /** @description The backup target as one line of text. */
             place: string;
             progress?: components["schemas"]["BackupProgress"] | null;
-            rehearsal?: components["schemas"]["BackupRehearsal"] | null;
+            rehearsal?: components["schemas"]["RestoreTestReport"] | null;
             /**
              * Format: int32
              * @description The number of days between restore tests. With 0, tests run only on request.
@@ -8829,16 +8829,16 @@ export interface components {
             /** @description Which restore points are kept. */
             retention: components["schemas"]["BackupRetention"];
             /** @description The schedule. */
-            timetable: components["schemas"]["BackupTimetable"];
+            timetable: components["schemas"]["BackupSchedule"];
             /** @description Alerts that need attention. */
-            troubles: components["schemas"]["BackupTrouble"][];
+            troubles: components["schemas"]["BackupAlert"][];
             /** @description The time zone of the schedule. */
             zone: string;
         };
         /** @description The settings of a backup plan. */
         BackupPlanInput: {
             /** @description The backup target. */
-            location: components["schemas"]["PlaceLocation"];
+            location: components["schemas"]["StorageLocation"];
             /** @description The name of the plan. */
             name: string;
             /**
@@ -8863,7 +8863,7 @@ export interface components {
              */
             secret?: string | null;
             /** @description The schedule. */
-            timetable?: components["schemas"]["BackupTimetable"];
+            timetable?: components["schemas"]["BackupSchedule"];
         };
         /** @description All backup plans. */
         BackupPlans: {
@@ -9067,7 +9067,7 @@ export interface components {
              */
             days: number;
             /** @description The folders. */
-            items: components["schemas"]["BinFolderView"][];
+            items: components["schemas"]["RecoverableFolderView"][];
         };
         /** @description The recoverable items of one folder. */
         BinFolderView: {
@@ -9082,7 +9082,7 @@ export interface components {
              */
             deleted: number;
             /** @description The folder. */
-            folder: components["schemas"]["BinOrigin"];
+            folder: components["schemas"]["OriginalFolderView"];
             /**
              * Format: int64
              * @description The number of items.
@@ -9099,7 +9099,7 @@ export interface components {
             /** @description The actor who deleted the item: an address, or the name of an automatic task. */
             deleted_by: string;
             /** @description The folder from which the item was deleted. */
-            folder: components["schemas"]["BinOrigin"];
+            folder: components["schemas"]["OriginalFolderView"];
             /** @description The value to pass in `items` in a recovery. */
             id: string;
             /** @description The Message-ID, for a message. */
@@ -9134,7 +9134,7 @@ export interface components {
              */
             days: number;
             /** @description The items. A search can return a short or empty page and still have more results. */
-            items: components["schemas"]["BinItem"][];
+            items: components["schemas"]["RecoverableItemView"][];
             /** @description The value to pass as `after` if there may be more items. */
             next?: string | null;
         };
@@ -9148,7 +9148,7 @@ export interface components {
             /** @description Whether the folder itself was deleted. It is recreated when an item is recovered. */
             gone: boolean;
             /** @description The kind of items in the folder. */
-            kind: components["schemas"]["BinKind"];
+            kind: components["schemas"]["FolderContentKind"];
             /** @description The value to pass as `folder` in a search or a recovery. */
             name: string;
             /** @description The display name. */
@@ -9200,7 +9200,7 @@ export interface components {
             /** @description The number of events, tasks, notes or contacts that were added. */
             new: number;
             /** @description The reasons for the first 20 rejections. */
-            reasons: components["schemas"]["NotImported"][];
+            reasons: components["schemas"]["SkippedImportEntry"][];
             /** @description The number of entries that were rejected. */
             refused: number;
             /** @description The number of existing entries that were left unchanged. */
@@ -9209,7 +9209,7 @@ export interface components {
              * @description The columns, rows and versions that were skipped, and the values that could not be read or
              *     were guessed. After 100 warnings, a last one counts the rest.
              */
-            warnings: components["schemas"]["NotImported"][];
+            warnings: components["schemas"]["SkippedImportEntry"][];
         };
         /** @description A new calendar or address book. */
         CalendarInput: {
@@ -9228,7 +9228,7 @@ export interface components {
             /** @description The user's own collections. */
             items: components["schemas"]["CalendarView"][];
             /** @description The collections shared with the user. */
-            others: components["schemas"]["OthersCalendarView"][];
+            others: components["schemas"]["SharedCalendarView"][];
             /** @description The owners whose shared collections cannot be listed at the moment. */
             silent: components["schemas"]["ColleagueView"][];
         };
@@ -9339,7 +9339,7 @@ export interface components {
         /** @description The messages that a retention policy would delete now. */
         CleanOutPreview: {
             /** @description The 20 folders that would lose the most messages. */
-            folders: components["schemas"]["CleanOutLine"][];
+            folders: components["schemas"]["ExpiryPreviewFolder"][];
             /**
              * Format: int64
              * @description The number of expired messages that are kept because of a hold.
@@ -9399,7 +9399,7 @@ export interface components {
             /** @description Whether mail clients are asked for a certificate (setting `auth.certificates.ask`). */
             asked: boolean;
             /** @description The CAs whose certificates are trusted to identify users. */
-            authorities: components["schemas"]["TrustedAuthorityView"][];
+            authorities: components["schemas"]["TrustedCaView"][];
             /** @description Up to 200 registered certificates, earliest expiry first. */
             registered: components["schemas"]["UserCertificate"][];
             /** @description The total number of registered certificates. */
@@ -9769,7 +9769,7 @@ export interface components {
          */
         ClusterStatus: {
             /** @description The CA that issues node certificates. */
-            authority: components["schemas"]["AuthorityView"];
+            authority: components["schemas"]["ClusterCaView"];
             /** @description The diverged replicas that the responding nodes keep. */
             diverged_replicas?: components["schemas"]["DivergedReplica"][];
             /** @description The group that replicates the directory and all settings. */
@@ -10169,7 +10169,7 @@ export interface components {
              * @description How the field is compared.
              * @default contains
              */
-            how: components["schemas"]["How"];
+            how: components["schemas"]["MatchType"];
             /**
              * @description The value with which the field is compared.
              * @default
@@ -10179,7 +10179,7 @@ export interface components {
         /** @description The users who match a condition. */
         ConditionMatches: {
             /** @description The first 200 users, by name. */
-            items: components["schemas"]["Member"][];
+            items: components["schemas"]["GroupMemberView"][];
             /** @description The number of users who match. */
             total: number;
         };
@@ -10543,7 +10543,7 @@ export interface components {
         };
         /** @description The result of probing a directory without signing in. */
         DirectoryLook: {
-            certificate?: components["schemas"]["ShownCertificate"] | null;
+            certificate?: components["schemas"]["ControllerCertificate"] | null;
             /**
              * Format: int64
              * @description This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
@@ -10556,7 +10556,7 @@ export interface components {
             /** @description The reason why the certificate is not trusted. */
             distrust: string;
             /** @description The protection that a join would use. */
-            tls: components["schemas"]["TlsName"];
+            tls: components["schemas"]["SourceTlsMode"];
             /** @description Whether the controller's certificate is trusted, or none is needed. If not, nothing is sent to the controller. */
             trusted: boolean;
             /**
@@ -10583,7 +10583,7 @@ export interface components {
              * @description The protection of the connection. By default, a connected domain keeps its protection. A new
              *     one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
              */
-            tls?: components["schemas"]["TlsName"];
+            tls?: components["schemas"]["SourceTlsMode"];
         };
         /**
          * @description What its external directory says about a user. No administrator can override it.
@@ -11062,7 +11062,7 @@ export interface components {
             /** @description Whether unknown recipients in an alias of the domain are rejected instead of being forwarded. */
             exclude_aliases?: boolean;
             /** @description When mail is forwarded. */
-            mode: components["schemas"]["ForwardingModeName"];
+            mode: components["schemas"]["SplitDomainForwardingMode"];
             /** @description The name of the schedule. It applies only to the mode `schedule`. */
             schedule?: string;
         };
@@ -11083,7 +11083,7 @@ export interface components {
         /** @description The owners of files at the sources of a migration. */
         FoundOwners: {
             /** @description The owners, sorted by name. */
-            items: components["schemas"]["FoundOwner"][];
+            items: components["schemas"]["DiscoveredOwner"][];
             /** @description The locations that could not be read. */
             problems: string[];
         };
@@ -11162,9 +11162,9 @@ export interface components {
         /** @description A group with its members. */
         GroupDetail: components["schemas"]["GroupView"] & {
             /** @description The direct members that are visible to the caller. */
-            members: components["schemas"]["Member"][];
+            members: components["schemas"]["GroupMemberView"][];
             /** @description The users and groups in `named_senders`. */
-            sender_accounts: components["schemas"]["Member"][];
+            sender_accounts: components["schemas"]["GroupMemberView"][];
         };
         /** @description The public folder that receives the mail of a group, or archives the posts of a mailing list. */
         GroupFolderForm: {
@@ -11188,8 +11188,8 @@ export interface components {
             /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only?: boolean;
             /** @description The rights that members receive. */
-            rights?: components["schemas"]["RightsName"];
-            senders?: components["schemas"]["Senders"] | null;
+            rights?: components["schemas"]["AdminRole"];
+            senders?: components["schemas"]["GroupSenderPolicy"] | null;
         };
         /**
          * @description How the members of a group are maintained.
@@ -11217,9 +11217,9 @@ export interface components {
             /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only: boolean;
             /** @description The rights that members receive. */
-            rights: components["schemas"]["RightsName"];
+            rights: components["schemas"]["AdminRole"];
             /** @description The senders who may send mail to the group. */
-            senders: components["schemas"]["Senders"];
+            senders: components["schemas"]["GroupSenderPolicy"];
             /**
              * @description Whether `senders` was set locally. Otherwise it comes from the group's external directory,
              *     or allows anyone.
@@ -11575,7 +11575,7 @@ export interface components {
             waiting?: components["schemas"]["WaitingNode"] | null;
         };
         /** @description A request to join a domain. */
-        JoinInput: components["schemas"]["DirectoryPlace"] & components["schemas"]["AdministratorInput"] & {
+        JoinInput: components["schemas"]["DirectoryLocation"] & components["schemas"]["AdministratorInput"] & {
             /**
              * @description The search base, as a distinguished name or relative to the domain. By default, a connected
              *     domain keeps its base, and a new one is searched whole.
@@ -11670,10 +11670,10 @@ export interface components {
         /** @description A retention policy. */
         KeepingView: {
             /** @description The inherited values, which apply where nothing is set at this level. */
-            inherited: components["schemas"]["KeepingRules"];
-            preview?: components["schemas"]["CleanOutPreview"] | null;
+            inherited: components["schemas"]["RetentionRules"];
+            preview?: components["schemas"]["ExpiryPreview"] | null;
             /** @description The values set at this level. */
-            set: components["schemas"]["KeepingRules"];
+            set: components["schemas"]["RetentionRules"];
         };
         /** @description A mail folder. */
         KeptFolder: {
@@ -11704,7 +11704,7 @@ export interface components {
             mail_to: string;
         };
         /** @description A message with its text. */
-        KeptLetter: components["schemas"]["KeptLine"] & {
+        KeptLetter: components["schemas"]["RetainedMessageSummary"] & {
             /** @description The names of the attachments. */
             attachments: string[];
             /** @description The body as plain text, truncated if it is long. */
@@ -11737,7 +11737,7 @@ export interface components {
         /** @description A page of the messages in a folder, newest first. */
         KeptLines: {
             /** @description The messages on this page, at most 50. */
-            items: components["schemas"]["KeptLine"][];
+            items: components["schemas"]["RetainedMessageSummary"][];
             /**
              * Format: int64
              * @description The total number of matching messages.
@@ -11747,7 +11747,7 @@ export interface components {
         /** @description A page of retained mailboxes, most recently removed first. */
         KeptPage: {
             /** @description The mailboxes on this page. */
-            items: components["schemas"]["KeptView"][];
+            items: components["schemas"]["RetainedMailboxView"][];
             /** @description The total number of retained mailboxes. */
             total: number;
         };
@@ -11790,7 +11790,7 @@ export interface components {
              *     mailbox, which was found in a store without an account.
              */
             removed?: number | null;
-            successor?: components["schemas"]["SuccessorView"] | null;
+            successor?: components["schemas"]["MailboxTransferView"] | null;
         };
         /** @description A request to create service keys. */
         KeysInput: components["schemas"]["AdministratorInput"] & {
@@ -12099,12 +12099,12 @@ export interface components {
              * @description The conditions.
              * @default []
              */
-            conditions: components["schemas"]["Condition"][];
+            conditions: components["schemas"]["UserRuleCondition"][];
             /**
              * @description The action to take when the rule matches.
              * @default take
              */
-            decision: components["schemas"]["Decision"];
+            decision: components["schemas"]["MailRuleAction"];
             /**
              * @description Whether the rule is skipped.
              * @default false
@@ -12243,7 +12243,7 @@ export interface components {
             /** @description The account name with its domain. */
             name: string;
             /** @description Why the account has this site. */
-            reason: components["schemas"]["SiteReasonName"];
+            reason: components["schemas"]["SiteAssignmentReason"];
             /** @description The number of the matching rule, counted from 1. */
             rule?: number | null;
             /** @description The account's site. */
@@ -12412,18 +12412,18 @@ export interface components {
                 [key: string]: string;
             };
             /** @description Which entries are mapped. */
-            mode?: components["schemas"]["ModeName"];
+            mode?: components["schemas"]["SourceSelectionMode"];
             /** @description How users' password changes are sent to the directory. */
-            password_change?: components["schemas"]["PasswordChangeName"];
+            password_change?: components["schemas"]["SourcePasswordChangeMethod"];
             /** @description The Kerberos realm. If empty, the directory's domain in upper case is used. */
             realm?: string;
         };
         /** @description The mapping of a source. */
         MappingView: {
             /** @description All classes; empty for Active Directory, whose classes are fixed. */
-            classes: components["schemas"]["ClassView"][];
+            classes: components["schemas"]["ClassMappingView"][];
             /** @description All fields that can be changed. */
-            fields: components["schemas"]["FieldView"][];
+            fields: components["schemas"]["FieldMappingView"][];
             /** @description The customised values. */
             mapping: components["schemas"]["MappingInput"];
             /** @description The reason why the stored mapping is unusable; empty if it is valid. */
@@ -12861,7 +12861,7 @@ export interface components {
             /** @description The transport security of the connection. */
             security?: components["schemas"]["MigrationSecurity"];
             /** @description How to sign in to the mailboxes. */
-            sign_on?: components["schemas"]["MigrationSignOn"];
+            sign_on?: components["schemas"]["MigrationLogin"];
         } | {
             /**
              * @description The account that signs in on behalf of all users. The URLs must then contain a
@@ -12881,7 +12881,7 @@ export interface components {
             /** @enum {string} */
             kind: "files";
             /** @description The location of the files. The source's password is used as the secret for the location. */
-            place: components["schemas"]["PlaceLocation"];
+            place: components["schemas"]["StorageLocation"];
         } | {
             /**
              * @description The service account, as `DOMAIN\name` or a user principal name. It impersonates each
@@ -13091,7 +13091,7 @@ export interface components {
              */
             node?: number | null;
             /** @description The sources of mail, calendars and contacts, at most 8. */
-            origins: components["schemas"]["MigrationOrigin"][];
+            origins: components["schemas"]["MigrationSource"][];
             /**
              * @description Whether mail for users who have not been cut over is relayed to the other server of their
              *     domain (split-domain routing).
@@ -13319,7 +13319,7 @@ export interface components {
             to: number;
         };
         /** @description A user in a migration. */
-        Mover: components["schemas"]["MigrationPerson"] & {
+        Mover: components["schemas"]["MigrationUser"] & {
             /** @description The local address. */
             address: string;
             /**
@@ -13350,7 +13350,7 @@ export interface components {
         /** @description The users of a migration. */
         MoverList: {
             /** @description The users, sorted by address. */
-            items: components["schemas"]["Mover"][];
+            items: components["schemas"]["MigrationUserView"][];
         };
         /** @description Users to add or update. */
         MoversInput: {
@@ -13360,7 +13360,7 @@ export interface components {
              */
             domain?: string | null;
             /** @description Individual users. */
-            people?: components["schemas"]["MoverInput"][];
+            people?: components["schemas"]["MigrationUserInput"][];
             /**
              * @description Whether the users of `domain` sign in to the old server with their names rather than their
              *     addresses.
@@ -13847,7 +13847,7 @@ export interface components {
             /** @description Whether to return the plan without carrying it out. */
             dry_run?: boolean;
             /** @description The command to run. */
-            order: components["schemas"]["ClusterOrder"];
+            order: components["schemas"]["ClusterOperation"];
         };
         /** @description The status of ACME certificate orders (RFC 8555). */
         OrdersView: {
@@ -14317,7 +14317,7 @@ export interface components {
         /** @description A storage location to test. */
         PlaceTrialInput: {
             /** @description The location. */
-            location: components["schemas"]["PlaceLocation"];
+            location: components["schemas"]["StorageLocation"];
             /** @description The password of the share, or the S3 secret key. */
             secret?: string;
             /** @description Whether to write, read back and delete a small test file. */
@@ -14678,7 +14678,7 @@ export interface components {
              * @description The TLS mode.
              * @default starttls
              */
-            tls: components["schemas"]["Protection"];
+            tls: components["schemas"]["RelayTlsMode"];
             /**
              * @description The user name for SMTP authentication; empty for no authentication.
              * @default
@@ -14732,7 +14732,7 @@ export interface components {
             /** @description The domain that SPF records must include for this host; empty if none was entered. */
             spf_include?: string;
             /** @description The TLS mode. */
-            tls: components["schemas"]["Protection"];
+            tls: components["schemas"]["RelayTlsMode"];
             /** @description The user name for SMTP authentication; empty for no authentication. */
             user: string;
         };
@@ -14760,7 +14760,7 @@ export interface components {
             messages: number;
             /** @description Whether the account stays, disabled, because its external directory still has it. */
             stays: boolean;
-            successor?: components["schemas"]["SuccessorView"] | null;
+            successor?: components["schemas"]["MailboxTransferView"] | null;
         };
         /** @description A message that is removed. */
         RemovedMessageView: {
@@ -14794,11 +14794,11 @@ export interface components {
              * @description The addresses found during the resolution that belonged to removed users whose mailboxes are
              *     retained.
              */
-            removed_users: components["schemas"]["DeadTarget"][];
+            removed_users: components["schemas"]["UnresolvedTarget"][];
             /** @description The resolution steps, in order. */
-            steps: components["schemas"]["StepView"][];
+            steps: components["schemas"]["ResolutionStepView"][];
             /** @description The final delivery targets. */
-            targets: components["schemas"]["TargetView"][];
+            targets: components["schemas"]["DeliveryTargetView"][];
         };
         /** @description A room or a piece of equipment to create or update. */
         ResourceInput: components["schemas"]["AccountInput"] & {
@@ -14920,7 +14920,7 @@ export interface components {
              */
             id: string;
             /** @description The request. */
-            order: components["schemas"]["RestoreOrder"];
+            order: components["schemas"]["RestoreRequest"];
             preview?: components["schemas"]["RestoreReport"] | null;
             report?: components["schemas"]["RestoreReport"] | null;
             /** @description The current state. */
@@ -14931,14 +14931,14 @@ export interface components {
         /** @description The change that a restore would make to one item. */
         RestoreChange: {
             /** @description The action. */
-            deed: components["schemas"]["RestoreDeed"];
+            deed: components["schemas"]["RestoreAction"];
             /** @description The affected item. */
-            item: components["schemas"]["SavedItem"];
+            item: components["schemas"]["SavedItemView"];
         };
         /** @description A page of the changes that a restore would make in one folder. */
         RestoreChanges: {
             /** @description The changes on this page. */
-            items: components["schemas"]["RestoreChange"][];
+            items: components["schemas"]["RestoreChangeView"][];
             /** @description The total number of changes. */
             total: number;
         };
@@ -15006,7 +15006,7 @@ export interface components {
         /** @description A list of restores. */
         RestoreList: {
             /** @description The restores, newest first. */
-            items: components["schemas"]["Restore"][];
+            items: components["schemas"]["RestoreView"][];
         };
         /** @description What to restore, and where. */
         RestoreOrder: {
@@ -15045,7 +15045,7 @@ export interface components {
              */
             under?: string | null;
             /** @description The restore mode, which determines how existing items are treated. */
-            way?: components["schemas"]["RestoreWay"];
+            way?: components["schemas"]["RestoreMode"];
         };
         /** @description Summary of a restore point. */
         RestorePoint: {
@@ -15097,7 +15097,7 @@ export interface components {
             /** @description Why the restore failed. */
             error?: string | null;
             /** @description In a preview, the folders that would change. */
-            lines: components["schemas"]["RestoreLine"][];
+            lines: components["schemas"]["RestorePreviewFolder"][];
             /**
              * Format: int32
              * @description The number of selected mailboxes.
@@ -15229,14 +15229,14 @@ export interface components {
         /** @description The folders of a mailbox in a restore point. */
         SavedFolders: {
             /** @description The folders, with mail folders first. */
-            items: components["schemas"]["SavedFolder"][];
+            items: components["schemas"]["SavedFolderView"][];
         };
         /** @description An item with its folder. */
         SavedHit: {
             /** @description The display name of the folder. */
             folder: string;
             /** @description The item. */
-            item: components["schemas"]["SavedItem"];
+            item: components["schemas"]["SavedItemView"];
             /** @description The path of the folder. */
             path: string;
         };
@@ -15265,7 +15265,7 @@ export interface components {
         /** @description A page of items, grouped by folder, newest first. */
         SavedItems: {
             /** @description The items on this page. */
-            items: components["schemas"]["SavedHit"][];
+            items: components["schemas"]["SavedItemHit"][];
             /** @description The total number of matching items. */
             total: number;
         };
@@ -15305,7 +15305,7 @@ export interface components {
             /** @description All domains that have mailboxes in the restore point. */
             domains: string[];
             /** @description The mailboxes on this page. */
-            items: components["schemas"]["SavedMailbox"][];
+            items: components["schemas"]["SavedMailboxView"][];
             /** @description The total number of matching mailboxes. */
             total: number;
         };
@@ -15836,7 +15836,7 @@ export interface components {
             /** @description Whether the source is synchronised. The default is true. */
             enabled?: boolean;
             /** @description The kind of directory. It cannot be changed later. */
-            kind?: components["schemas"]["KindName"];
+            kind?: components["schemas"]["SourceType"];
             /** @description Name for administrators. */
             name?: string;
             /**
@@ -15846,7 +15846,7 @@ export interface components {
              */
             removal_threshold_percent?: number;
             /** @description The TLS mode. */
-            tls?: components["schemas"]["TlsName"];
+            tls?: components["schemas"]["SourceTlsMode"];
             /** @description An LDAP filter that users must match; empty for all users. */
             user_filter?: string;
         };
@@ -15964,7 +15964,7 @@ export interface components {
              */
             id: string;
             /** @description The kind of directory. */
-            kind: components["schemas"]["KindName"];
+            kind: components["schemas"]["SourceType"];
             /** @description Name for administrators. */
             name: string;
             /** @description What the synchronisation currently leaves out. */
@@ -15982,7 +15982,7 @@ export interface components {
             /** @description The URL to enter in the SCIM client. Only a SCIM source has one. */
             tenant_url?: string | null;
             /** @description The TLS mode. */
-            tls: components["schemas"]["TlsName"];
+            tls: components["schemas"]["SourceTlsMode"];
             /** @description An LDAP filter that users must match; empty for all users. */
             user_filter: string;
         };
@@ -16084,7 +16084,7 @@ export interface components {
             preferences: unknown;
             /** @description The server version; empty for unauthenticated clients. */
             release: string;
-            session?: components["schemas"]["WhoAmI"] | null;
+            session?: components["schemas"]["CurrentUser"] | null;
             /**
              * Format: int64
              * @description The days for which a user can stay signed in; null if that is not offered.
@@ -16103,7 +16103,7 @@ export interface components {
             /** @description The go-live checklist. The server is ready for production when every item is done. */
             checklist?: components["schemas"]["ChecklistItem"][];
             /** @description The numbers of accounts, domains, sources and queued messages. */
-            counts: components["schemas"]["Counts"];
+            counts: components["schemas"]["ObjectCounts"];
             /**
              * Format: int64
              * @description The free bytes on the data disk; null if the value cannot be read.
@@ -16295,7 +16295,7 @@ export interface components {
              * @description The users' administrative rights.
              * @default none
              */
-            rights: components["schemas"]["RightsName"];
+            rights: components["schemas"]["AdminRole"];
             /**
              * @description The users' site.
              * @default null
@@ -16399,7 +16399,7 @@ export interface components {
              */
             kinds: string[];
             /** @description The TLS handshake failures of the last few days on the responding node, newest first. */
-            misfits: components["schemas"]["MisfitView"][];
+            misfits: components["schemas"]["HandshakeFailureView"][];
             /**
              * @description The node host names and configured additional names that the certificate does not cover.
              *     Clients that use them get a warning.
@@ -16413,7 +16413,7 @@ export interface components {
             /** @description Whether the certificate was obtained automatically through ACME. */
             ordered: boolean;
             /** @description The ACME status. */
-            orders: components["schemas"]["OrdersView"];
+            orders: components["schemas"]["AcmeOrdersView"];
             presented?: components["schemas"]["PresentedCertificate"] | null;
             request?: components["schemas"]["SigningRequestView"] | null;
             /** @description A warning that the certificate expires soon; otherwise null. */
@@ -16436,7 +16436,7 @@ export interface components {
         /** @description An entry in the mailbox audit log. */
         TrailLine: {
             /** @description The action. */
-            action: components["schemas"]["TrailAction"];
+            action: components["schemas"]["MailboxAuditAction"];
             /** @description The client's IP address. */
             address: string;
             /**
@@ -16472,7 +16472,7 @@ export interface components {
         /** @description Mailbox audit log entries of the last 30 days, newest first. */
         TrailList: {
             /** @description The entries. */
-            items: components["schemas"]["TrailLine"][];
+            items: components["schemas"]["MailboxAuditEntryView"][];
             /**
              * Format: int64
              * @description The value to pass as `after` if there are more entries.
@@ -16620,7 +16620,7 @@ export interface components {
             /** @description The current activity, or the reason why the rolling update was stopped. */
             note: string;
             /** @description The state of the rolling update. */
-            state: components["schemas"]["RoundState"];
+            state: components["schemas"]["RollingUpdateState"];
             /** @description The version. */
             version: string;
             /** @description The remaining nodes. The first one is being updated. */
@@ -16643,7 +16643,7 @@ export interface components {
             /** @description All nodes. */
             nodes: components["schemas"]["NodeUpdate"][];
             offered?: components["schemas"]["OfferedUpdate"] | null;
-            round?: components["schemas"]["UpdateRound"] | null;
+            round?: components["schemas"]["RollingUpdate"] | null;
             /**
              * Format: int64
              * @description The ID of the responding node.
@@ -16732,7 +16732,7 @@ export interface components {
              */
             quota_items: number | null;
             /** @default null */
-            rights: components["schemas"]["RightsName"] | null;
+            rights: components["schemas"]["AdminRole"] | null;
             /**
              * @description The site in which the mailbox belongs; empty for none. The mailbox is not moved.
              * @default null
@@ -16764,7 +16764,7 @@ export interface components {
             /** @description Whether the user is a member only through another group. */
             nested: boolean;
             /** @description The administrative rights that the group confers. */
-            rights: components["schemas"]["RightsName"];
+            rights: components["schemas"]["AdminRole"];
         };
         /** @description A user to create or update. */
         UserInput: components["schemas"]["AccountInput"] & {
@@ -16813,7 +16813,7 @@ export interface components {
              */
             quota_items?: number | null;
             /** @description The rights assigned directly to the user. */
-            rights?: components["schemas"]["RightsName"];
+            rights?: components["schemas"]["AdminRole"];
             /**
              * @description The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
              *     mailbox is created in this site, but an existing one is not moved.
@@ -16838,7 +16838,7 @@ export interface components {
              * @description The actions to apply.
              * @default []
              */
-            actions: components["schemas"]["Action"][];
+            actions: components["schemas"]["UserRuleAction"][];
             /**
              * @description Whether one matching condition is enough. Otherwise all conditions must match.
              * @default false
@@ -16848,7 +16848,7 @@ export interface components {
              * @description The conditions. A rule without conditions matches every message.
              * @default []
              */
-            conditions: components["schemas"]["Condition"][];
+            conditions: components["schemas"]["UserRuleCondition"][];
             /**
              * @description Whether the rule is skipped.
              * @default false
@@ -16884,7 +16884,7 @@ export interface components {
              *       "until": ""
              *     }
              */
-            away: components["schemas"]["Away"];
+            away: components["schemas"]["OutOfOffice"];
             /**
              * @description The rules, in evaluation order.
              * @default []
@@ -16921,7 +16921,7 @@ export interface components {
              */
             effective_quota_bytes?: number | null;
             /** @description The rights including those from groups. */
-            effective_rights: components["schemas"]["RightsName"];
+            effective_rights: components["schemas"]["AdminRole"];
             /** @description Whether the account is enabled in Posthouse, regardless of the directory. */
             enabled_locally?: boolean;
             /**
@@ -17009,7 +17009,7 @@ export interface components {
              */
             removable: boolean;
             /** @description The rights assigned directly to the user. */
-            rights: components["schemas"]["RightsName"];
+            rights: components["schemas"]["AdminRole"];
             /** @description Whether external mail is refused because the user far exceeded the sending limit. */
             sending_locked?: boolean;
             /**
@@ -17017,7 +17017,7 @@ export interface components {
              * @description The store that holds the mailbox, if any.
              */
             store?: number | null;
-            successor?: components["schemas"]["SuccessorView"] | null;
+            successor?: components["schemas"]["MailboxTransferView"] | null;
             /**
              * Format: int64
              * @description The bytes in use. Absent in the response to a change, and if the mailbox's store does not
@@ -17094,7 +17094,7 @@ export interface components {
             /** @description The public URL without a trailing slash; null unless it or the client host name is set. */
             public_url?: string | null;
             /** @description The caller's administrative rights. */
-            rights: components["schemas"]["RightsName"];
+            rights: components["schemas"]["AdminRole"];
             /** @description Whether the caller may search the archive. */
             searches_archive: boolean;
             /**
@@ -18123,7 +18123,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["ArchiveFound"];
+                    "application/json": components["schemas"]["ArchiveSearchResults"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18159,7 +18159,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["OpenedMessage"];
+                    "application/json": components["schemas"]["ArchivedMessageContent"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18410,7 +18410,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["ArchiveCheck"];
+                    "application/json": components["schemas"]["ArchiveVerificationReport"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18454,7 +18454,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["AuditLine"][];
+                    "application/json": components["schemas"]["AuditEntryView"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18517,7 +18517,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PlaceTrialInput"];
+                "application/json": components["schemas"]["StorageTestInput"];
             };
         };
         responses: {
@@ -18526,7 +18526,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PlaceTrial"];
+                    "application/json": components["schemas"]["StorageTestResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18809,7 +18809,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SavedMailboxes"];
+                    "application/json": components["schemas"]["SavedMailboxPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18882,7 +18882,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SavedItems"];
+                    "application/json": components["schemas"]["SavedItemPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -19120,7 +19120,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CleanOutRun"];
+                    "application/json": components["schemas"]["ExpiryRun"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -19148,7 +19148,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CleanOutRun"];
+                    "application/json": components["schemas"]["ExpiryRun"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -19199,7 +19199,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["AuthorityInput"];
+                "application/json": components["schemas"]["TrustedCaInput"];
             };
         };
         responses: {
@@ -19260,7 +19260,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["AuthorityInput"];
+                "application/json": components["schemas"]["TrustedCaInput"];
             };
         };
         responses: {
@@ -19500,7 +19500,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["AdmitInput"];
+                "application/json": components["schemas"]["NodeApprovalInput"];
             };
         };
         responses: {
@@ -19559,7 +19559,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["OrderInput"];
+                "application/json": components["schemas"]["ClusterOperationInput"];
             };
         };
         responses: {
@@ -19596,7 +19596,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Writable"];
+                    "application/json": components["schemas"]["WriteAvailability"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20142,7 +20142,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["JoinedView"];
+                    "application/json": components["schemas"]["DomainJoinResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20177,7 +20177,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CommandsView"][];
+                    "application/json": components["schemas"]["DomainAdminCommands"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20200,7 +20200,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DirectoryPlace"];
+                "application/json": components["schemas"]["DirectoryLocation"];
             };
         };
         responses: {
@@ -20209,7 +20209,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["DirectoryLook"];
+                    "application/json": components["schemas"]["DirectoryProbeView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20232,7 +20232,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DirectoryPlace"];
+                "application/json": components["schemas"]["DirectoryLocation"];
             };
         };
         responses: {
@@ -20241,7 +20241,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["DirectoryLook"];
+                    "application/json": components["schemas"]["DirectoryProbeView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20298,7 +20298,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["LeaveInput"];
+                "application/json": components["schemas"]["DomainLeaveInput"];
             };
         };
         responses: {
@@ -20307,7 +20307,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["NotesView"];
+                    "application/json": components["schemas"]["DomainMembershipNotes"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20332,7 +20332,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["NamesInput"];
+                "application/json": components["schemas"]["ServicePrincipalNamesInput"];
             };
         };
         responses: {
@@ -20341,7 +20341,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["NotesView"];
+                    "application/json": components["schemas"]["DomainMembershipNotes"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20377,7 +20377,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["RotatedView"];
+                    "application/json": components["schemas"]["PasswordRotationResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20942,7 +20942,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20970,7 +20970,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -20979,7 +20979,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21227,7 +21227,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21255,7 +21255,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -21264,7 +21264,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21584,7 +21584,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"][];
+                    "application/json": components["schemas"]["EtrnServerView"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21607,7 +21607,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PickupInput"];
+                "application/json": components["schemas"]["EtrnServerInput"];
             };
         };
         responses: {
@@ -21616,7 +21616,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"];
+                    "application/json": components["schemas"]["EtrnServerView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21641,7 +21641,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PickupInput"];
+                "application/json": components["schemas"]["EtrnServerInput"];
             };
         };
         responses: {
@@ -21650,7 +21650,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"];
+                    "application/json": components["schemas"]["EtrnServerView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22415,7 +22415,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22441,7 +22441,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -22450,7 +22450,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22483,7 +22483,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptPage"];
+                    "application/json": components["schemas"]["RetainedMailboxPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22513,7 +22513,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptView"];
+                    "application/json": components["schemas"]["RetainedMailboxView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22572,7 +22572,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptFolder"][];
+                    "application/json": components["schemas"]["RetainedFolder"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22608,7 +22608,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptLines"];
+                    "application/json": components["schemas"]["RetainedMessagePage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22640,7 +22640,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptLetter"];
+                    "application/json": components["schemas"]["RetainedMessage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22698,7 +22698,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeptHeir"];
+                "application/json": components["schemas"]["TransferTargetInput"];
             };
         };
         responses: {
@@ -22707,7 +22707,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SuccessorView"];
+                    "application/json": components["schemas"]["MailboxTransferView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -23961,7 +23961,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MessageOpinion"];
+                "application/json": components["schemas"]["SpamTrainingInput"];
             };
         };
         responses: {
@@ -23970,7 +23970,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Correction"];
+                    "application/json": components["schemas"]["MisclassificationResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -23995,7 +23995,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MessageOpinion"];
+                "application/json": components["schemas"]["SpamTrainingInput"];
             };
         };
         responses: {
@@ -24004,7 +24004,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Correction"];
+                    "application/json": components["schemas"]["MisclassificationResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -24214,7 +24214,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["FoundOwners"];
+                    "application/json": components["schemas"]["DiscoveredOwnerList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -24244,7 +24244,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["MoverList"];
+                    "application/json": components["schemas"]["MigrationUserList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -24269,7 +24269,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MoversInput"];
+                "application/json": components["schemas"]["MigrationUsersInput"];
             };
         };
         responses: {
@@ -24278,7 +24278,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["MoverList"];
+                    "application/json": components["schemas"]["MigrationUserList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -24397,7 +24397,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MoversRun"];
+                "application/json": components["schemas"]["MigrationRunInput"];
             };
         };
         responses: {
@@ -24406,7 +24406,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["MoverList"];
+                    "application/json": components["schemas"]["MigrationUserList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -24487,7 +24487,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MoversSwitch"];
+                "application/json": components["schemas"]["MigrationCutoverInput"];
             };
         };
         responses: {
@@ -24496,7 +24496,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["MoverList"];
+                    "application/json": components["schemas"]["MigrationUserList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -25203,7 +25203,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"][];
+                    "application/json": components["schemas"]["EtrnServerView"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -25226,7 +25226,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PickupInput"];
+                "application/json": components["schemas"]["EtrnServerInput"];
             };
         };
         responses: {
@@ -25235,7 +25235,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"];
+                    "application/json": components["schemas"]["EtrnServerView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -25260,7 +25260,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PickupInput"];
+                "application/json": components["schemas"]["EtrnServerInput"];
             };
         };
         responses: {
@@ -25269,7 +25269,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PickupView"];
+                    "application/json": components["schemas"]["EtrnServerView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -25350,7 +25350,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PlaceTrialInput"];
+                "application/json": components["schemas"]["StorageTestInput"];
             };
         };
         responses: {
@@ -25359,7 +25359,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["PlaceTrial"];
+                    "application/json": components["schemas"]["StorageTestResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26408,7 +26408,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["RestoreOrder"];
+                "application/json": components["schemas"]["RestoreRequest"];
             };
         };
         responses: {
@@ -26417,7 +26417,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Restore"];
+                    "application/json": components["schemas"]["RestoreView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26447,7 +26447,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Restore"];
+                    "application/json": components["schemas"]["RestoreView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26477,7 +26477,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Restore"];
+                    "application/json": components["schemas"]["RestoreView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26516,7 +26516,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["RestoreChanges"];
+                    "application/json": components["schemas"]["RestoreChangePage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26546,7 +26546,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Restore"];
+                    "application/json": components["schemas"]["RestoreView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26579,7 +26579,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptPage"];
+                    "application/json": components["schemas"]["RetainedMailboxPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26609,7 +26609,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptView"];
+                    "application/json": components["schemas"]["RetainedMailboxView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26668,7 +26668,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptFolder"][];
+                    "application/json": components["schemas"]["RetainedFolder"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26704,7 +26704,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptLines"];
+                    "application/json": components["schemas"]["RetainedMessagePage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26736,7 +26736,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeptLetter"];
+                    "application/json": components["schemas"]["RetainedMessage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26794,7 +26794,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeptHeir"];
+                "application/json": components["schemas"]["TransferTargetInput"];
             };
         };
         responses: {
@@ -26803,7 +26803,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SuccessorView"];
+                    "application/json": components["schemas"]["MailboxTransferView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26871,7 +26871,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26897,7 +26897,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -26906,7 +26906,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26934,7 +26934,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CleanOutRun"];
+                    "application/json": components["schemas"]["ExpiryRun"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26962,7 +26962,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CleanOutRun"];
+                    "application/json": components["schemas"]["ExpiryRun"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26990,7 +26990,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["AllTimes"];
+                    "application/json": components["schemas"]["ScheduleList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27015,7 +27015,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["TimesInput"];
+                "application/json": components["schemas"]["ScheduleInput"];
             };
         };
         responses: {
@@ -27024,7 +27024,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TimesView"];
+                    "application/json": components["schemas"]["ScheduleView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27262,7 +27262,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27285,7 +27285,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["SignOn"];
+                "application/json": components["schemas"]["LoginInput"];
             };
         };
         responses: {
@@ -27294,7 +27294,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27537,7 +27537,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinItemList"];
+                    "application/json": components["schemas"]["RecoverableItemList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27565,7 +27565,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinFolderList"];
+                    "application/json": components["schemas"]["RecoverableFolderList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27588,7 +27588,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -27597,7 +27597,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28165,7 +28165,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DeputyInput"];
+                "application/json": components["schemas"]["DelegateInput"];
             };
         };
         responses: {
@@ -28226,7 +28226,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DeputyInput"];
+                "application/json": components["schemas"]["DelegateInput"];
             };
         };
         responses: {
@@ -28680,7 +28680,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingRules"];
+                    "application/json": components["schemas"]["RetentionRules"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28717,7 +28717,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TrailList"];
+                    "application/json": components["schemas"]["MailboxAuditList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28793,7 +28793,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinItemList"];
+                    "application/json": components["schemas"]["RecoverableItemList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28823,7 +28823,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinFolderList"];
+                    "application/json": components["schemas"]["RecoverableFolderList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28848,7 +28848,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -28857,7 +28857,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28887,7 +28887,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -28921,7 +28921,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29018,7 +29018,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description A token is required, or the token was rejected */
@@ -29057,7 +29057,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29149,7 +29149,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29232,7 +29232,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Proof"];
+                "application/json": components["schemas"]["ReauthenticationInput"];
             };
         };
         responses: {
@@ -29523,7 +29523,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinItemList"];
+                    "application/json": components["schemas"]["RecoverableItemList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29551,7 +29551,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinFolderList"];
+                    "application/json": components["schemas"]["RecoverableFolderList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29574,7 +29574,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -29583,7 +29583,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29611,7 +29611,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingRules"];
+                    "application/json": components["schemas"]["RetentionRules"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29639,7 +29639,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BookableView"][];
+                    "application/json": components["schemas"]["BookableResourceView"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29667,7 +29667,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29699,7 +29699,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29722,7 +29722,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Code"];
+                "application/json": components["schemas"]["TotpCodeInput"];
             };
         };
         responses: {
@@ -29731,7 +29731,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WhoAmI"];
+                    "application/json": components["schemas"]["CurrentUser"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29754,7 +29754,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Code"];
+                "application/json": components["schemas"]["TotpCodeInput"];
             };
         };
         responses: {
@@ -29935,7 +29935,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Code"];
+                "application/json": components["schemas"]["TotpCodeInput"];
             };
         };
         responses: {
@@ -29967,7 +29967,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Proof"];
+                "application/json": components["schemas"]["ReauthenticationInput"];
             };
         };
         responses: {
@@ -29999,7 +29999,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Proof"];
+                "application/json": components["schemas"]["ReauthenticationInput"];
             };
         };
         responses: {
@@ -30044,7 +30044,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TrailList"];
+                    "application/json": components["schemas"]["MailboxAuditList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -30134,7 +30134,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SetupDone"];
+                    "application/json": components["schemas"]["SetupStatusView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -30412,7 +30412,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PreviewInput"];
+                "application/json": components["schemas"]["SourcePreviewInput"];
             };
         };
         responses: {
@@ -30571,7 +30571,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["ChooseInput"];
+                "application/json": components["schemas"]["SourceSelectionInput"];
             };
         };
         responses: {
@@ -30635,7 +30635,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["EntryInput"];
+                "application/json": components["schemas"]["MappingPreviewInput"];
             };
         };
         responses: {
@@ -30669,7 +30669,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeysInput"];
+                "application/json": components["schemas"]["ServiceKeysInput"];
             };
         };
         responses: {
@@ -30993,7 +30993,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Start"];
+                    "application/json": components["schemas"]["BootstrapData"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31021,7 +31021,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Status"];
+                    "application/json": components["schemas"]["NodeStatusView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31200,7 +31200,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["AllTimes"];
+                    "application/json": components["schemas"]["ScheduleList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31225,7 +31225,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["TimesInput"];
+                "application/json": components["schemas"]["ScheduleInput"];
             };
         };
         responses: {
@@ -31234,7 +31234,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TimesView"];
+                    "application/json": components["schemas"]["ScheduleView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31757,7 +31757,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Locked"];
+                "application/json": components["schemas"]["UnlockInput"];
             };
         };
         responses: {
@@ -31844,7 +31844,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["FetchInput"];
+                "application/json": components["schemas"]["UpdateDownloadInput"];
             };
         };
         responses: {
@@ -31948,7 +31948,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Reverted"];
+                    "application/json": components["schemas"]["RollbackResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31971,7 +31971,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["RoundInput"];
+                "application/json": components["schemas"]["RollingUpdateInput"];
             };
         };
         responses: {
@@ -31980,7 +31980,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["UpdateRound"];
+                    "application/json": components["schemas"]["RollingUpdate"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -32252,7 +32252,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["PreviewInput"];
+                "application/json": components["schemas"]["SourcePreviewInput"];
             };
         };
         responses: {
@@ -32723,7 +32723,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinItemList"];
+                    "application/json": components["schemas"]["RecoverableItemList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -32748,7 +32748,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -32757,7 +32757,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -32787,7 +32787,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinFolderList"];
+                    "application/json": components["schemas"]["RecoverableFolderList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -32812,7 +32812,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -32821,7 +32821,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -33234,7 +33234,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DeputyInput"];
+                "application/json": components["schemas"]["DelegateInput"];
             };
         };
         responses: {
@@ -33298,7 +33298,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["DeputyInput"];
+                "application/json": components["schemas"]["DelegateInput"];
             };
         };
         responses: {
@@ -33847,7 +33847,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -33875,7 +33875,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -33884,7 +33884,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -33987,7 +33987,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TrailList"];
+                    "application/json": components["schemas"]["MailboxAuditList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34042,7 +34042,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["MustChange"];
+                "application/json": components["schemas"]["PasswordChangeRequirement"];
             };
         };
         responses: {
@@ -34345,7 +34345,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinItemList"];
+                    "application/json": components["schemas"]["RecoverableItemList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34375,7 +34375,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinFolderList"];
+                    "application/json": components["schemas"]["RecoverableFolderList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34400,7 +34400,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -34409,7 +34409,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34434,7 +34434,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["BinChoice"];
+                "application/json": components["schemas"]["ItemSelectionInput"];
             };
         };
         responses: {
@@ -34443,7 +34443,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["BinOutcome"];
+                    "application/json": components["schemas"]["RecoveryResultView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34473,7 +34473,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34501,7 +34501,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["KeepingRules"];
+                "application/json": components["schemas"]["RetentionRules"];
             };
         };
         responses: {
@@ -34510,7 +34510,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["KeepingView"];
+                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34540,7 +34540,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34574,7 +34574,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34604,7 +34604,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["SortingView"];
+                    "application/json": components["schemas"]["UserRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34659,7 +34659,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["SecureInput"];
+                "application/json": components["schemas"]["SecureAccountInput"];
             };
         };
         responses: {
@@ -34731,7 +34731,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["NewState"];
+                "application/json": components["schemas"]["AccountStateInput"];
             };
         };
         responses: {
@@ -34816,7 +34816,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["TrailList"];
+                    "application/json": components["schemas"]["MailboxAuditList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */

@@ -52,7 +52,7 @@ export interface SetupDirectory {
   directory_domain: string;
   /** host or host:port; empty: found by SRV records. */
   controllers: string[];
-  tls: Schemas["TlsName"];
+  tls: Schemas["SourceTlsMode"];
   /** PEM of the CA; empty: the system's. */
   ca: string;
   bind_name: string;
@@ -67,7 +67,7 @@ export interface SetupDirectory {
 export interface SetupDirectoryJoin {
   directory_domain: string;
   controllers: string[];
-  tls: Schemas["TlsName"] | "auto";
+  tls: Schemas["SourceTlsMode"] | "auto";
   base: string;
   user_filter: string;
   join: {

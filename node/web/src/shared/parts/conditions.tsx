@@ -3,7 +3,7 @@ import { Button, CloseButton, Group, SegmentedControl, Select, Stack, TextInput 
 import type { Schemas } from "../api/client";
 import { t } from "../language";
 
-export type Condition = Schemas["Condition"];
+export type Condition = Schemas["UserRuleCondition"];
 
 const FIELDS = [
   { value: "from", label: t("From") },

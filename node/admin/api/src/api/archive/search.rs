@@ -10,7 +10,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
-use posthouse_archive::{ArchiveSearcher, OpenedMessage, SearchQuery, api::ArchiveSearchResults};
+use posthouse_archive::{
+    ArchiveSearcher, ArchivedMessageContent, SearchQuery, api::ArchiveSearchResults,
+};
 use posthouse_store::Direction;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -131,10 +133,11 @@ async fn open_archived(
     caller: Caller,
     PathParams(id): PathParams<String>,
     Params(name): Params<OnBehalfOf>,
-) -> Result<Json<OpenedMessage>, Problem> {
+) -> Result<Json<ArchivedMessageContent>, Problem> {
     let (envelope, message) =
         authorize_search(&context, &caller, name.by.as_deref())?.read(&id).await?;
-    let opened = context.env.blocking(move || OpenedMessage::new(envelope, &message)).await;
+    let opened =
+        context.env.blocking(move || ArchivedMessageContent::new(envelope, &message)).await;
     opened.map(Json).map_err(|error| Problem::internal(&error))
 }
 

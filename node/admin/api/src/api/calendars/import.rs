@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{CalendarImport, CharsetGuess, NotImported};
+use posthouse_api_types::{CalendarImport, CharsetGuess, SkippedImportEntry};
 use posthouse_calendar::{
     CalendarError, CalendarService, CollectionView, ImportedObject, property,
 };
@@ -55,16 +55,18 @@ pub(crate) struct CalendarImportParams {
 fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
     report.refused += 1;
     if report.reasons.len() < MAX_REASONS {
-        report.reasons.push(NotImported { what, why });
+        report.reasons.push(SkippedImportEntry { what, why });
     }
 }
 
 /// Returns the first warnings, and a last one that counts the others.
-fn list_warnings(warnings: Vec<FileWarning>) -> Vec<NotImported> {
+fn list_warnings(warnings: Vec<FileWarning>) -> Vec<SkippedImportEntry> {
     let omitted = warnings.len().saturating_sub(MAX_WARNINGS);
     let count = (omitted > 0).then(|| FileWarning::new("…", &format!("{omitted} more warnings")));
     let listed = warnings.into_iter().take(MAX_WARNINGS).chain(count);
-    listed.map(|warning| NotImported { what: warning.subject, why: warning.reason }).collect()
+    listed
+        .map(|warning| SkippedImportEntry { what: warning.subject, why: warning.reason })
+        .collect()
 }
 
 /// A stored object with the same UID as an imported entry.

@@ -11,7 +11,7 @@ use posthouse_table_import::export::candidate_tables;
 
 use crate::{
     HttpContext, Input, Problem,
-    api::sources::{PreviewInput, sync_error},
+    api::sources::{SourcePreviewInput, sync_error},
 };
 
 /// Reads the users of an external directory once and returns them as tables to import. Imported
@@ -20,7 +20,7 @@ use crate::{
 #[operation(POST "/users/import/directory", Full, without_quorum, tag = "users")]
 async fn directory_table(
     State(context): State<Arc<HttpContext>>,
-    Input(input): Input<PreviewInput>,
+    Input(input): Input<SourcePreviewInput>,
 ) -> Result<Json<DirectoryTable>, Problem> {
     let (spec, options, password) = input.resolve(&context)?;
     let domains = context.directory.domains();

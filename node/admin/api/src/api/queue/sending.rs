@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{ForwardingForm, ForwardingModeName, SendingPatch, SendingView};
+use posthouse_api_types::{ForwardingForm, SendingPatch, SendingView, SplitDomainForwardingMode};
 use posthouse_directory::Change;
 use posthouse_mta::queue::{
     ForwardingMode, ForwardingPolicy, OutboundPolicy, SendingGate, flush_change,
@@ -105,9 +105,9 @@ async fn flush_queue(
 fn form(policy: ForwardingPolicy) -> Json<ForwardingForm> {
     let ForwardingPolicy { mode, schedule, exclude_aliases } = policy;
     let mode = match mode {
-        ForwardingMode::Immediate => ForwardingModeName::Immediate,
-        ForwardingMode::Schedule => ForwardingModeName::Schedule,
-        ForwardingMode::Etrn => ForwardingModeName::Etrn,
+        ForwardingMode::Immediate => SplitDomainForwardingMode::Immediate,
+        ForwardingMode::Schedule => SplitDomainForwardingMode::Schedule,
+        ForwardingMode::Etrn => SplitDomainForwardingMode::Etrn,
     };
     Json(ForwardingForm { mode, schedule, exclude_aliases })
 }
@@ -134,9 +134,11 @@ async fn set_split_domain_forwarding(
 ) -> Result<Json<ForwardingForm>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
     let (mode, schedule, when) = match input.mode {
-        ForwardingModeName::Immediate => (ForwardingMode::Immediate, String::new(), "immediately"),
-        ForwardingModeName::Etrn => (ForwardingMode::Etrn, String::new(), "only after ETRN"),
-        ForwardingModeName::Schedule => {
+        SplitDomainForwardingMode::Immediate => {
+            (ForwardingMode::Immediate, String::new(), "immediately")
+        }
+        SplitDomainForwardingMode::Etrn => (ForwardingMode::Etrn, String::new(), "only after ETRN"),
+        SplitDomainForwardingMode::Schedule => {
             let schedule = existing_schedule(&context, &input.schedule)?;
             (ForwardingMode::Schedule, schedule, "during the schedule ")
         }

@@ -17,7 +17,7 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// A room or a piece of equipment that the caller may book.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct BookableView {
+pub(crate) struct BookableResourceView {
     /// The resource.
     room: ColleagueView,
     /// Whether the caller's clients show the resource's calendar.
@@ -40,7 +40,7 @@ pub(crate) struct SubscriptionInput {
 async fn own_rooms(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-) -> Result<Json<Vec<BookableView>>, Problem> {
+) -> Result<Json<Vec<BookableResourceView>>, Problem> {
     let user = MailboxAccess::for_owner(&caller)?.owner;
     let opened = context.directory.shared_with(user.id);
     let rooms = context.directory.rooms().into_iter();
@@ -48,7 +48,7 @@ async fn own_rooms(
     let view = |room: ColleagueView| {
         let opened = opened.iter().find(|one| one.owner.0 == room.id);
         let access = opened.and_then(|opened| opened.access(Share::ALL));
-        BookableView {
+        BookableResourceView {
             room,
             subscribed: access.is_some(),
             managed: access == Some(ShareAccess::Own),

@@ -2,26 +2,29 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_api_types::TlsName;
+use posthouse_api_types::SourceTlsMode;
 use posthouse_directory::{SourceKind, SourceSpec, SourceTls};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use crate::Problem;
 
-pub(in crate::api) const fn tls_name(tls: SourceTls) -> TlsName {
+pub(in crate::api) const fn tls_name(tls: SourceTls) -> SourceTlsMode {
     match tls {
-        SourceTls::Ldaps => TlsName::Ldaps,
-        SourceTls::StartTls => TlsName::StartTls,
-        SourceTls::Kerberos => TlsName::Kerberos,
+        SourceTls::Ldaps => SourceTlsMode::Ldaps,
+        SourceTls::StartTls => SourceTlsMode::StartTls,
+        SourceTls::Kerberos => SourceTlsMode::Kerberos,
     }
 }
 
-pub(in crate::api) fn protection(kind: SourceKind, name: TlsName) -> Result<SourceTls, Problem> {
+pub(in crate::api) fn protection(
+    kind: SourceKind,
+    name: SourceTlsMode,
+) -> Result<SourceTls, Problem> {
     match name {
-        TlsName::Ldaps => Ok(SourceTls::Ldaps),
-        TlsName::StartTls => Ok(SourceTls::StartTls),
-        TlsName::Kerberos if kind == SourceKind::ActiveDirectory => Ok(SourceTls::Kerberos),
-        TlsName::Kerberos => {
+        SourceTlsMode::Ldaps => Ok(SourceTls::Ldaps),
+        SourceTlsMode::StartTls => Ok(SourceTls::StartTls),
+        SourceTlsMode::Kerberos if kind == SourceKind::ActiveDirectory => Ok(SourceTls::Kerberos),
+        SourceTlsMode::Kerberos => {
             Err(Problem::invalid("tls", "Kerberos sealing needs Active Directory")
                 .remedy("Use LDAPS or StartTLS."))
         }

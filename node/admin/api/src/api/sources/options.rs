@@ -1,6 +1,6 @@
 //! Converts between the mapping in the API and the stored options of a source.
 
-use posthouse_api_types::{MappingInput, ModeName, PasswordChangeName};
+use posthouse_api_types::{MappingInput, SourcePasswordChangeMethod, SourceSelectionMode};
 use posthouse_directory::SourceKind;
 use posthouse_sources::{PasswordChange, SelectionMode, SourceOptions, options::FIELDS};
 
@@ -21,15 +21,15 @@ pub(crate) fn from_mapping(
         bases: list(&mapping.bases),
         realm: trimmed(&mapping.realm),
         mode: match mapping.mode {
-            ModeName::All => SelectionMode::All,
-            ModeName::Chosen => SelectionMode::Chosen,
+            SourceSelectionMode::All => SelectionMode::All,
+            SourceSelectionMode::Chosen => SelectionMode::Chosen,
         },
         chosen: list(&mapping.chosen),
         password_change: match mapping.password_change {
-            PasswordChangeName::Auto => PasswordChange::Auto,
-            PasswordChangeName::Ldap => PasswordChange::Ldap,
-            PasswordChangeName::Kerberos => PasswordChange::Kerberos,
-            PasswordChangeName::Never => PasswordChange::Never,
+            SourcePasswordChangeMethod::Auto => PasswordChange::Auto,
+            SourcePasswordChangeMethod::Ldap => PasswordChange::Ldap,
+            SourcePasswordChangeMethod::Kerberos => PasswordChange::Kerberos,
+            SourcePasswordChangeMethod::Never => PasswordChange::Never,
         },
         cached_passwords_hours: mapping.cached_passwords_hours,
     };
@@ -59,15 +59,15 @@ pub(crate) fn to_mapping(options: &SourceOptions) -> MappingInput {
         bases: options.bases.clone(),
         realm: options.realm.clone(),
         mode: match options.mode {
-            SelectionMode::All => ModeName::All,
-            SelectionMode::Chosen => ModeName::Chosen,
+            SelectionMode::All => SourceSelectionMode::All,
+            SelectionMode::Chosen => SourceSelectionMode::Chosen,
         },
         chosen: options.chosen.clone(),
         password_change: match options.password_change {
-            PasswordChange::Auto => PasswordChangeName::Auto,
-            PasswordChange::Ldap => PasswordChangeName::Ldap,
-            PasswordChange::Kerberos => PasswordChangeName::Kerberos,
-            PasswordChange::Never => PasswordChangeName::Never,
+            PasswordChange::Auto => SourcePasswordChangeMethod::Auto,
+            PasswordChange::Ldap => SourcePasswordChangeMethod::Ldap,
+            PasswordChange::Kerberos => SourcePasswordChangeMethod::Kerberos,
+            PasswordChange::Never => SourcePasswordChangeMethod::Never,
         },
         cached_passwords_hours: options.cached_passwords_hours,
     }

@@ -2,7 +2,7 @@
 
 use posthouse_api_kit::ClusterResponses;
 use posthouse_api_types::{
-    AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterPlan, ClusterReplica,
+    ClusterCaView, ClusterLink, ClusterNode, ClusterNodeState, ClusterPlan, ClusterReplica,
     ClusterStatus, ClusterStore, DomainGroupView, PlannedAction,
 };
 
@@ -89,10 +89,10 @@ pub fn responses() -> ClusterResponses {
             action: "node 1 leads store 3 until node 3 is back".to_owned(),
             reason: "its home does not answer".to_owned(),
         }],
-        authority: AuthorityView {
+        authority: ClusterCaView {
             fingerprint: "5e".repeat(32),
             days: Some(3_600),
-            ..AuthorityView::default()
+            ..ClusterCaView::default()
         },
         warnings: vec!["Node 3 (n3.example.test) does not answer.".to_owned()],
         ..ClusterStatus::default()

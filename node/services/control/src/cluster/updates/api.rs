@@ -5,8 +5,8 @@ use std::{io::Read, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api_types::{
-    InstalledRelease, MANUAL_UPDATE_NOTE, NodeDisks, NodeUpdate, OfferedUpdate, RoundState,
-    UpdateCheck, UpdateRound, UpdateStatus,
+    InstalledRelease, MANUAL_UPDATE_NOTE, NodeDisks, NodeUpdate, OfferedUpdate, RollingUpdate,
+    RollingUpdateState, UpdateCheck, UpdateStatus,
 };
 use posthouse_datadir::{
     fetch,
@@ -55,8 +55,8 @@ impl UpdateManager {
         let own = self.cluster.parts.node;
         // A running rollout takes precedence over a finished one, and this node's over another
         // node's.
-        let round =
-            rounds.max_by_key(|round| (round.state == RoundState::Running, round.leader == own));
+        let round = rounds
+            .max_by_key(|round| (round.state == RollingUpdateState::Running, round.leader == own));
         let check = self.last_check();
         UpdateStatus {
             this_node: own,
@@ -252,7 +252,10 @@ impl UpdateManager {
         self.verify_if_complete().await.map(drop)
     }
 
-    pub(super) async fn start_rollout(&self, nodes: Vec<u64>) -> Result<UpdateRound, ClusterError> {
+    pub(super) async fn start_rollout(
+        &self,
+        nodes: Vec<u64>,
+    ) -> Result<RollingUpdate, ClusterError> {
         let refuse = |text: &str| Err(ClusterError::Refused(text.to_owned()));
         let offered = self.state.lock().staged.status.clone().unwrap_or_default();
         if offered.version.is_empty() {
@@ -289,11 +292,11 @@ impl UpdateManager {
         }
         // This node is updated last, because the other nodes fetch the update from it.
         waiting.sort_by_key(|node| (*node == own, *node));
-        let shown = UpdateRound {
+        let shown = RollingUpdate {
             version: offered.version,
             leader: own,
             waiting,
-            ..UpdateRound::default()
+            ..RollingUpdate::default()
         };
         let round =
             Rollout { shown: shown.clone(), size: offered.received, step: RolloutStep::Begun };
@@ -313,7 +316,7 @@ impl UpdateManager {
         let stopped = {
             let mut state = self.state.lock();
             let round = state.rollout.as_mut().ok_or_else(stopping)?;
-            round.shown.state = RoundState::Stopped;
+            round.shown.state = RollingUpdateState::Stopped;
             round.shown.note = format!("stopped by an administrator. {}", current.note);
             round.clone()
         };
@@ -400,7 +403,7 @@ impl UpdateControl for UpdateApi {
         })
     }
 
-    fn begin(&self, _: Actor, nodes: Vec<u64>) -> ClusterResult<UpdateRound> {
+    fn begin(&self, _: Actor, nodes: Vec<u64>) -> ClusterResult<RollingUpdate> {
         let updates = self.0.clone();
         Box::pin(async move {
             updates.require_appliance()?;

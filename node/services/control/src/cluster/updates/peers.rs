@@ -4,7 +4,7 @@ use std::{sync::Weak, time::Duration};
 
 use bytes::Bytes;
 use posthouse_alerts::announce_restart;
-use posthouse_api_types::{RoundState, UpdateRound};
+use posthouse_api_types::{RollingUpdate, RollingUpdateState};
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
@@ -62,13 +62,13 @@ pub(super) struct NodeUpdateState {
     /// The installation that is in progress or has failed.
     pub(super) work: Option<InstallProgress>,
     /// The rollout that the node coordinates or last coordinated.
-    pub(super) round: Option<UpdateRound>,
+    pub(super) round: Option<RollingUpdate>,
 }
 
 impl NodeUpdateState {
     /// Returns whether the node coordinates a rollout that is in progress.
     pub(super) fn is_coordinating(&self) -> bool {
-        self.round.as_ref().is_some_and(|round| round.state == RoundState::Running)
+        self.round.as_ref().is_some_and(|round| round.state == RollingUpdateState::Running)
     }
 }
 

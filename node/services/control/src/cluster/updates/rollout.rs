@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use posthouse_api_types::{MANUAL_UPDATE_NOTE, RoundState, UpdateRound};
+use posthouse_api_types::{MANUAL_UPDATE_NOTE, RollingUpdate, RollingUpdateState};
 use serde::{Deserialize, Serialize};
 
 use super::peers::NodeUpdateState;
@@ -28,7 +28,7 @@ const TRIAL_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Rollout {
     /// The status that the API shows.
-    pub(super) shown: UpdateRound,
+    pub(super) shown: RollingUpdate,
     /// The size of the update in bytes.
     pub(super) size: u64,
     /// The step that the first waiting node has reached.
@@ -155,7 +155,7 @@ pub(super) fn next_action(
 impl Rollout {
     /// Returns the node that is being updated, or `None` if the rollout has ended.
     pub(super) fn current_node(&self) -> Option<u64> {
-        let is_running = self.shown.state == RoundState::Running;
+        let is_running = self.shown.state == RollingUpdateState::Running;
         self.shown.waiting.first().copied().filter(|_| is_running)
     }
 
@@ -180,11 +180,11 @@ impl Rollout {
                 shown.done.push(node);
                 shown.note.clear();
                 if shown.waiting.is_empty() {
-                    shown.state = RoundState::Done;
+                    shown.state = RollingUpdateState::Done;
                 }
             }
             RolloutAction::Stop(text) => {
-                shown.state = RoundState::Stopped;
+                shown.state = RollingUpdateState::Stopped;
                 shown.note = format!("node {node}: {text}");
             }
         }
@@ -329,10 +329,10 @@ mod tests {
     #[test]
     fn rollout_ends_after_last_node_or_first_failure() {
         let initial = Rollout {
-            shown: UpdateRound {
+            shown: RollingUpdate {
                 version: "2".into(),
                 waiting: vec![2, 1],
-                ..UpdateRound::default()
+                ..RollingUpdate::default()
             },
             size: 1,
             step: RolloutStep::Begun,
@@ -349,11 +349,14 @@ mod tests {
             "that need not be kept"
         );
         assert!(round.apply(&RolloutAction::Good));
-        assert_eq!((round.shown.state, round.shown.done.clone()), (RoundState::Done, vec![2, 1]));
+        assert_eq!(
+            (round.shown.state, round.shown.done.clone()),
+            (RollingUpdateState::Done, vec![2, 1])
+        );
         assert_eq!(round.current_node(), None);
         let mut round = initial;
         round.apply(&RolloutAction::Stop("it was rolled back".into()));
-        assert_eq!(round.shown.state, RoundState::Stopped);
+        assert_eq!(round.shown.state, RollingUpdateState::Stopped);
         assert_eq!((round.current_node(), round.shown.waiting), (None, vec![2, 1]));
     }
 }

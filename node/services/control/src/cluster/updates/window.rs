@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_api_types::RoundState;
+use posthouse_api_types::RollingUpdateState;
 use posthouse_directory::{Actor, Change};
 use posthouse_jobs::{Job, fail_run};
 use posthouse_releases::{Release, compare_versions};
@@ -54,7 +54,7 @@ fn is_updating(state: &NodeUpdateState) -> bool {
 fn earlier_attempt(node: u64, state: &NodeUpdateState, version: &str) -> Option<String> {
     if let Some(round) = &state.round
         && round.version == version
-        && round.state == RoundState::Stopped
+        && round.state == RollingUpdateState::Stopped
     {
         return Some(round.note.clone());
     }
@@ -94,9 +94,9 @@ impl UpdateManager {
         let state = self.state.lock();
         let round = state.rollout.as_ref().map(|rollout| &rollout.shown);
         match round.filter(|round| round.version == version) {
-            Some(round) if round.state == RoundState::Running => None,
+            Some(round) if round.state == RollingUpdateState::Running => None,
             // A rollout can fail after the window has closed.
-            Some(round) if round.state == RoundState::Stopped => Some(round.note.clone()),
+            Some(round) if round.state == RollingUpdateState::Stopped => Some(round.note.clone()),
             _ => {
                 let failure = state.window_failure.as_ref()?;
                 (failure.version == version).then(|| failure.reason.clone())
@@ -151,7 +151,7 @@ impl UpdateManager {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_api_types::UpdateRound;
+    use posthouse_api_types::RollingUpdate;
     use posthouse_datadir::update_protocol::{ReleaseStatus, UpdateOutcome};
 
     use super::{
@@ -170,10 +170,10 @@ mod tests {
         NodeUpdateState { releases: Some(releases), ..NodeUpdateState::default() }
     }
 
-    fn coordinator(version: &str, state: RoundState) -> NodeUpdateState {
+    fn coordinator(version: &str, state: RollingUpdateState) -> NodeUpdateState {
         let note = "stopped".to_owned();
         let round =
-            UpdateRound { version: version.to_owned(), state, note, ..UpdateRound::default() };
+            RollingUpdate { version: version.to_owned(), state, note, ..RollingUpdate::default() };
         NodeUpdateState { round: Some(round), ..appliance("1", None) }
     }
 
@@ -199,9 +199,9 @@ mod tests {
         for (other, expected) in [
             (appliance("1", Some(("3", false))), rolled_back()),
             (appliance("1", Some(("3", true))), rolled_back()),
-            (coordinator("3", RoundState::Stopped), Skip("stopped".to_owned())),
+            (coordinator("3", RollingUpdateState::Stopped), Skip("stopped".to_owned())),
             (appliance("1", Some(("2", false))), Install(vec![1, 2])),
-            (coordinator("2", RoundState::Stopped), Install(vec![1, 2])),
+            (coordinator("2", RollingUpdateState::Stopped), Install(vec![1, 2])),
             (appliance("3", Some(("3", true))), Install(vec![1])),
         ] {
             let nodes = [(1, appliance("1", None)), (2, other)];

@@ -20,7 +20,7 @@ export function VolumesPage() {
       setRead(0);
       for (const { id, month } of all) {
         for (let after: number | null | undefined = 0; typeof after === "number"; ) {
-          const part: Schemas["ArchiveCheck"] = await api("get", "/archive/volumes/{id}/check", { at: { id }, query: { after } });
+          const part: Schemas["ArchiveVerificationReport"] = await api("get", "/archive/volumes/{id}/check", { at: { id }, query: { after } });
           problems.push(...part.problems.map((problem) => t("{month}, volume {id}: {problem}", { month, id: String(id), problem })));
           setRead((before) => before + part.messages);
           after = part.next;

@@ -15,8 +15,8 @@ import { OrderDialog, type Wish } from "./order";
 import { messageCount } from "./plan";
 import { Take } from "./take";
 
-type Mailbox = Schemas["SavedMailbox"];
-type Folder = Schemas["SavedFolder"];
+type Mailbox = Schemas["SavedMailboxView"];
+type Folder = Schemas["SavedFolderView"];
 /** A restore point, as the paths of the API name it. */
 type At = { id: string; point: number };
 
@@ -116,7 +116,7 @@ function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder:
     queryFn: () => api("get", "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", { at, query: { ...query, folder: folder?.path } }),
     enabled: showsItems, placeholderData: keepPreviousData, ...ONCE,
   });
-  const title = (hit: Schemas["SavedHit"]) => hit.item.subject || t("(no subject)");
+  const title = (hit: Schemas["SavedItemHit"]) => hit.item.subject || t("(no subject)");
   const button = (name: string, wish: Omit<Wish, "title">) => (
     <Button size="compact-sm" variant="default" aria-label={t("Restore {name}", { name })} onClick={() => onWish({ title: t("“{name}”", { name }), mailbox, ...wish })}>{t("Restore")}</Button>
   );

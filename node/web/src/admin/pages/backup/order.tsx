@@ -9,12 +9,12 @@ import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
 
-type Way = Schemas["RestoreWay"];
+type Way = Schemas["RestoreMode"];
 
 /** What somebody wants back: of one mailbox, or one of these domains. */
 export interface Wish {
   title: string;
-  mailbox?: Schemas["SavedMailbox"];
+  mailbox?: Schemas["SavedMailboxView"];
   folder?: string;
   items?: number[];
   domains?: string[];

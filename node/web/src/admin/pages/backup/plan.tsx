@@ -109,7 +109,7 @@ function Lines({ title, lines }: { title: string; lines: string[] }) {
   );
 }
 
-function Run({ run }: { run: Schemas["BackupRun"] }) {
+function Run({ run }: { run: Schemas["BackupReport"] }) {
   const seconds = Math.ceil((run.ended - run.began) / 1000);
   return (
     <>
@@ -125,7 +125,7 @@ function Run({ run }: { run: Schemas["BackupRun"] }) {
   );
 }
 
-function Rehearsal({ rehearsal }: { rehearsal: Schemas["BackupRehearsal"] }) {
+function Rehearsal({ rehearsal }: { rehearsal: Schemas["RestoreTestReport"] }) {
   return (
     <>
       {when(rehearsal.began)}: {rehearsal.passed

@@ -12,9 +12,9 @@ import { Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
 import { WAYS } from "./order";
 
-type Restore = Schemas["Restore"];
+type Restore = Schemas["RestoreView"];
 type Report = Schemas["RestoreReport"];
-type Line = Schemas["RestoreLine"];
+type Line = Schemas["RestorePreviewFolder"];
 
 const STATES: Record<Restore["state"], string> = {
   previewing: t("Preparing the preview"),
@@ -25,7 +25,7 @@ const STATES: Record<Restore["state"], string> = {
   failed: t("Restore failed"),
   cancelled: t("Restore cancelled"),
 };
-const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: t("Restore"), change: t("Revert"), remove: t("Move to recoverable items") };
+const DEEDS: Record<Schemas["RestoreAction"], string> = { add: t("Restore"), change: t("Revert"), remove: t("Move to recoverable items") };
 const SIZE = 20;
 
 const isOpen = (restore?: Restore) => restore?.state === "previewing" || restore?.state === "running";

@@ -11,7 +11,7 @@ import { BUILTIN_STATES, EXTERNAL_STATES, useAntivirus, worstState } from "./ant
 import { type Severity, SeverityIcon } from "./panel";
 import { useNodes } from "./queries";
 
-type Status = Schemas["Status"];
+type Status = Schemas["NodeStatusView"];
 type Nodes = Schemas["ClusterNode"][] | undefined;
 
 const DAY = 86_400_000;

@@ -32,7 +32,7 @@ export function Dashboard() {
   );
 }
 
-function ThisNode({ status }: { status: Schemas["Status"] }) {
+function ThisNode({ status }: { status: Schemas["NodeStatusView"] }) {
   const facts = [[t("Host name"), status.host], [t("Version"), status.version], [t("Uptime"), span(status.now - status.started)]];
   const points = usePerformance("hour").data?.nodes[0]?.points ?? [];
   return (

@@ -10,7 +10,7 @@ import { plural, said, t } from "../../../shared/language";
 import { wayTo } from "../../areas";
 import { Panel, type Severity, SeverityIcon } from "./panel";
 
-type Status = Schemas["Status"];
+type Status = Schemas["NodeStatusView"];
 type ChecklistItem = Schemas["ChecklistItem"];
 
 const TASK_SEVERITIES: Record<ChecklistItem["state"], Severity> = { done: "ok", open: "open", unchecked: "unknown" };

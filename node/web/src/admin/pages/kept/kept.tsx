@@ -20,7 +20,7 @@ import { type Chosen, People } from "../../parts/people";
 import { NewPassword } from "../users/sign-on";
 import { Reader } from "./reader";
 
-type Kept = Schemas["KeptView"];
+type Kept = Schemas["RetainedMailboxView"];
 
 /** As many as the server tells at once. */
 const SIZE = 200;

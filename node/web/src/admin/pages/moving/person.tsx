@@ -14,7 +14,7 @@ import { Sortable } from "../../parts/sortable";
 import { Counts } from "./counts";
 import type { Plan } from "./source";
 
-export type Mover = Schemas["Mover"];
+export type Mover = Schemas["MigrationUserView"];
 type Amount = Schemas["MigrationAmount"];
 
 const DOING = { survey: t("Testing connection"), rehearsal: t("Dry run"), copy: t("Copying") };
@@ -55,7 +55,7 @@ export function PersonEditor({ plan, one, close }: { plan: Plan; one: Mover; clo
   // asked once for each run: asking is a line of the audit log
   const report = useQuery({ queryKey: ["move-report", at, ended], queryFn: () => api("get", "/migrations/{id}/people/{user}/report", { at }), enabled: Boolean(ended), staleTime: Infinity });
   const act = useMutation({
-    mutationFn: async (then?: () => Promise<Schemas["MoverList"]>) => {
+    mutationFn: async (then?: () => Promise<Schemas["MigrationUserList"]>) => {
       const saved = await api("post", "/migrations/{id}/people", { at, body: { people: [{ user: one.account, login, password: password || null }] } });
       return then ? then() : saved;
     },

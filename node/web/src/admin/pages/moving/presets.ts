@@ -3,7 +3,7 @@
 import type { Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 
-export type By = Schemas["MigrationSignOn"]["by"];
+export type By = Schemas["MigrationLogin"]["by"];
 
 export interface Preset {
   label: string;

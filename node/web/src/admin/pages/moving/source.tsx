@@ -12,9 +12,9 @@ import { NEW_PLACE, PlaceFields } from "../../parts/place";
 import { type By, OTHER, type Preset, PRESETS, SIGN_ON } from "./presets";
 
 export type Plan = Schemas["MigrationPlan"];
-type Origin = Schemas["MigrationOrigin"];
+type Origin = Schemas["MigrationSource"];
 type Of<K> = Extract<Origin, { kind: K }>;
-type SignOn = Schemas["MigrationSignOn"];
+type SignOn = Schemas["MigrationLogin"];
 
 /** An origin in the form. An empty password keeps the one that is there. */
 interface Row {
@@ -28,7 +28,7 @@ const FILES = t("Files: mbox, Maildir, .eml, Kerio store, PST");
 const SECURITY = [{ value: "tls", label: "TLS" }, { value: "starttls", label: "STARTTLS" }, { value: "none", label: t("None (passwords are sent unencrypted)") }];
 const PLAIN = { autoCapitalize: "none", spellCheck: false, autoComplete: "off" } as const;
 
-function placeText(place: Schemas["PlaceLocation"]): string {
+function placeText(place: Schemas["StorageLocation"]): string {
   if (place.kind === "folder") return place.path;
   const top = place.kind === "s3" ? `${place.endpoint}/${place.bucket}` : place.kind === "smb" ? `smb://${place.host}/${place.share}` : `nfs://${place.host}${place.export}`;
   return place.path ? `${top}/${place.path}` : top;

@@ -6,7 +6,7 @@ import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Shows a user's active custom Sieve script, and lets the administrator deactivate it. Without `userId`, it is the script of the signed-in user. */
-export function CustomScript({ userId, view }: { userId?: string; view: Schemas["SortingView"] }) {
+export function CustomScript({ userId, view }: { userId?: string; view: Schemas["UserRulesView"] }) {
   const queries = useQueryClient();
   const deactivate = useMutation({
     // Users have no operation for this, but storing their rules activates those instead.

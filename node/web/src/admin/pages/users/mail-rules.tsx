@@ -13,7 +13,7 @@ import { useDraft, useSection } from "../../../shared/parts/form";
 import { CustomScript } from "./custom-script";
 
 type Rule = Schemas["UserRule"];
-type View = Schemas["SortingView"];
+type View = Schemas["UserRulesView"];
 
 /** Forwarding is stored as a first rule that forwards every message and lets the other rules run. The user sees it among the rules in webmail. */
 interface Parts {
@@ -21,7 +21,7 @@ interface Parts {
   /** The name of the existing forwarding rule, which the user may have chosen. */
   forwardingName?: string;
   rules: Rule[];
-  away: Schemas["Away"];
+  away: Schemas["OutOfOffice"];
 }
 
 function isForwarding(rule: Rule): boolean {

@@ -9,7 +9,7 @@ import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 
-function role(rights: Schemas["RightsName"]): string {
+function role(rights: Schemas["AdminRole"]): string {
   const names: Record<string, string> = {
     own_domain: t("Domain administrator"),
     read_only: t("Read-only administrator"),

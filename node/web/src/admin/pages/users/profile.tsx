@@ -23,7 +23,7 @@ const MIB = 1048576;
 export interface Profile {
   account: AccountForm;
   person: Schemas["PersonView"];
-  rights: Schemas["RightsName"];
+  rights: Schemas["AdminRole"];
   quotaMib: Amount;
   quotaItems: Amount;
   maxMessageMib: Amount;

@@ -50,7 +50,7 @@ function changeOf(form: Form): Partial<Change> {
     because: form.enabled === "no" && form.because ? form.because : undefined,
     published: chosen(form.published),
     must_change_password: chosen(form.mustChange),
-    rights: (form.rights as Schemas["RightsName"] | null) ?? undefined,
+    rights: (form.rights as Schemas["AdminRole"] | null) ?? undefined,
     quota_bytes: form.quota === "" ? undefined : Math.round(Number(form.quota) * 1048576),
     quota_items: form.items === "" ? undefined : Number(form.items),
     description: form.description.trim() || undefined,

@@ -58,7 +58,7 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
   const [name, setName] = useState(before?.name ?? "");
   const [description, setDescription] = useState(before?.description ?? "");
   const [domain, setDomain] = useState(before?.domain ?? null);
-  const [rights, setRights] = useState<Schemas["RightsName"]>(before?.rights ?? "none");
+  const [rights, setRights] = useState<Schemas["AdminRole"]>(before?.rights ?? "none");
   const [quota, setQuota] = useState<number | string>(before?.quota_bytes == null ? "" : before.quota_bytes / MIB);
   const [items, setItems] = useState<number | string>(before?.quota_items ?? "");
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
@@ -105,7 +105,7 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
         <Switch label={t("Restrict mail to the user’s own domain")} description={t("The user cannot send mail to other domains or receive mail from them.")} checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
         <Select label={t("Admin role")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
-          onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
+          onChange={(value) => setRights((value ?? "none") as Schemas["AdminRole"])} />
       </Stack>
     </Editor>
   );

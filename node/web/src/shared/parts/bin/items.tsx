@@ -11,16 +11,16 @@ import { RemoveButton } from "../remove";
 import type { Home } from "../sharing/home";
 import { folderTitle, Lines, moment, staysOnEnter, usePages, who } from "./common";
 
-type Item = Schemas["BinItem"];
-type Choice = Schemas["BinChoice"];
+type Item = Schemas["RecoverableItemView"];
+type Choice = Schemas["ItemSelectionInput"];
 
 /** Most ids that the server takes at once. */
 const MOST = 1000;
 
 const nameOf = (item: Item) => item.subject || t("(no subject)");
-const kindOf = ({ kind }: Schemas["BinOrigin"]) => ({ mail: "", calendar: t("Event"), tasks: t("Task"), notes: t("Note"), contacts: t("Contact") })[kind];
+const kindOf = ({ kind }: Schemas["OriginalFolderView"]) => ({ mail: "", calendar: t("Event"), tasks: t("Task"), notes: t("Note"), contacts: t("Contact") })[kind];
 
-function placeOf({ title, kind, gone }: Schemas["BinOrigin"]): string {
+function placeOf({ title, kind, gone }: Schemas["OriginalFolderView"]): string {
   const name = kind === "mail" ? folderTitle(title) : title;
   return gone ? t("{name} (deleted)", { name }) : name;
 }
@@ -33,7 +33,7 @@ function portions(ids: string[]): Choice[] {
 async function take(path: string, choices: Choice[]) {
   const all = { items: 0, inTheWay: 0, folders: new Set<string>() };
   for (const choice of choices) {
-    let some: Schemas["BinOutcome"];
+    let some: Schemas["RecoveryResultView"];
     do {
       some = await request("post", path, choice);
       all.items += some.items;
@@ -51,8 +51,8 @@ export function Items({ home }: { home: Home }) {
   const [folder, setFolder] = useState("");
   const [to, setTo] = useState("");
   const [ticked, setTicked] = useState(new Set<string>());
-  const folders = useQuery({ queryKey: ["bin", home, "folders"], queryFn: () => request<Schemas["BinFolderList"]>("get", `${home}/recoverable-items/folders`), gcTime: 0, staleTime: Infinity }).data;
-  const { query, rows, more } = usePages<Schemas["BinItemList"]>(`${home}/recoverable-items`, { search: words, folder });
+  const folders = useQuery({ queryKey: ["bin", home, "folders"], queryFn: () => request<Schemas["RecoverableFolderList"]>("get", `${home}/recoverable-items/folders`), gcTime: 0, staleTime: Infinity }).data;
+  const { query, rows, more } = usePages<Schemas["RecoverableItemList"]>(`${home}/recoverable-items`, { search: words, folder });
   // what a search hides is not chosen
   const chosen = rows.map(({ id }) => id).filter((id) => ticked.has(id));
   const recover = useMutation({

@@ -9,7 +9,7 @@ import { Listing } from "../listing";
 import type { Home } from "../sharing/home";
 import { folderTitle, Lines, moment, staysOnEnter, usePages, who } from "./common";
 
-type Line = Schemas["TrailLine"];
+type Line = Schemas["MailboxAuditEntryView"];
 
 function deed(line: Line): string {
   const places = { from: folderTitle(line.from), to: folderTitle(line.to ?? line.from) };
@@ -32,7 +32,7 @@ function What({ line }: { line: Line }) {
 export function Trail({ home }: { home: Home }) {
   const [search, setSearch] = useState("");
   const [words] = useDebouncedValue(search.trim(), 400);
-  const { query, rows, more } = usePages<Schemas["TrailList"]>(`${home}/mailbox-audit`, { search: words });
+  const { query, rows, more } = usePages<Schemas["MailboxAuditList"]>(`${home}/mailbox-audit`, { search: words });
   return (
     <Stack>
       <Text size="sm">{t("This log shows who moved or deleted mail in the last 30 days, and with which client.")}</Text>

@@ -60,9 +60,9 @@ export function Calendars({ home }: { home: Home }) {
 }
 
 /** What others share. */
-function Others({ calendars }: { calendars: Schemas["OthersCalendarView"][] }) {
-  const [opened, setOpened] = useState<Schemas["OthersCalendarView"] | null>(null);
-  const show = useChange(({ one, subscribed }: { one: Schemas["OthersCalendarView"]; subscribed: boolean }) =>
+function Others({ calendars }: { calendars: Schemas["SharedCalendarView"][] }) {
+  const [opened, setOpened] = useState<Schemas["SharedCalendarView"] | null>(null);
+  const show = useChange(({ one, subscribed }: { one: Schemas["SharedCalendarView"]; subscribed: boolean }) =>
     api("put", "/session/subscriptions/{owner}/{folder}", { at: { owner: one.owner.id, folder: one.id }, body: { subscribed } }));
   return (
     <>

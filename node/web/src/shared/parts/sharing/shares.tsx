@@ -82,11 +82,11 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
 /** Who acts in the owner's name; of a shared mailbox, its members. */
 export function Deputies({ home, deputies, seePrivate, members }: { home: Home; deputies: Schemas["ColleagueView"][]; seePrivate: string[]; members?: boolean }) {
   const [who, setWho] = useState("");
-  const add = () => request("post", `${home}/delegates`, { who } satisfies Schemas["DeputyInput"]);
+  const add = () => request("post", `${home}/delegates`, { who } satisfies Schemas["DelegateInput"]);
   const name = useChange(add, () => setWho(""));
   const addOnSave = useChange(add, () => setWho(""));
   useSection(who.trim() !== "", addOnSave.mutateAsync);
-  const permit = useChange((body: Schemas["DeputyInput"]) => request("post", `${home}/delegates`, body));
+  const permit = useChange((body: Schemas["DelegateInput"]) => request("post", `${home}/delegates`, body));
   const dismiss = useChange((id: string) => request("delete", `${home}/delegates/${id}`));
   const title = members ? t("Members") : t("Delegates");
   return (
