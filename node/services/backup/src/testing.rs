@@ -30,6 +30,7 @@ use posthouse_store::{
     Flags, Folder, MailboxId, Message, NewItem, Quota, Request, Response, Store, StoreOptions,
     Stores,
 };
+use rand::{RngCore, SeedableRng, rngs::StdRng};
 use uuid::Uuid;
 
 use crate::{
@@ -166,6 +167,31 @@ pub(crate) async fn append(
     size: usize,
 ) {
     append_all(parts, mailbox, folder, [text.to_owned()], size).await;
+}
+
+/// Appends distinct messages that compression cannot shrink, for tests that count stored bytes.
+/// The same `name` gives the same messages.
+pub(crate) async fn fill_random(
+    parts: &NodeState,
+    mailbox: MailboxId,
+    name: &str,
+    count: usize,
+    size: usize,
+) {
+    let mut random = StdRng::seed_from_u64(0);
+    let item = |number| {
+        let header = format!("From: Ben <ben@example.net>\r\nSubject: {name} {number}\r\n\r\n");
+        let mut body = vec![0; size];
+        random.fill_bytes(&mut body);
+        // The store would encode these bytes, and so change the size.
+        body.iter_mut().filter(|byte| b"\0\r\n".contains(byte)).for_each(|byte| *byte |= 0x80);
+        let message = Message([header.into_bytes(), body].concat().into());
+        NewItem { message, flags: Flags::default(), received: Timestamp(1_700_000_000_000) }
+    };
+    let messages = (0..count).map(item).collect();
+    let appended =
+        store_request(parts, Request::Append { mailbox, folder: "INBOX".into(), messages }).await;
+    assert!(matches!(appended, Response::Appended { .. }), "{appended:?}");
 }
 
 pub(crate) async fn folders(parts: &NodeState, mailbox: MailboxId) -> Vec<Folder> {

@@ -273,7 +273,7 @@ async fn invalid_backups_report_specific_errors() {
     let folder = tempfile::tempdir().unwrap();
     let (_node, parts) = open_node(folder.path(), 1, 1).await;
     let [_, anna] = create_domain(&parts).await;
-    append(&parts, anna, "INBOX", "large", 3 << 20).await;
+    testing::fill_random(&parts, anna, "large", 1, 3 << 20).await;
     let (good, contents) = backup(&parts, folder.path()).await;
     let verify = |backup: Vec<u8>, passphrase: &'static str| async move {
         let mut restore = FullRestore::open(backup.as_slice(), passphrase).await?;
@@ -287,7 +287,11 @@ async fn invalid_backups_report_specific_errors() {
     let mut newer = good.clone();
     newer[17] = b'3';
     assert_eq!(verify(newer, PASSPHRASE).await, Err(BackupError::NewerFormat));
-    let piece = HEADER_LEN + 4 + (1 << 20) + 16;
+    let end_of_chunk = |start: usize| {
+        start + 4 + u32::from_be_bytes(*good[start..].first_chunk().unwrap()) as usize
+    };
+    let piece = end_of_chunk(HEADER_LEN);
+    let second = end_of_chunk(piece);
     for cut in [HEADER_LEN, piece - 1, piece, piece + 2, good.len() - 1] {
         assert_eq!(
             verify(good[..cut].to_vec(), PASSPHRASE).await,
@@ -299,9 +303,9 @@ async fn invalid_backups_report_specific_errors() {
     changed[piece + 100] ^= 1;
     assert_eq!(verify(changed, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
     // The next two cases omit a whole chunk and falsely mark a chunk as the last one.
-    let shorter = [&good[..piece], &good[2 * piece - HEADER_LEN..]].concat();
+    let shorter = [&good[..piece], &good[second..]].concat();
     assert_eq!(verify(shorter, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
-    let mut ended = good[..2 * piece - HEADER_LEN].to_vec();
+    let mut ended = good[..second].to_vec();
     ended[piece] |= 0x80;
     assert_eq!(verify(ended, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
     assert!(

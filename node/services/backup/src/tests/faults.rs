@@ -98,12 +98,12 @@ async fn interrupted_run_keeps_points_usable_and_uploads_nothing_twice() {
 async fn full_target_loses_nothing_and_shorter_retention_frees_space() {
     let fixture = BackupFixture::new().await;
     let anna = fixture.user("anna").await;
-    fill(&fixture.parts, anna, "old", 21, 10_000).await;
+    fill_random(&fixture.parts, anna, "old", 21, 10_000).await;
     let (first, then) = (fixture.back_up().await, live_items(&fixture.parts).await);
     remove(&fixture.parts, anna, 1, 21).await;
     fixture.advance_clock(DAY);
     let second = fixture.back_up().await;
-    fill(&fixture.parts, anna, "new", 21, 10_000).await;
+    fill_random(&fixture.parts, anna, "new", 21, 10_000).await;
     let used = fixture.target.0.lock().bytes();
     fixture.target.0.lock().capacity = Some(used + 120_000);
     take_bytes_written(&fixture, "bodies");
@@ -130,7 +130,9 @@ async fn deleted_file_is_reported_and_uploaded_again() {
     fill(&fixture.parts, anna, "old", 14, 10_000).await;
     let (first, all) = (fixture.back_up().await, live_items(&fixture.parts).await);
     let (files, state) = (fixture.target.0.lock().files.clone(), fixture.plans.state(fixture.plan));
-    let singles = files.keys().filter(|path| !path.starts_with("turns/")).map(String::as_str);
+    // The format marker holds no data, and is written again without a report.
+    let holds_data = |path: &&String| !path.starts_with("turns/") && *path != "keys/format-2.key";
+    let singles = files.keys().filter(holds_data).map(String::as_str);
     for deleted in singles.chain(["lists/", "bodies/", "points/", ""]) {
         let rest = files.clone().into_iter().filter(|file| !file.0.starts_with(deleted)).collect();
         fixture.target.0.lock().files = rest;

@@ -19,7 +19,7 @@ async fn incremental_backup_reads_and_uploads_only_changes() {
     let mut all = Vec::new();
     for name in ["anna", "ben", "carl", "dora"] {
         all.push(fixture.user(name).await);
-        fill(&fixture.parts, all[all.len() - 1], name, 300, 6000).await;
+        fill_random(&fixture.parts, all[all.len() - 1], name, 300, 6000).await;
     }
     let full = fixture.try_to_back_up().await;
     let (first, at_first) = (full.point.unwrap().id, live_items(&fixture.parts).await);
@@ -30,7 +30,7 @@ async fn incremental_backup_reads_and_uploads_only_changes() {
 
     // Two users receive the same 12 new messages, and some messages are flagged, moved and deleted.
     for mailbox in &all[..2] {
-        fill(&fixture.parts, *mailbox, "to both", 12, 6000).await;
+        fill_random(&fixture.parts, *mailbox, "to both", 12, 6000).await;
     }
     let (mailbox, folder) = (all[0], folder(&fixture.parts, all[0], "INBOX").await.id);
     let (uids, flags) =
@@ -60,10 +60,10 @@ async fn incremental_backup_reads_and_uploads_only_changes() {
 
     // A node that has never run the plan also uploads nothing twice.
     std::fs::remove_dir_all(&fixture.runner.folder).unwrap();
-    fill(&fixture.parts, all[2], "anna", 5, 6000).await;
+    fill_random(&fixture.parts, all[2], "anna", 5, 6000).await;
     assert_eq!(fixture.try_to_back_up().await.read, 0);
     let files = fixture.target.0.lock().files.clone();
-    let has_plaintext = |bytes: &Bytes| bytes.windows(8).take(4000).any(|some| some == b"xxxxxxxx");
+    let has_plaintext = |bytes: &Bytes| bytes.windows(8).take(4000).any(|some| some == b"From: Be");
     assert!(!files.iter().any(|(path, bytes)| path.contains("anna") || has_plaintext(bytes)));
 }
 
