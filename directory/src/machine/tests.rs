@@ -141,7 +141,7 @@ fn a_renamed_user_keeps_id_password_and_old_addresses() {
 }
 
 #[test]
-fn old_domain_name_receives_mail_but_allows_no_login() {
+fn old_domain_name_receives_mail_and_allows_login() {
     let mut fixture = TestDirectory::new();
     fixture.put(user(10, "anna", &["a@example.test"]));
     fixture.ok(Change::PutDomain(domain(DOMAIN, "Neu-Bücher.test", &[])));
@@ -151,7 +151,7 @@ fn old_domain_name_receives_mail_but_allows_no_login() {
     assert_eq!(fixture.targets("anna@example.test"), ["anna"]);
     assert_eq!(fixture.targets("a@neu-bücher.test"), ["anna"]);
     assert!(fixture.shared.index.read().user_by_login("anna@neu-bücher.test").is_some());
-    assert!(fixture.shared.index.read().user_by_login("anna@example.test").is_none());
+    assert!(fixture.shared.index.read().user_by_login("anna@example.test").is_some());
 }
 
 #[test]
@@ -424,7 +424,7 @@ fn documents_persist_until_they_or_their_account_are_removed() {
     fixture.ok(put(DocumentSpace::Credential, key(11, 1), Some("1")));
     assert_eq!(counted(&mut fixture), 2, "what is replaced is no further one");
     let lines = read_audit(fixture.machine.db.connection(), None, 1, |_| true).unwrap();
-    assert_eq!(lines[0].text, "changed a credential of bert@example.test");
+    assert_eq!(lines[0].text, "added the template of anna@example.test", "nor is it a change");
     let of_anna =
         fixture.shared.index.read().documents(DocumentSpace::Credential, id(10).0.as_bytes());
     assert_eq!(of_anna.len(), 1);

@@ -63,8 +63,12 @@ async fn changes_are_visible_immediately_and_after_restart() {
         )
         .await
         .unwrap();
-    assert_eq!(updates.recv().await, Ok(DirectoryUpdate::Configuration));
+    // The first change of a new directory is preceded by the one that sets its level.
+    for _ in 0..2 {
+        assert_eq!(updates.recv().await, Ok(DirectoryUpdate::Configuration));
+    }
     assert!(directory.is_set_up());
+    assert_eq!(directory.level(), posthouse_cluster::LEVEL);
     let mut anna = user(domain, "anna");
     anna.kind = AccountKind::User(User {
         rights: Rights::Full,

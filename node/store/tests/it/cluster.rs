@@ -234,14 +234,14 @@ async fn wait_for_body(cluster: &Cluster, node: u64) {
     }
 }
 
-/// Flips two bits in the middle of the first body in a replica's body log.
+/// Flips two bits in the subject of the first body in a replica's body log, which is not compressed.
 fn corrupt_body(cluster: &Cluster, node: u64) {
     let folder = cluster.machine(node).folder.path().join("store-1/bodies");
     let mut files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let path = files.find(|path| path.extension().is_some_and(|end| end == "bodies")).unwrap();
     let mut file = std::fs::OpenOptions::new().read(true).write(true).open(path).unwrap();
     let mut byte = [0];
-    for at in [5000, 6000] {
+    for at in [88, 92] {
         file.seek(SeekFrom::Start(at)).unwrap();
         file.read_exact(&mut byte).unwrap();
         file.seek(SeekFrom::Start(at)).unwrap();

@@ -106,7 +106,10 @@ impl Op {
             _ => 200,
         };
         let mut text = format!("Subject: {}/{}\r\n\r\n", self.writer, self.number).into_bytes();
-        text.resize(length, b'x');
+        // Noise keeps the stored body large, so that a crash can tear it.
+        let mut noise = vec![0; length - text.len()];
+        blake3::Hasher::new().update(&text).finalize_xof().fill(&mut noise);
+        text.extend(noise.iter().map(|byte| byte | 0x80));
         text
     }
 

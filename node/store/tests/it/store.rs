@@ -89,7 +89,7 @@ async fn corrupt_body_is_reported_and_repaired_when_stored_again() {
     let (node, store) = open(disk::environment(), dir.path()).await.unwrap();
     create_mailboxes(&store).await;
     store.call(LARGE.call()).await.unwrap();
-    let file = dir.path().join("store/bodies/00000001.v2.bodies");
+    let file = dir.path().join("store/bodies/00000001.v3.bodies");
     let mut bytes = std::fs::read(&file).unwrap();
     bytes[500] ^= 1;
     std::fs::write(&file, bytes).unwrap();
