@@ -1,9 +1,10 @@
 //! Limits a recurring write to once an hour, so that a busy client does not cause a write for every
 //! login.
 
-use std::{collections::HashMap, hash::Hash, time::Duration};
+use std::{hash::Hash, time::Duration};
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 
 use crate::Service;
@@ -17,9 +18,9 @@ const SYNC_INTERVAL: Duration = Duration::from_hours(24);
 const MAX_ENTRIES: usize = 65_536;
 
 /// The time of the last write for each key that this node knows of.
-pub(crate) struct HourlyThrottle<K>(Mutex<HashMap<K, Timestamp>>);
+pub(crate) struct HourlyThrottle<K>(Mutex<Cache<K, Timestamp, MAX_ENTRIES>>);
 
-impl<K> Default for HourlyThrottle<K> {
+impl<K: Eq + Hash> Default for HourlyThrottle<K> {
     fn default() -> Self {
         Self(Mutex::default())
     }
@@ -73,9 +74,6 @@ impl<K: Eq + Hash> HourlyThrottle<K> {
         let mut written = self.0.lock();
         if written.get(&key).is_some_and(is_recent) {
             return false;
-        }
-        if written.len() >= MAX_ENTRIES {
-            written.clear();
         }
         let recent = stored().filter(is_recent);
         written.insert(key, recent.unwrap_or(now));

@@ -1,9 +1,10 @@
 //! Exponential backoff for failed domain controllers, so that logins do not each wait for a timeout
 //! on the same controller.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Backoff;
 use tokio::time::Instant;
 
@@ -23,7 +24,7 @@ struct BackoffEntry {
 
 /// The backoff state of the controllers that have failed.
 #[derive(Default)]
-pub(crate) struct ControllerBackoff(Mutex<HashMap<DomainController, BackoffEntry>>);
+pub(crate) struct ControllerBackoff(Mutex<Cache<DomainController, BackoffEntry, MAX_CONTROLLERS>>);
 
 impl ControllerBackoff {
     /// Returns the last error of a controller that is currently in backoff.
@@ -49,9 +50,6 @@ impl ControllerBackoff {
         now: Instant,
     ) {
         let mut entries = self.0.lock();
-        if entries.len() >= MAX_CONTROLLERS {
-            entries.clear();
-        }
         let retries = entries.get(&controller).map_or(0, |entry| entry.retries.saturating_add(1));
         entries.insert(
             controller,

@@ -18,6 +18,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Actor, Change, ChangeError, key};
 use tokio::{
@@ -38,8 +39,8 @@ const HASH_PURPOSE: &str = "wrong password";
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a login waits for a failure to be replicated.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The maximum number of accounts whose failures are recorded on this node only.
-const MAX_ACCOUNTS: usize = 65_536;
+/// The maximum number of credits that a node remembers.
+const MAX_CREDITS: usize = 65_536;
 
 /// The number of semaphores that serialise attempts. Each account is assigned to one of them by a
 /// hash.
@@ -59,7 +60,7 @@ pub(crate) struct UpstreamThrottle {
     /// Failures that could not be replicated, as hash and expiry time.
     failures: Mutex<HashMap<AccountId, Vec<(Hash, Timestamp)>>>,
     /// The expiry time of the extra attempt for each account and network with a successful login.
-    credits: Mutex<HashMap<(AccountId, IpAddr), Timestamp>>,
+    credits: Mutex<Cache<(AccountId, IpAddr), Timestamp, MAX_CREDITS>>,
 }
 
 fn slot_key(account: AccountId, slot: u64) -> Vec<u8> {
@@ -170,15 +171,8 @@ impl UpstreamThrottle {
     /// occupied. It is called after the directory has accepted a secret that cannot be recognised
     /// as correct next time, such as an NTLM response, which differs at every login.
     pub(crate) fn grant_credit(&self, account: AccountId, address: IpAddr) {
-        let now = self.ctx.now();
-        let mut credits = self.credits.lock();
-        if credits.len() >= MAX_ACCOUNTS {
-            credits.retain(|_, until| *until > now);
-        }
-        if credits.len() >= MAX_ACCOUNTS {
-            credits.clear();
-        }
-        credits.insert((account, client_network(address)), now.after(CREDIT_LIFETIME));
+        let until = self.ctx.now().after(CREDIT_LIFETIME);
+        self.credits.lock().insert((account, client_network(address)), until);
     }
 
     /// Consumes the credit for this account and address, and returns whether it was valid. Each
@@ -186,7 +180,7 @@ impl UpstreamThrottle {
     /// it.
     pub(crate) fn take_credit(&self, account: AccountId, address: IpAddr) -> bool {
         let credit = self.credits.lock().remove(&(account, client_network(address)));
-        credit.is_some_and(|until| until > self.ctx.now())
+        credit.is_some_and(|(_, until)| until > self.ctx.now())
     }
 
     fn upstream_limit(&self) -> u64 {
@@ -260,9 +254,6 @@ impl UpstreamThrottle {
     fn record_locally(&self, account: AccountId, hash: Hash) {
         let until = self.window_end();
         let mut local = self.failures.lock();
-        if local.len() >= MAX_ACCOUNTS && !local.contains_key(&account) {
-            local.clear();
-        }
         let own = local.entry(account).or_default();
         own.retain(|(_, until)| *until > self.ctx.now());
         own.push((hash, until));

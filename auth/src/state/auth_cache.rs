@@ -5,9 +5,10 @@
 //! use. A disabled account, a changed password, a lockout or an access rule therefore takes effect
 //! immediately. The password itself is not stored.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_directory::AccountId;
 use rand::RngCore;
 use ring::hmac;
@@ -32,7 +33,7 @@ pub(crate) struct CachedLogin {
 /// memory.
 pub(crate) struct AuthCache {
     key: hmac::Key,
-    pub(crate) entries: Mutex<HashMap<CacheKey, CachedLogin>>,
+    pub(crate) entries: Mutex<Cache<CacheKey, CachedLogin, MAX_ENTRIES>>,
 }
 
 impl Default for AuthCache {
@@ -57,14 +58,7 @@ impl AuthCache {
     }
 
     pub(crate) fn insert(&self, tag: CacheKey, grant: SessionGrant, now: Duration) {
-        let mut entries = self.entries.lock();
-        if entries.len() >= MAX_ENTRIES {
-            entries.retain(|_, login| login.until > now);
-        }
-        if entries.len() >= MAX_ENTRIES {
-            entries.clear();
-        }
-        entries.insert(tag, CachedLogin { grant, until: now + TTL });
+        self.entries.lock().insert(tag, CachedLogin { grant, until: now + TTL });
     }
 
     pub(crate) fn get(&self, tag: &CacheKey, now: Duration) -> Option<SessionGrant> {

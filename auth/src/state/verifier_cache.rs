@@ -5,6 +5,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Actor, Change, PasswordVerifier, key};
 use rand::RngCore;
@@ -22,7 +23,7 @@ use crate::{
 const SPACE: &str = "cached-password";
 /// How long a login waits for a verifier to be removed on all nodes.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The maximum number of accounts in each of this node's in-memory maps.
+/// The maximum number of accounts whose password tags this node remembers.
 const MAX_ENTRIES: usize = 65_536;
 
 /// The verifier cache. To avoid storing a verifier at every login, it remembers an HMAC tag of each
@@ -33,8 +34,9 @@ pub(crate) struct VerifierCache {
     hasher: Arc<Argon2Hasher>,
     auth_cache: Arc<AuthCache>,
     key: hmac::Key,
-    fresh: Mutex<HashMap<AccountId, ([u8; 16], Timestamp)>>,
-    /// The hashes of invalidated verifiers that could not be removed on all nodes.
+    fresh: Mutex<Cache<AccountId, ([u8; 16], Timestamp), MAX_ENTRIES>>,
+    /// The hashes of invalidated verifiers that could not be removed on all nodes. None is
+    /// evicted, because its verifier would then be accepted again.
     invalidated: Mutex<HashMap<AccountId, Vec<u8>>>,
 }
 
@@ -88,13 +90,8 @@ impl VerifierCache {
             return;
         }
         let context = context(account.id, self.ctx.password_changes(account.id));
-        {
-            let mut fresh = self.fresh.lock();
-            if fresh.len() >= MAX_ENTRIES {
-                fresh.clear();
-            }
-            fresh.insert(account.id, (self.tag(account.id, password), now.after(ttl / 4)));
-        }
+        let fresh = (self.tag(account.id, password), now.after(ttl / 4));
+        self.fresh.lock().insert(account.id, fresh);
         let (cached, id, password) = (self.clone(), account.id, password.clone());
         tokio::spawn(async move {
             let verifier = cached.hasher.hash(password.as_sent()).await;
@@ -145,13 +142,7 @@ impl VerifierCache {
         self.auth_cache.remove_account(account);
         let key = account.0.as_bytes().to_vec();
         let Some(sealed) = self.ctx.directory.ephemeral(SPACE, &key) else { return };
-        {
-            let mut invalidated = self.invalidated.lock();
-            if invalidated.len() >= MAX_ENTRIES {
-                invalidated.clear();
-            }
-            invalidated.insert(account, hash(&sealed));
-        }
+        self.invalidated.lock().insert(account, hash(&sealed));
         let change = Change::PutEphemeral {
             space: SPACE.to_owned(),
             key,

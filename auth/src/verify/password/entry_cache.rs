@@ -1,8 +1,7 @@
 //! Caches the results of lookups in external directories.
 
-use std::collections::HashMap;
-
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::AccountId;
 
@@ -18,17 +17,9 @@ type ConfirmedEntry = (String, Vec<Vec<u8>>, Timestamp);
 /// An in-memory cache of lookup results, which is rebuilt after a restart.
 #[derive(Default)]
 pub(crate) struct EntryCache {
-    pub(super) confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
+    pub(super) confirmed: Mutex<Cache<AccountId, ConfirmedEntry, MAX_CACHED_ENTRIES>>,
     /// For each moved entry, its bind name at the last sync and its current name.
-    pub(super) moved: Mutex<HashMap<AccountId, (String, String)>>,
-}
-
-pub(super) fn insert_bounded<T>(map: &Mutex<HashMap<AccountId, T>>, account: AccountId, value: T) {
-    let mut map = map.lock();
-    if map.len() >= MAX_CACHED_ENTRIES {
-        map.clear();
-    }
-    map.insert(account, value);
+    pub(super) moved: Mutex<Cache<AccountId, (String, String), MAX_CACHED_ENTRIES>>,
 }
 
 impl EntryCache {

@@ -16,7 +16,6 @@ use super::{
     controllers::Attempt,
     directories::source_options,
     entry::{EntryMatch, UserEntry, no_bind_name_error},
-    entry_cache::insert_bounded,
 };
 use crate::{AuthError, machine_account::bind_password};
 
@@ -94,11 +93,8 @@ pub(super) async fn confirm_identity(
         return mismatch();
     }
     let until = directories.ctx.now().after(CONFIRMATION_TTL);
-    insert_bounded(
-        &directories.entry_cache.confirmed,
-        account.id,
-        (entry.name.clone(), visible, until),
-    );
+    let confirmed = (entry.name.clone(), visible, until);
+    directories.entry_cache.confirmed.lock().insert(account.id, confirmed);
     Ok(())
 }
 
@@ -129,7 +125,7 @@ pub(super) async fn find_moved_entry(
     }
     let before =
         UserEntry::new(source, source_options(&directories.ctx, source).ok()?, account)?.name;
-    insert_bounded(&directories.entry_cache.moved, account.id, (before, name.clone()));
+    directories.entry_cache.moved.lock().insert(account.id, (before, name.clone()));
     Some(entry.with_bind_name(&name))
 }
 

@@ -8,7 +8,6 @@ mod transfer;
 mod vtimezone;
 
 use std::{
-    collections::HashMap,
     hash::Hash,
     sync::{Arc, PoisonError, RwLock},
 };
@@ -19,6 +18,7 @@ use ical::{
     tz::IcalTz,
     tzdb,
 };
+use posthouse_cache::Cache;
 
 pub(crate) use self::transfer::{ZoneTransfer, rename_tzids};
 use crate::{calendar::Calendar, content_line::Component};
@@ -33,8 +33,7 @@ const MAX_TRANSITIONS: usize = 1_000;
 /// The maximum number of rules that are read from a custom zone. A complete history has about
 /// twenty.
 const MAX_RULES: usize = 60;
-/// The maximum number of cached names. A tenth as many definitions are cached. A full cache is
-/// cleared.
+/// The maximum number of cached names. A tenth as many definitions are cached.
 const MAX_CACHED_NAMES: usize = 2_000;
 /// The maximum length of a TZID. The longest IANA name has 32 characters.
 const MAX_NAME_LEN: usize = 200;
@@ -154,8 +153,8 @@ impl TimeZone {
 /// A cache of resolved zones, so that each zone is computed once for any number of objects.
 #[derive(Debug, Default)]
 struct ZoneCache {
-    names: RwLock<HashMap<String, Option<Arc<TimeZone>>>>,
-    definitions: RwLock<HashMap<Vec<u8>, Arc<TimeZone>>>,
+    names: RwLock<Cache<String, Option<Arc<TimeZone>>, MAX_CACHED_NAMES>>,
+    definitions: RwLock<Cache<Vec<u8>, Arc<TimeZone>, { MAX_CACHED_NAMES / 10 }>>,
 }
 
 /// The time zone resolver, with a default zone for objects that name none. Clones share their
@@ -205,7 +204,7 @@ impl TimeZones {
         if name.len() > MAX_NAME_LEN {
             return None;
         }
-        get_or_compute(&self.cache.names, MAX_CACHED_NAMES, name, || {
+        get_or_compute(&self.cache.names, name, || {
             let zone = iana_name(name).and_then(|known| tzdb::zone(known, LAST_YEAR));
             // The second lookup also recognises Windows zone names.
             let zone = zone.or_else(|| tzdb::zone(name, LAST_YEAR));
@@ -225,32 +224,30 @@ impl TimeZones {
             if text.len() > MAX_DEFINITION_SIZE {
                 return None;
             }
-            let zone =
-                get_or_compute(&self.cache.definitions, MAX_CACHED_NAMES / 10, &text[..], || {
-                    let tree = definition.0.decode();
-                    let component = IcalComponent {
-                        name: IcalComponentKind::VTimezone.into(),
-                        props: tree.props,
-                        components: tree.components,
-                    };
-                    Arc::new(TimeZone::new(
-                        name,
-                        &IcalTz::of_component(&component).unwrap_or_else(|| IcalTz {
-                            id: name.to_owned(),
-                            observances: Vec::new(),
-                            until: None,
-                        }),
-                    ))
-                });
+            let zone = get_or_compute(&self.cache.definitions, &text[..], || {
+                let tree = definition.0.decode();
+                let component = IcalComponent {
+                    name: IcalComponentKind::VTimezone.into(),
+                    props: tree.props,
+                    components: tree.components,
+                };
+                Arc::new(TimeZone::new(
+                    name,
+                    &IcalTz::of_component(&component).unwrap_or_else(|| IcalTz {
+                        id: name.to_owned(),
+                        observances: Vec::new(),
+                        until: None,
+                    }),
+                ))
+            });
             (!zone.transitions.is_empty()).then_some(zone)
         })
     }
 }
 
 /// Returns the cached value for a key, computing and caching it if necessary.
-fn get_or_compute<K: Hash + Eq + ToOwned + ?Sized, V: Clone>(
-    cache: &RwLock<HashMap<K::Owned, V>>,
-    capacity: usize,
+fn get_or_compute<K: Hash + Eq + ToOwned + ?Sized, V: Clone, const CAPACITY: usize>(
+    cache: &RwLock<Cache<K::Owned, V, CAPACITY>>,
     key: &K,
     compute: impl FnOnce() -> V,
 ) -> V
@@ -261,9 +258,6 @@ where
     cached.unwrap_or_else(|| {
         let found = compute();
         let mut cache = cache.write().unwrap_or_else(PoisonError::into_inner);
-        if cache.len() >= capacity {
-            cache.clear();
-        }
         cache.insert(key.to_owned(), found.clone());
         found
     })

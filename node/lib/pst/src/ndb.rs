@@ -5,7 +5,6 @@ mod format;
 mod node;
 
 use std::{
-    collections::HashMap,
     fs::File,
     io::{self, Read},
     os::unix::fs::FileExt,
@@ -16,6 +15,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 
 pub use self::{encryption::Encryption, format::Format};
 pub(crate) use self::{
@@ -128,7 +128,7 @@ pub(crate) struct Database {
     node_root: Reference,
     block_root: Reference,
     /// Recently used pages of the block B-tree.
-    cache: Mutex<HashMap<Reference, Arc<Page>>>,
+    cache: Mutex<Cache<Reference, Arc<Page>, MAX_CACHED_PAGES>>,
     /// The amount of data that has been read, in bytes.
     charged: AtomicU64,
 }
@@ -221,9 +221,6 @@ impl Database {
         let mut cache = self.cache.lock();
         if let Some(page) = cache.get(&at) {
             return Ok(page.clone());
-        }
-        if cache.len() >= MAX_CACHED_PAGES {
-            cache.clear();
         }
         let page = Arc::new(self.page(at, BLOCK_PAGE)?);
         cache.insert(at, page.clone());

@@ -10,6 +10,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{
     AccountId, Actor, BayesTable, Change, Directory, DomainId, TrainingSample,
@@ -353,7 +354,7 @@ fn message_digest(message: &[u8]) -> [u8; 16] {
 
 /// A cache of the Bayes table of each domain, for classifying mail.
 #[derive(Default)]
-pub struct BayesTableCache(Mutex<HashMap<DomainId, (Duration, CachedTable)>>);
+pub struct BayesTableCache(Mutex<Cache<DomainId, (Duration, CachedTable), MAX_TABLES>>);
 
 type CachedTable = Option<Arc<BayesTable>>;
 
@@ -376,11 +377,7 @@ impl BayesTableCache {
             true => directory.bayes_table(domain).await.ok().flatten().map(Arc::new),
             false => None,
         };
-        let mut tables = self.0.lock();
-        if tables.len() >= MAX_TABLES {
-            tables.clear();
-        }
-        tables.insert(domain, (now, table.clone()));
+        self.0.lock().insert(domain, (now, table.clone()));
         table
     }
 }

@@ -15,9 +15,10 @@ mod spam_filter;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::HashMap, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use tokio::time::{Instant, timeout_at};
 
 use address::ScannerStream;
@@ -91,7 +92,7 @@ struct CachedScan {
 /// Runs virus scans, caches their results and tracks scanner outages.
 #[derive(Default)]
 pub struct Scanners {
-    cache: Mutex<HashMap<[u8; 32], CachedScan>>,
+    cache: Mutex<Cache<[u8; 32], CachedScan, MAX_CACHE_ENTRIES>>,
     outage: Mutex<Option<ScannerOutage>>,
     /// The set of scanners from which the last response came.
     responded: Mutex<Vec<ScannerAddress>>,
@@ -180,20 +181,9 @@ impl Scanners {
     /// Caches the result and returns the number of attempts for this message.
     fn record_attempt(&self, hash: [u8; 32], result: Option<ScanResult>) -> u32 {
         let mut cache = self.cache.lock();
-        if cache.len() >= MAX_CACHE_ENTRIES {
-            cache.retain(|_, cache| cache.at.elapsed() < CACHE_TTL);
-        }
-        if cache.len() >= MAX_CACHE_ENTRIES {
-            cache.clear();
-        }
-        let one = cache.entry(hash).or_insert(CachedScan {
-            at: Instant::now(),
-            attempts: 0,
-            result: None,
-        });
-        (one.at, one.result) = (Instant::now(), result);
-        one.attempts += 1;
-        one.attempts
+        let attempts = cache.get(&hash).map_or(0, |one| one.attempts) + 1;
+        cache.insert(hash, CachedScan { at: Instant::now(), attempts, result });
+        attempts
     }
 
     /// Returns whether one of these scanners responded to the last request, or `None` if there has

@@ -1,9 +1,10 @@
 //! The key with which the cluster identifies itself to push services (VAPID, RFC 8292).
 
-use std::{collections::HashMap, iter::once};
+use std::iter::once;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_directory::{Actor, ChangeError, name::is_public};
 use ring::{
     rand::SystemRandom,
@@ -37,7 +38,7 @@ struct CachedToken {
 
 /// The current `Authorization` header for each push service.
 #[derive(Default)]
-pub(crate) struct TokenCache(Mutex<HashMap<String, CachedToken>>);
+pub(crate) struct TokenCache(Mutex<Cache<String, CachedToken, MAX_CACHED_TOKENS>>);
 
 impl TokenCache {
     fn get_or_sign(
@@ -48,14 +49,13 @@ impl TokenCache {
     ) -> Option<String> {
         let mut tokens = self.0.lock();
         // A token from the future was signed under a wrong clock, and may expire too late.
-        tokens.retain(|_, token| (token.issued..token.issued + TOKEN_REUSE).contains(&now));
-        if let Some(token) = tokens.get(host) {
+        let is_current =
+            |token: &&CachedToken| (token.issued..token.issued + TOKEN_REUSE).contains(&now);
+        if let Some(token) = tokens.get(host).filter(is_current) {
             return Some(token.header.clone());
         }
         let header = sign()?;
-        if tokens.len() < MAX_CACHED_TOKENS {
-            tokens.insert(host.to_owned(), CachedToken { issued: now, header: header.clone() });
-        }
+        tokens.insert(host.to_owned(), CachedToken { issued: now, header: header.clone() });
         Some(header)
     }
 }

@@ -1,8 +1,9 @@
 //! Caches the UID sets of recently used folders and updates them incrementally.
 
-use std::{collections::HashMap, sync::Arc};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use rusqlite::{Connection, params};
 
 use super::expunged_uids;
@@ -19,7 +20,7 @@ const MAX_RANGES: usize = 1 << 20;
 
 /// The cache of UID sets. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct UidCache(Arc<Mutex<HashMap<FolderId, CachedUids>>>);
+pub(crate) struct UidCache(Arc<Mutex<Cache<FolderId, CachedUids, MAX_FOLDERS>>>);
 
 #[derive(Clone)]
 struct CachedUids {
@@ -49,9 +50,6 @@ impl UidCache {
 
     fn insert(&self, id: FolderId, cached_uids: CachedUids) -> CachedUids {
         let mut folders = self.0.lock();
-        if folders.len() >= MAX_FOLDERS {
-            folders.clear();
-        }
         let newer = folders.get(&id).is_none_or(|existing| existing.modseq < cached_uids.modseq);
         if newer && cached_uids.uids.0.len() <= MAX_RANGES {
             folders.insert(id, cached_uids.clone());

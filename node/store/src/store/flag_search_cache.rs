@@ -4,12 +4,10 @@
 //! Reads remain linearisable: the state machine sends the events of a change before the change
 //! counts as applied, and each lookup first processes all events that have been sent.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, OnceLock},
-};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use crate::{Event, FolderId, MailboxId, Query, Response};
@@ -25,7 +23,7 @@ pub(super) struct FlagSearchCache(Mutex<State>);
 
 struct State {
     events: Receiver<Event>,
-    mailboxes: HashMap<MailboxId, Vec<(FolderId, Query, CacheSlot)>>,
+    mailboxes: Cache<MailboxId, Vec<(FolderId, Query, CacheSlot)>, MAX_MAILBOXES>,
 }
 
 /// The place for one result. It is registered before the database is read, so that a change during
@@ -47,7 +45,7 @@ impl CacheSlot {
 
 impl FlagSearchCache {
     pub(super) fn new(events: Receiver<Event>) -> Self {
-        Self(Mutex::new(State { events, mailboxes: HashMap::new() }))
+        Self(Mutex::new(State { events, mailboxes: Cache::default() }))
     }
 
     /// Returns the slot of a search, or `None` if this kind of search is not cached.
@@ -63,16 +61,14 @@ impl FlagSearchCache {
         }
         let mut state = self.0.lock();
         state.remove_changed();
-        if state.mailboxes.len() > MAX_MAILBOXES {
-            state.mailboxes.clear();
-        }
-        let searches = state.mailboxes.entry(mailbox).or_default();
-        if !searches.iter().any(|(id, known, _)| *id == folder && known == query) {
-            searches.truncate(MAX_SEARCHES_PER_MAILBOX - 1);
-            searches.insert(0, (folder, query.clone(), CacheSlot::default()));
-        }
-        let found = searches.iter().find(|(id, known, _)| *id == folder && known == query);
-        found.map(|(.., slot)| slot.clone())
+        state.mailboxes.update(mailbox, |searches| {
+            if !searches.iter().any(|(id, known, _)| *id == folder && known == query) {
+                searches.truncate(MAX_SEARCHES_PER_MAILBOX - 1);
+                searches.insert(0, (folder, query.clone(), CacheSlot::default()));
+            }
+            let found = searches.iter().find(|(id, known, _)| *id == folder && known == query);
+            found.map(|(.., slot)| slot.clone())
+        })
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_devices::DeviceKey;
 use posthouse_store::ModSeq;
 
@@ -33,11 +34,11 @@ const HIERARCHY_CHANGED: Error = Error::Status(7);
 /// ask, and further reports would only make it loop.
 const MAX_REPORTS: u8 = 2;
 const MAX_ID_BYTES: usize = 64;
-/// The memory is cleared at this size, which costs each device at most one more request.
+/// An eviction costs the device at most one more request.
 const MAX_DEVICES: usize = 100_000;
 
 #[derive(Default)]
-pub(crate) struct PingMemory(Mutex<HashMap<DeviceKey, DeviceMemory>>);
+pub(crate) struct PingMemory(Mutex<Cache<DeviceKey, DeviceMemory, MAX_DEVICES>>);
 
 #[derive(Default)]
 struct DeviceMemory {
@@ -48,11 +49,7 @@ struct DeviceMemory {
 }
 
 fn remember<T>(session: &Session, update: impl FnOnce(&mut DeviceMemory) -> T) -> T {
-    let mut all = session.server.state.pings.0.lock();
-    if all.len() >= MAX_DEVICES {
-        all.clear();
-    }
-    update(all.entry(session.device_key()).or_default())
+    session.server.state.pings.0.lock().update(session.device_key(), update)
 }
 
 pub(crate) async fn handle(session: &Session, request: Option<&Element>) -> Result<Element> {

@@ -1,10 +1,9 @@
 //! Mounts other accounts' folders in the viewer's home: those of other users, shared mailboxes and
 //! resources, and public folders.
 
-use std::collections::HashMap;
-
 use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_directory::{Account, AccountId, MailboxAccess, Share};
 use posthouse_store::{MailboxId, ObjectFolder};
 
@@ -12,31 +11,12 @@ use super::{DavContext, error::DavError, view::CollectionView, viewer::Viewer};
 
 /// The maximum number of mailboxes that one request queries concurrently.
 pub(super) const MAX_CONCURRENT_MAILBOXES: usize = 16;
+/// The maximum number of cached pairs of owner and viewer.
+const MAX_CACHED_LISTS: usize = 10_000;
 
 /// The last known folders of other accounts, by owner and viewer.
-#[derive(Default)]
-pub(super) struct SharedFolderCache(Mutex<HashMap<(AccountId, AccountId), Vec<ObjectFolder>>>);
-
-impl SharedFolderCache {
-    /// The maximum number of cached pairs of owner and viewer.
-    const MAX_ENTRIES: usize = 10_000;
-
-    fn insert(&self, key: (AccountId, AccountId), folders: &[ObjectFolder]) {
-        let mut all = self.0.lock();
-        if all.len() >= Self::MAX_ENTRIES {
-            all.clear();
-        }
-        all.insert(key, folders.to_vec());
-    }
-
-    fn get(&self, key: (AccountId, AccountId)) -> Option<Vec<ObjectFolder>> {
-        self.0.lock().get(&key).cloned()
-    }
-
-    fn contains(&self, key: (AccountId, AccountId), folder: u64) -> bool {
-        self.0.lock().get(&key).is_some_and(|all| all.iter().any(|one| one.id.0 == folder))
-    }
-}
+pub(super) type SharedFolderCache =
+    Mutex<Cache<(AccountId, AccountId), Vec<ObjectFolder>, MAX_CACHED_LISTS>>;
 
 impl DavContext {
     /// Returns all shared folders to which the viewer is subscribed. Clients delete collections that
@@ -77,7 +57,7 @@ impl DavContext {
         owner: &Account,
         viewer: &Viewer,
     ) -> Option<Vec<ObjectFolder>> {
-        let listed = self.shared.folder_cache.get((owner.id, viewer.account.id));
+        let listed = self.shared.folder_cache.lock().get(&(owner.id, viewer.account.id)).cloned();
         let Some(cache) = &self.shared.node_cache else { return listed };
         let Some(mut cached) = cache.get(MailboxId(owner.id.0)).await else { return listed };
         let mut all = listed.unwrap_or_default();
@@ -92,7 +72,7 @@ impl DavContext {
         viewer: &Viewer,
     ) -> Result<Vec<ObjectFolder>, DavError> {
         let folders = self.service.shared_folders(owner, &viewer.account).await?;
-        self.shared.folder_cache.insert((owner.id, viewer.account.id), &folders);
+        self.shared.folder_cache.lock().insert((owner.id, viewer.account.id), folders.clone());
         Ok(folders)
     }
 
@@ -107,8 +87,9 @@ impl DavContext {
         // A folder ID does not identify its owner, so each candidate's mailbox is queried. Owners
         // who have explicitly shared this ID, or for whom it is cached, are tried first.
         all.sort_by_cached_key(|opened| {
-            !opened.has_explicit_share(folder_id)
-                && !self.shared.folder_cache.contains((opened.owner, viewer.account.id), folder_id)
+            let cache = self.shared.folder_cache.lock();
+            let mut cached = cache.get(&(opened.owner, viewer.account.id)).into_iter().flatten();
+            !opened.has_explicit_share(folder_id) && !cached.any(|one| one.id.0 == folder_id)
         });
         let mut outcome = Ok(None);
         for opened in all {

@@ -2,9 +2,10 @@
 //! migration or because this server is a backup MX. They are verified with a callout during RCPT,
 //! which avoids backscatter.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_directory::{
     AccountFilter, DeliveryTarget, DomainId, Relay, UnreadableDocument, name,
 };
@@ -20,8 +21,7 @@ const NEGATIVE_TTL: Duration = Duration::from_secs(600);
 const MAX_CACHE_ENTRIES: usize = 50_000;
 
 /// The cached callout results and their times.
-#[derive(Default)]
-pub(super) struct CalloutCache(Mutex<HashMap<String, (Duration, bool)>>);
+pub(super) type CalloutCache = Mutex<Cache<String, (Duration, bool), MAX_CACHE_ENTRIES>>;
 
 impl Mta {
     /// Resolves an address in a local domain that has no local recipient. Returns `None` if the
@@ -43,7 +43,7 @@ impl Mta {
         let text = address.to_string();
         let accept = || Ok(vec![DeliveryTarget::Remote(text.clone())]);
         let now = self.env.clock.monotonic();
-        let cached = self.callout_cache.0.lock().get(&text.to_lowercase()).copied();
+        let cached = self.callout_cache.lock().get(&text.to_lowercase()).copied();
         let fresh = cached.filter(|(at, exists)| {
             now.saturating_sub(*at) < if *exists { POSITIVE_TTL } else { NEGATIVE_TTL }
         });
@@ -52,11 +52,11 @@ impl Mta {
         }
         Some(match self.callout(relay, &text).await {
             CalloutResult::Accepted => {
-                self.cache_callout(&text, now, true);
+                self.callout_cache.lock().insert(text.to_lowercase(), (now, true));
                 accept()
             }
             CalloutResult::Rejected(_) => {
-                self.cache_callout(&text, now, false);
+                self.callout_cache.lock().insert(text.to_lowercase(), (now, false));
                 Err(Reply::NoSuchMailbox)
             }
             // While the other server is unavailable, a recipient is accepted if an earlier callout
@@ -92,14 +92,6 @@ impl Mta {
             }
             None => CalloutResult::Unavailable("no DNS resolver is available".to_owned()),
         }
-    }
-
-    fn cache_callout(&self, address: &str, now: Duration, exists: bool) {
-        let mut cache = self.callout_cache.0.lock();
-        if cache.len() >= MAX_CACHE_ENTRIES {
-            cache.clear();
-        }
-        cache.insert(address.to_lowercase(), (now, exists));
     }
 
     /// Returns whether the domain has no local users.

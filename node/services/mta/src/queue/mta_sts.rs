@@ -4,7 +4,6 @@
 //! be open to a downgrade attack.
 
 use std::{
-    collections::HashMap,
     net::{IpAddr, SocketAddr},
     sync::{Arc, OnceLock},
     time::Duration,
@@ -12,6 +11,7 @@ use std::{
 
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
 use posthouse_filter::addresses::is_public;
@@ -33,7 +33,7 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_POLICY_SIZE: usize = 64 << 10;
 /// Maximum lifetime of a policy in seconds (RFC 8461 §3.2).
 pub(crate) const MAX_AGE: u64 = 31_557_600;
-/// Maximum number of domains cached on this node.
+/// Maximum number of domains cached on this node. An evicted policy stays in replicated storage.
 const MAX_CACHED_DOMAINS: usize = 20_000;
 const MAX_HOSTS: usize = 100;
 
@@ -96,7 +96,7 @@ impl StsPolicy {
 }
 
 /// For each domain, the time of the last lookup and the policy, if any.
-type PoliciesByDomain = HashMap<String, (Duration, Option<Arc<StsPolicy>>)>;
+type PoliciesByDomain = Cache<String, (Duration, Option<Arc<StsPolicy>>), MAX_CACHED_DOMAINS>;
 
 /// This node's MTA-STS cache.
 #[derive(Default)]
@@ -129,11 +129,14 @@ impl QueueContext {
     /// Refreshes the policies that this node has used, so that they do not expire between messages.
     pub(super) async fn refresh_policies(&self) {
         let now = self.env.clock.now();
-        let mut due = self.sts.cached.lock().clone();
-        due.retain(|_, (_, policy)| {
-            policy.as_ref().is_some_and(|policy| policy.enforce && policy.is_refresh_due(now))
-        });
-        for domain in due.keys() {
+        let is_due = |policy: &StsPolicy| policy.enforce && policy.is_refresh_due(now);
+        let due: Vec<String> = {
+            let cached = self.sts.cached.lock();
+            let due =
+                cached.iter().filter(|(_, (_, policy))| policy.as_deref().is_some_and(is_due));
+            due.map(|(domain, _)| domain.clone()).collect()
+        };
+        for domain in &due {
             self.update_policy(domain).await;
         }
     }
@@ -148,11 +151,7 @@ impl QueueContext {
             return None;
         }
         let now = self.env.clock.monotonic();
-        let mut cached = self.sts.cached.lock();
-        if cached.len() >= MAX_CACHED_DOMAINS {
-            cached.clear();
-        }
-        cached.insert(domain.to_owned(), (now, policy.clone()));
+        self.sts.cached.lock().insert(domain.to_owned(), (now, policy.clone()));
         policy
     }
 

@@ -1,9 +1,10 @@
 //! Opportunistic STARTTLS (RFC 3207, RFC 7435) for outbound mail. A single failed handshake means
 //! little, so failures are tracked per host and the fallback to plaintext is left to a later attempt.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use posthouse_cache::Cache;
 
 use super::{
     QueueContext,
@@ -55,26 +56,17 @@ impl QueueContext {
 
 /// The monotonic times of the first and last handshake failure for each host.
 #[derive(Default)]
-pub(super) struct HandshakeFailures(Mutex<HashMap<String, (Duration, Duration)>>);
+pub(super) struct HandshakeFailures(Mutex<Cache<String, (Duration, Duration), MAX_HOSTS>>);
 
 impl HandshakeFailures {
     /// Records a failed handshake and returns whether the failures have persisted long enough for
     /// the fallback.
     fn record_failure(&self, host: &str, now: Duration) -> bool {
         let mut hosts = self.0.lock();
-        let fresh = |last: Duration| now.saturating_sub(last) < FAILURE_TTL;
-        if hosts.len() >= MAX_HOSTS {
-            hosts.retain(|_, (_, last)| fresh(*last));
-        }
-        if hosts.len() >= MAX_HOSTS {
-            hosts.clear();
-        }
-        let (first, last) = hosts.entry(host.to_owned()).or_insert((now, now));
-        if !fresh(*last) {
-            *first = now;
-        }
-        *last = now;
-        now.saturating_sub(*first) >= FALLBACK_AFTER
+        let recent = hosts.get(host).filter(|(_, last)| now.saturating_sub(*last) < FAILURE_TTL);
+        let first = recent.map_or(now, |(first, _)| *first);
+        hosts.insert(host.to_owned(), (first, now));
+        now.saturating_sub(first) >= FALLBACK_AFTER
     }
 
     fn record_success(&self, host: &str) {

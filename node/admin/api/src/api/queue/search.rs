@@ -1,11 +1,15 @@
 //! Searches the queue in parts, so that no request takes long however many messages are queued.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use axum::{Json, extract::State, http::StatusCode};
 use parking_lot::Mutex;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueMatch, QueueMatches};
+use posthouse_cache::Cache;
 use posthouse_mime::{Header, fold_case};
 use posthouse_store::{SpoolEntry, SpoolId};
 use serde::Deserialize;
@@ -23,7 +27,8 @@ const MAX_CACHED_SUBJECTS: usize = 50_000;
 
 /// Subjects by the hash of their message. A queue entry has no subject, and the store returns only
 /// whole messages, which are too expensive to load for every search.
-static SUBJECTS: Mutex<BTreeMap<[u8; 32], String>> = Mutex::new(BTreeMap::new());
+static SUBJECTS: LazyLock<Mutex<Cache<[u8; 32], String, MAX_CACHED_SUBJECTS>>> =
+    LazyLock::new(Mutex::default);
 
 /// The text to find and the part of the queue to examine.
 #[derive(Deserialize, IntoParams)]
@@ -50,11 +55,7 @@ async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<Strin
     }
     let message = queue_stores(context).in_store(entry.id.store()).spool_body(entry.id).await?;
     let subject = parse_subject(&message);
-    let mut cache = SUBJECTS.lock();
-    if cache.len() >= MAX_CACHED_SUBJECTS {
-        cache.pop_first();
-    }
-    cache.insert(entry.body.0, subject.clone());
+    SUBJECTS.lock().insert(entry.body.0, subject.clone());
     Ok(subject)
 }
 
