@@ -1,7 +1,7 @@
 //! Messages of the Kerberos KDC Proxy Protocol (MS-KKDCP §2.2.2), which wrap a TCP-framed Kerberos
 //! message in DER.
 
-use crate::der::{self, GENERAL_STRING, OCTET_STRING, Reader, SEQUENCE, context, element};
+use posthouse_net::der::{self, GENERAL_STRING, OCTET_STRING, Reader, SEQUENCE, context, element};
 
 /// The maximum size of a Kerberos request or reply, in bytes. Tickets with large PACs stay below 64
 /// KiB.

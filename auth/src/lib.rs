@@ -25,7 +25,6 @@ mod context;
 mod credential;
 mod credentials;
 mod default_domain;
-mod der;
 mod directory_access;
 mod error;
 mod explain;
@@ -73,7 +72,6 @@ pub use connection_registry::{ConnectionInfo, ConnectionRegistry, RegisteredConn
 pub use context::AuthOptions;
 pub use credential::CredentialId;
 pub use credentials::{NewPassword, PasswordChangeError};
-pub use der::element as der_element;
 pub use error::AuthError;
 pub use identity::{Identity, LoginOrigin};
 pub use kdc_proxy::{KdcProxyError, KdcRequest, KdcService, MAX_KDC_MESSAGE, encode_kdc_reply};

@@ -1,17 +1,15 @@
 //! Parses the cleartext fields of a ticket with `kerberos_asn1`.
 //!
 //! That crate is unmaintained and was not designed for hostile input. It therefore receives only
-//! input that the local DER reader has validated: bounded in size, of the expected structure and
+//! input that our DER reader has validated: bounded in size, of the expected structure and
 //! well formed throughout. Its panics are caught here.
 
 use std::panic::catch_unwind;
 
 use kerberos_asn1::{ApReq, Asn1Object};
+use posthouse_net::der::Reader;
 
-use crate::{
-    der::Reader,
-    verify::{kerberos::token::TicketHeader, keytab::KeytabEntry},
-};
+use crate::verify::{kerberos::token::TicketHeader, keytab::KeytabEntry};
 
 /// The maximum size of an AP-REQ that is explained, in bytes. The ticket of a user in very many
 /// groups can reach 48 KiB.
@@ -48,7 +46,7 @@ pub(super) fn prevalidate(ap_req: &[u8]) -> Option<&[u8]> {
         return None;
     }
     TicketHeader::parse(ap_req)?;
-    let whole = Reader(ap_req).next()?.encoded;
+    let whole = Reader(ap_req).any()?.encoded;
     Reader(whole).is_well_formed(MAX_DEPTH).then_some(whole)
 }
 

@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use posthouse_net::der::{Reader, SEQUENCE};
 use ring::digest;
 use rustls::{
     SignatureAlgorithm, SignatureScheme,
@@ -183,38 +184,7 @@ pub(crate) fn end_point(certificate: &CertificateDer<'_>) -> Vec<u8> {
 
 /// Returns the OID, with tag and length, of the outer signatureAlgorithm (RFC 5280 §4.1.1.2).
 fn signature_algorithm(der: &[u8]) -> Option<&[u8]> {
-    let (certificate, _) = element(der)?;
-    let (_, rest) = element(certificate)?;
-    let (algorithm, _) = element(rest)?;
-    let (content, rest) = element(algorithm)?;
-    let header = algorithm.len() - rest.len() - content.len();
-    algorithm.get(..header + content.len())
-}
-
-/// Returns the content of the first DER element and the remaining bytes.
-fn element(der: &[u8]) -> Option<(&[u8], &[u8])> {
-    let first = *der.get(1)?;
-    let (length, header) = if first < 0x80 {
-        (usize::from(first), 2)
-    } else {
-        let count = usize::from(first & 0x7f);
-        let bytes = der.get(2..2 + count).filter(|bytes| bytes.len() <= 4)?;
-        (bytes.iter().fold(0, |n, b| n << 8 | usize::from(*b)), 2 + count)
-    };
-    let end = header.checked_add(length)?;
-    Some((der.get(header..end)?, der.get(end..)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn truncated_der_elements_are_rejected() {
-        for bytes in
-            [&b""[..], b"\x30", b"\x30\x85\x01\x01\x01\x01\x01", b"\x30\x82\xff", b"\x30\x05\x01"]
-        {
-            assert!(element(bytes).is_none(), "{bytes:?}");
-        }
-    }
+    let mut certificate = Reader(der).expect(SEQUENCE)?;
+    let _signed_part = certificate.any()?;
+    Some(certificate.expect(SEQUENCE)?.any()?.encoded)
 }

@@ -1,7 +1,7 @@
 //! The subset of SPNEGO (RFC 4178 §4.2) that is needed to carry NTLM. Kerberos tokens are passed
 //! unchanged to the Kerberos library.
 
-use crate::der::{
+use posthouse_net::der::{
     ENUMERATED, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE, application, context, element,
 };
 

@@ -1,9 +1,7 @@
 //! Reads the cookie of the simple paged results control (RFC 2696).
 
-use ldap3::{
-    asn1::PL,
-    controls::{Control, ControlType},
-};
+use ldap3::controls::{Control, ControlType};
+use posthouse_net::der::{OCTET_STRING, Reader, SEQUENCE};
 
 /// Returns the cookie for the next page, which is empty after the last page.
 pub(crate) fn next_cookie(controls: &[Control]) -> Vec<u8> {
@@ -19,12 +17,9 @@ pub(crate) fn next_cookie(controls: &[Control]) -> Vec<u8> {
 
 /// Extracts the cookie from a realSearchControlValue (RFC 2696 §2).
 fn paged_cookie(value: &[u8]) -> Option<Vec<u8>> {
-    let (_, tag) = ldap3::asn1::parse_tag(value).ok()?;
-    let PL::C(parts) = tag.payload else { return None };
-    match parts.into_iter().nth(1)?.payload {
-        PL::P(cookie) => Some(cookie),
-        PL::C(_) => None,
-    }
+    let mut parts = Reader(value).expect(SEQUENCE)?;
+    let _size = parts.any()?;
+    Some(parts.expect(OCTET_STRING)?.0.to_vec())
 }
 
 #[cfg(test)]

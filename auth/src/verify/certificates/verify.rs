@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountOrigin, name};
+use posthouse_net::der::Reader;
 use rustls::{
     CertificateError, RootCertStore,
     server::{ClientCertVerifierBuilder, WebPkiClientVerifier, danger::ClientCertVerifier},
@@ -210,8 +211,8 @@ fn names(certificate: &X509Certificate<'_>) -> Vec<(String, NameKind)> {
 /// Parses `[0] EXPLICIT UTF8String`, or the bare string if the tag has already been removed.
 fn utf8_string(value: &[u8]) -> Option<String> {
     const UTF8_STRING: u8 = 0x0c;
-    let mut reader = crate::der::Reader(value);
-    let inner = reader.field(0).unwrap_or(crate::der::Reader(value));
+    let mut reader = Reader(value);
+    let inner = reader.field(0).unwrap_or(Reader(value));
     std::str::from_utf8(inner.only(UTF8_STRING)?).ok().map(str::to_owned)
 }
 

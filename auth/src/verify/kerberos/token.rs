@@ -1,8 +1,10 @@
 //! Parses the framing of GSS-API tokens to identify the mechanism and locate the AP-REQ
 //! (RFC 2743 §3.1, RFC 4178 §4.2, RFC 4121 §4.1).
 
-use crate::der::{BIT_STRING, GENERAL_STRING, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE};
-use crate::der::{application, context};
+use posthouse_net::der::{
+    BIT_STRING, GENERAL_STRING, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE,
+};
+use posthouse_net::der::{application, context};
 
 /// The Kerberos OID, 1.2.840.113554.1.2.2.
 const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
@@ -185,19 +187,10 @@ fn text(reader: Reader<'_>) -> Option<String> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use posthouse_net::der::element;
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     use super::*;
-
-    fn element(tag: u8, content: &[u8]) -> Vec<u8> {
-        let mut out = vec![tag];
-        match content.len() {
-            length @ 0..=0x7f => out.push(length as u8),
-            length => out.extend([0x82, (length >> 8) as u8, length as u8]),
-        }
-        out.extend(content);
-        out
-    }
 
     pub(crate) fn framed_krb5(inner: &[u8]) -> Vec<u8> {
         element(0x60, &[element(OBJECT_IDENTIFIER, KRB5), inner.to_vec()].concat())

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use ldap3::controls::{Control, RawControl};
+use posthouse_net::der::{Reader, SEQUENCE};
 
 use crate::AuthError;
 
@@ -32,30 +33,16 @@ pub(super) fn parse_response(controls: &[Control]) -> Option<AuthError> {
 
 /// Returns the time until the password expires, if the server warns of it.
 pub(super) fn parse_warning(controls: &[Control]) -> Option<Duration> {
-    let [EXPIRATION_TAG, length @ 1..=4, seconds @ ..] = field(controls, WARNING_TAG)? else {
-        return None;
-    };
+    let seconds = Reader(field(controls, WARNING_TAG)?).only(EXPIRATION_TAG)?;
     let value = || seconds.iter().fold(0, |value, byte| (value << 8) | u64::from(*byte));
-    (seconds.len() == usize::from(*length)).then(|| Duration::from_secs(value()))
+    (1..=4).contains(&seconds.len()).then(|| Duration::from_secs(value()))
 }
 
 /// Extracts a field from `SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }`.
-/// All lengths are in short form.
 fn field(controls: &[Control], wanted: u8) -> Option<&[u8]> {
     let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == OID)?;
-    let value = raw.val.as_deref()?;
-    let (&[0x30, length], mut rest) = value.split_first_chunk::<2>()? else { return None };
-    if usize::from(length) != rest.len() {
-        return None;
-    }
-    while let Some((&[tag, length], after)) = rest.split_first_chunk::<2>() {
-        let (content, next) = after.split_at_checked(usize::from(length))?;
-        if tag == wanted {
-            return Some(content);
-        }
-        rest = next;
-    }
-    None
+    let mut fields = Reader(Reader(raw.val.as_deref()?).only(SEQUENCE)?);
+    std::iter::from_fn(|| fields.any()).find(|field| field.tag == wanted).map(|field| field.content)
 }
 
 #[cfg(test)]

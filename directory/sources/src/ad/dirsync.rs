@@ -4,9 +4,9 @@
 
 use ldap3::{
     Scope,
-    asn1::PL,
     controls::{Control, RawControl},
 };
+use posthouse_net::der::{OCTET_STRING, Reader, SEQUENCE, element, integer};
 
 use super::{AdReader, LdapEntry, photos_filter};
 use crate::{
@@ -144,57 +144,18 @@ fn escape_bytes(key: &[u8]) -> String {
 
 /// Builds the request control: SEQUENCE { Flags INTEGER, MaxBytes INTEGER, Cookie OCTET STRING }.
 fn request_control(cookie: &[u8]) -> RawControl {
-    let parts = [
-        encode_element(0x02, &encode_integer(OBJECT_SECURITY)),
-        encode_element(0x02, &encode_integer(MAX_BYTES)),
-        encode_element(0x04, cookie),
-    ];
-    RawControl {
-        ctype: DIRSYNC.into(),
-        crit: true,
-        val: Some(encode_element(0x30, &parts.concat())),
-    }
-}
-
-/// Encodes the contents octets of an INTEGER.
-fn encode_integer(number: u32) -> Vec<u8> {
-    let bytes = u64::from(number).to_be_bytes();
-    // Skip leading zero bytes, but keep one if the next byte has its high bit set, because that bit
-    // would be read as the sign.
-    let skip =
-        bytes.windows(2).take_while(|pair| matches!(pair, [0, next] if *next < 0x80)).count();
-    bytes.into_iter().skip(skip).collect()
-}
-
-/// Encodes tag, length and contents (X.690 §8.1).
-fn encode_element(tag: u8, content: &[u8]) -> Vec<u8> {
-    let length = content.len().to_be_bytes();
-    let length: Vec<u8> = length.into_iter().skip_while(|byte| *byte == 0).collect();
-    let mut out = vec![tag];
-    match length.as_slice() {
-        [] => out.push(0),
-        [short] if *short < 0x80 => out.push(*short),
-        long => {
-            out.push(0x80 | long.len() as u8);
-            out.extend_from_slice(long);
-        }
-    }
-    out.extend_from_slice(content);
-    out
+    let parts = [integer(OBJECT_SECURITY), integer(MAX_BYTES), element(OCTET_STRING, cookie)];
+    RawControl { ctype: DIRSYNC.into(), crit: true, val: Some(element(SEQUENCE, &parts.concat())) }
 }
 
 /// Returns whether more results follow, and the next cookie. The control value is SEQUENCE {
 /// MoreResults INTEGER, unused INTEGER, CookieServer OCTET STRING }.
 fn parse_response_control(controls: &[Control]) -> Option<(bool, Vec<u8>)> {
     let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == DIRSYNC)?;
-    let (_, tag) = ldap3::asn1::parse_tag(raw.val.as_deref()?).ok()?;
-    let PL::C(parts) = tag.payload else { return None };
-    let mut parts = parts.into_iter().map(|part| match part.payload {
-        PL::P(bytes) => Some(bytes),
-        PL::C(_) => None,
-    });
-    let more = parts.next()??.iter().any(|byte| *byte != 0);
-    let cookie = parts.nth(1)??;
+    let mut parts = Reader(raw.val.as_deref()?).expect(SEQUENCE)?;
+    let more = parts.any()?.content.iter().any(|byte| *byte != 0);
+    let _unused = parts.any()?;
+    let cookie = parts.expect(OCTET_STRING)?.0.to_vec();
     (!cookie.is_empty() && cookie.len() <= MAX_COOKIE).then_some((more, cookie))
 }
 
@@ -211,8 +172,6 @@ mod tests {
     fn request_control_is_encoded_as_ber() {
         let value = |cookie: &[u8]| request_control(cookie).val.unwrap();
         assert_eq!(value(b""), [0x30, 10, 2, 1, 1, 2, 3, 0x10, 0, 0, 4, 0]);
-        assert_eq!(encode_integer(0x800), [8, 0]);
-        assert_eq!(encode_integer(0x80), [0, 0x80]);
         let long = value(&[7; 300]);
         assert_eq!(long[..4], [0x30, 0x82, 1, 56]);
         assert_eq!(long[12..16], [4, 0x82, 1, 44]);
@@ -228,10 +187,7 @@ mod tests {
             &[0x30, 3, 2, 1, 0],
             &[0x30, 8, 2, 1, 0, 2, 1, 0, 4, 0],
             &[0x30, 9, 2, 1, 0, 2, 1, 0, 0x24, 1, 9],
-            &encode_element(
-                0x30,
-                &[&[2, 1, 0, 2, 1, 0][..], &encode_element(4, &[1; MAX_COOKIE + 1])].concat(),
-            ),
+            &element(0x30, &[&[2, 1, 0, 2, 1, 0][..], &element(4, &[1; MAX_COOKIE + 1])].concat()),
         ] {
             assert_eq!(parse_value(value), None, "{:?}", value.get(..20));
         }

@@ -1,6 +1,10 @@
 //! Encodes and parses the LDAP ping (MS-ADTS §6.3.3), a single datagram by which a domain
 //! controller tells any client the site of the client's address. This module performs no I/O.
 
+use posthouse_net::der::{
+    INTEGER, OCTET_STRING, Reader, SEQUENCE, SET, application, context, element, integer,
+};
+
 /// The NtVer flags (MS-ADTS §6.3.1.1), which request the extended response with the next closest
 /// site.
 const NT_VERSION: u32 = 0x02 | 0x04 | 0x10;
@@ -34,15 +38,12 @@ pub(crate) struct PingResponse {
 
 /// Encodes the ping request for a domain.
 pub(crate) fn encode_request(domain: &str) -> Vec<u8> {
-    let equals = |name: &str, value: &[u8]| {
-        encode_element(
-            0xa3,
-            &[encode_element(0x04, &[name.as_bytes()]), encode_element(0x04, &[value])],
-        )
-    };
+    let text = |text: &[u8]| element(OCTET_STRING, text);
+    let equals =
+        |name: &[u8], value: &[u8]| element(context(3), &[text(name), text(value)].concat());
     let version = NT_VERSION.to_le_bytes();
-    let filter =
-        encode_element(0xa0, &[equals("DnsDomain", domain.as_bytes()), equals("NtVer", &version)]);
+    let conditions = [equals(b"DnsDomain", domain.as_bytes()), equals(b"NtVer", &version)];
+    let filter = element(context(0), &conditions.concat());
     let search: [&[u8]; 8] = [
         &[0x04, 0],    // baseObject: the root DSE
         &[0x0a, 1, 0], // scope: baseObject
@@ -51,49 +52,20 @@ pub(crate) fn encode_request(domain: &str) -> Vec<u8> {
         &[0x02, 1, 0], // timeLimit: none
         &[0x01, 1, 0], // typesOnly: false
         &filter,
-        &encode_element(0x30, &[encode_element(0x04, &[b"Netlogon"])]),
+        &element(SEQUENCE, &text(b"Netlogon")),
     ];
-    encode_element(0x30, &[&[0x02, 1, 1][..], &encode_element(0x63, &search)])
-}
-
-/// Encodes a BER element (RFC 4511 §5.1).
-fn encode_element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
-    let length: usize = parts.iter().map(|part| part.as_ref().len()).sum();
-    let mut out = vec![tag];
-    match u8::try_from(length) {
-        Ok(short @ 0..=0x7f) => out.push(short),
-        _ => out.extend([0x82, (length >> 8) as u8, length as u8]),
-    }
-    parts.iter().for_each(|part| out.extend_from_slice(part.as_ref()));
-    out
+    element(SEQUENCE, &[integer(1), element(application(3), &search.concat())].concat())
 }
 
 /// Parses a datagram. Returns `None` if it is not a ping response.
 pub(crate) fn parse_response(datagram: &[u8]) -> Option<PingResponse> {
-    let (message, _) = take_element(datagram, 0x30)?;
-    let (_, rest) = take_element(message, 0x02)?;
-    let (entry, _) = take_element(rest, 0x64)?;
-    let (_, rest) = take_element(entry, 0x04)?;
-    let (attributes, _) = take_element(rest, 0x30)?;
-    let (attribute, _) = take_element(attributes, 0x30)?;
-    let (_, rest) = take_element(attribute, 0x04)?;
-    let (values, _) = take_element(rest, 0x31)?;
-    let (value, _) = take_element(values, 0x04)?;
-    parse_netlogon(value)
-}
-
-/// Returns the contents of an element with this tag, and the remaining bytes.
-fn take_element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&[found, length], rest) = bytes.split_first_chunk::<2>()?;
-    let (length, rest) = match length {
-        short @ 0..=0x7f => (usize::from(short), rest),
-        long @ 0x81..=0x84 => {
-            let (length, rest) = rest.split_at_checked(usize::from(long - 0x80))?;
-            (length.iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte)), rest)
-        }
-        _ => return None,
-    };
-    (found == tag).then(|| rest.split_at_checked(length))?
+    let mut message = Reader(datagram).expect(SEQUENCE)?;
+    let _id = message.expect(INTEGER)?;
+    let mut entry = message.expect(application(4))?;
+    let _dn = entry.expect(OCTET_STRING)?;
+    let mut attribute = entry.expect(SEQUENCE)?.expect(SEQUENCE)?;
+    let _name = attribute.expect(OCTET_STRING)?;
+    parse_netlogon(attribute.expect(SET)?.expect(OCTET_STRING)?.0)
 }
 
 /// Parses the value of the attribute `Netlogon`.

@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 mod bind_diagnosis;
+pub mod der;
 pub mod dns;
 pub mod fetch;
 pub mod http;

@@ -9,6 +9,7 @@ use mail_auth::{
     },
     dkim::{Canonicalization, DkimSigner, Done, generate::DkimKeyPair},
 };
+use posthouse_net::der::{BIT_STRING, SEQUENCE, element};
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer};
 use serde::{Deserialize, Serialize};
 
@@ -109,13 +110,8 @@ impl DkimKeys {
 fn subject_public_key_info(key: &[u8]) -> Vec<u8> {
     /// The algorithm identifier rsaEncryption, without parameters.
     const RSA: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
-    let wrapped = |tag: u8, parts: &[&[u8]]| {
-        let length = parts.iter().map(|part| part.len()).sum::<usize>();
-        let [.., high, low] = length.to_be_bytes();
-        [&[tag, 0x82, high, low][..], &parts.concat()].concat()
-    };
-    let bits = wrapped(0x03, &[&[0], key]);
-    wrapped(0x30, &[RSA, &bits])
+    let bits = element(BIT_STRING, &[&[0], key].concat());
+    element(SEQUENCE, &[RSA, &bits].concat())
 }
 
 /// Signs messages for one domain.

@@ -7,13 +7,9 @@ pub(crate) const SAMBA_RESPONSE: &[u8] = crate::fuzz::PING_RESPONSE;
 /// Builds a response whose name fields are these bytes.
 fn response_with_names(names: &[u8]) -> Vec<u8> {
     let value = [&[23, 0][..], &[0; HEADER_LEN - 2], names, &[0xff; TRAILER_LEN]].concat();
-    let attribute = [
-        encode_element(0x04, &[b"netlogon"]),
-        encode_element(0x31, &[encode_element(0x04, &[value])]),
-    ];
-    let entry =
-        [encode_element(0x04, &[b""]), encode_element(0x30, &[encode_element(0x30, &attribute)])];
-    encode_element(0x30, &[encode_element(0x02, &[[1]]), encode_element(0x64, &entry)])
+    let attribute = [element(0x04, b"netlogon"), element(0x31, &element(0x04, &value))].concat();
+    let entry = [element(0x04, b""), element(0x30, &element(0x30, &attribute))].concat();
+    element(0x30, &[integer(1), element(0x64, &entry)].concat())
 }
 
 #[test]

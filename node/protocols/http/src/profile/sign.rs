@@ -2,7 +2,7 @@
 //! The output is CMS SignedData (RFC 5652) with the profile encapsulated.
 
 use jiff::civil::DateTime;
-use posthouse_auth::der_element as element;
+use posthouse_net::der::{INTEGER, OCTET_STRING, SEQUENCE, SET, context, element};
 use ring::digest::{Algorithm, SHA256, SHA384, digest};
 use rustls::{SignatureScheme, sign::CertifiedKey};
 use x509_parser::parse_x509_certificate;
@@ -67,14 +67,8 @@ const MESSAGE_DIGEST: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x09\x04";
 const SIGNING_TIME: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x09\x05";
 
 const VERSION_1: &[u8] = b"\x02\x01\x01";
-const INTEGER: u8 = 0x02;
-const OCTET_STRING: u8 = 0x04;
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
-const SEQUENCE: u8 = 0x30;
-const SET: u8 = 0x31;
-/// The DER tag of a constructed, context-specific `[0]` element.
-const CONTEXT_0: u8 = 0xa0;
 
 /// Returns `content` wrapped in a DER-encoded signature. `key` includes its certificate chain, leaf
 /// first, and `at` is the signing time.
@@ -104,19 +98,19 @@ pub fn sign(content: &[u8], key: &CertifiedKey, at: DateTime) -> Result<Vec<u8>,
         VERSION_1,
         name,
         &hash,
-        &element(CONTEXT_0, &attributes),
+        &element(context(0), &attributes),
         &element(SEQUENCE, method.signature_algorithm),
         &element(OCTET_STRING, &signature),
     ];
-    let content = element(CONTEXT_0, &element(OCTET_STRING, content));
+    let content = element(context(0), &element(OCTET_STRING, content));
     let signed = [
         VERSION_1,
         &element(SET, &hash),
         &element(SEQUENCE, &[DATA, &content].concat()),
-        &element(CONTEXT_0, &set(key.cert.iter().map(|certificate| certificate.to_vec()))),
+        &element(context(0), &set(key.cert.iter().map(|certificate| certificate.to_vec()))),
         &element(SET, &element(SEQUENCE, &signer.concat())),
     ];
-    let signed = element(CONTEXT_0, &element(SEQUENCE, &signed.concat()));
+    let signed = element(context(0), &element(SEQUENCE, &signed.concat()));
     Ok(element(SEQUENCE, &[SIGNED_DATA, &signed].concat()))
 }
 

@@ -1,81 +1,77 @@
-//! The subset of DER (X.690) that Kerberos tokens need: low tag numbers, definite lengths and
-//! bounded depth.
+//! Reads and writes ASN.1 elements (X.690) with `asn1_rs`, by their identifier octet.
+//!
+//! Only low tag numbers and definite lengths are accepted. A length need not have its shortest form,
+//! because Active Directory always writes four bytes.
+
+use x509_parser::asn1_rs::{Any, FromDer, Header, Tag, ToDer};
+
+/// The size of an identifier octet and a length of four bytes.
+const MAX_HEADER_LEN: usize = 6;
 
 /// A DER element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Element<'a> {
-    pub(crate) tag: u8,
-    pub(crate) content: &'a [u8],
+pub struct Element<'a> {
+    pub tag: u8,
+    pub content: &'a [u8],
     /// The complete encoding, including tag and length.
-    pub(crate) encoded: &'a [u8],
+    pub encoded: &'a [u8],
 }
 
-pub(crate) const SEQUENCE: u8 = 0x30;
-pub(crate) const OBJECT_IDENTIFIER: u8 = 0x06;
-pub(crate) const OCTET_STRING: u8 = 0x04;
-pub(crate) const INTEGER: u8 = 0x02;
-pub(crate) const BIT_STRING: u8 = 0x03;
-pub(crate) const ENUMERATED: u8 = 0x0a;
-pub(crate) const GENERAL_STRING: u8 = 0x1b;
+pub const SEQUENCE: u8 = 0x30;
+pub const SET: u8 = 0x31;
+pub const OBJECT_IDENTIFIER: u8 = 0x06;
+pub const OCTET_STRING: u8 = 0x04;
+pub const INTEGER: u8 = 0x02;
+pub const BIT_STRING: u8 = 0x03;
+pub const ENUMERATED: u8 = 0x0a;
+pub const GENERAL_STRING: u8 = 0x1b;
 
 /// Returns the constructed tag `[number]`.
-pub(crate) const fn context(number: u8) -> u8 {
+pub const fn context(number: u8) -> u8 {
     0xa0 | number
 }
 
 /// Returns the constructed tag `[APPLICATION number]`.
-pub(crate) const fn application(number: u8) -> u8 {
+pub const fn application(number: u8) -> u8 {
     0x60 | number
 }
 
 /// Encodes an element, using the shortest form of the length.
 pub fn element(tag: u8, content: &[u8]) -> Vec<u8> {
-    let mut out = vec![tag];
-    match u8::try_from(content.len()) {
-        Ok(length @ 0..=0x7f) => out.push(length),
-        _ => {
-            let bytes = content.len().to_be_bytes();
-            let zeros = bytes.iter().take_while(|byte| **byte == 0).count();
-            let bytes = bytes.get(zeros..).unwrap_or_default();
-            out.push(0x80 | bytes.len() as u8);
-            out.extend(bytes);
-        }
-    }
+    let header = Header::new_simple(Tag::Null).with_raw_tag(Some(vec![tag].into()));
+    let mut out = Vec::new();
+    header.with_length(content.len().into()).write_der_raw(&mut out).expect("a vector grows");
     out.extend(content);
     out
 }
 
+/// Encodes an INTEGER.
+pub fn integer(number: u32) -> Vec<u8> {
+    number.to_der_vec().expect("a vector grows")
+}
+
 /// A reader over a sequence of DER elements.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
+pub struct Reader<'a>(pub &'a [u8]);
 
 impl<'a> Reader<'a> {
     /// Reads the next element, whatever its tag.
-    pub(crate) fn next(&mut self) -> Option<Element<'a>> {
-        let (&[tag, first], mut rest) = self.0.split_first_chunk::<2>()?;
-        if tag & 0x1f == 0x1f {
+    pub fn any(&mut self) -> Option<Element<'a>> {
+        let (after, Any { header, data: content }) = Any::from_der(self.0).ok()?;
+        let &[tag] = header.raw_tag()? else { return None };
+        let encoded = self.0.get(..self.0.len() - after.len())?;
+        if encoded.len() - content.len() > MAX_HEADER_LEN {
             return None;
         }
-        let length = match first {
-            0..=0x7f => usize::from(first),
-            0x81..=0x84 => {
-                let (bytes, after) = rest.split_at_checked(usize::from(first & 0x7f))?;
-                rest = after;
-                bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte))
-            }
-            _ => return None,
-        };
-        let (content, after) = rest.split_at_checked(length)?;
-        let encoded = self.0.get(..self.0.len() - after.len())?;
         self.0 = after;
         Some(Element { tag, content, encoded })
     }
 
     /// Returns whether the input consists entirely of valid elements, recursively, nested at most
     /// `depth` levels deep.
-    pub(crate) fn is_well_formed(mut self, depth: usize) -> bool {
+    pub fn is_well_formed(mut self, depth: usize) -> bool {
         while !self.0.is_empty() {
-            let Some(element) = self.next() else { return false };
+            let Some(element) = self.any() else { return false };
             let constructed = element.tag & 0x20 != 0;
             let deeper = || Reader(element.content).is_well_formed(depth - 1);
             if constructed && (depth == 0 || !deeper()) {
@@ -86,33 +82,28 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the next element if it has this tag.
-    pub(crate) fn expect(&mut self, tag: u8) -> Option<Reader<'a>> {
+    pub fn expect(&mut self, tag: u8) -> Option<Reader<'a>> {
         let mut ahead = *self;
-        let element = ahead.next().filter(|element| element.tag == tag)?;
+        let element = ahead.any().filter(|element| element.tag == tag)?;
         *self = ahead;
         Some(Reader(element.content))
     }
 
     /// Reads the content of `[number]` if that is the next element.
-    pub(crate) fn field(&mut self, number: u8) -> Option<Reader<'a>> {
+    pub fn field(&mut self, number: u8) -> Option<Reader<'a>> {
         self.expect(context(number))
     }
 
     /// Returns the content if the input is exactly one element with this tag.
-    pub(crate) fn only(mut self, tag: u8) -> Option<&'a [u8]> {
+    pub fn only(mut self, tag: u8) -> Option<&'a [u8]> {
         let content = self.expect(tag)?.0;
         self.0.is_empty().then_some(content)
     }
 
     /// Parses the input as exactly one signed or unsigned integer of at most 32 bits.
-    pub(crate) fn integer(self) -> Option<i64> {
-        let bytes = self.only(INTEGER)?;
-        if bytes.is_empty() || bytes.len() > 5 {
-            return None;
-        }
-        let negative = bytes.first()? & 0x80 != 0;
-        let start = if negative { -1 } else { 0 };
-        Some(bytes.iter().fold(start, |number, byte| number << 8 | i64::from(*byte)))
+    pub fn integer(self) -> Option<i64> {
+        let bytes = self.only(INTEGER).filter(|bytes| (1..=5).contains(&bytes.len()))?;
+        Any::from_tag_and_data(Tag::Integer, bytes).as_i64().ok()
     }
 }
 
@@ -132,9 +123,28 @@ mod tests {
             b"\x30\x84\xff\xff\xff\xff\0",
             b"\x30\x85\0\0\0\0\x01\0",
             b"\x3f\x01\x00",
+            b"\x30\x05\x01",
         ] {
-            assert_eq!(Reader(bytes).next(), None, "{}", bytes.escape_ascii());
+            assert_eq!(Reader(bytes).any(), None, "{}", bytes.escape_ascii());
         }
+    }
+
+    #[test]
+    fn shortest_forms_are_written_and_longer_lengths_are_read() {
+        for (length, header) in [
+            (0, &b"\xa1\0"[..]),
+            (127, b"\xa1\x7f"),
+            (128, b"\xa1\x81\x80"),
+            (256, b"\xa1\x82\x01\0"),
+        ] {
+            let content = vec![7; length];
+            assert_eq!(element(context(1), &content), [header, &content].concat());
+        }
+        assert_eq!(
+            [0, 0x80, 0x800].map(integer),
+            [&[2, 1, 0][..], &[2, 2, 0, 0x80], &[2, 2, 8, 0]]
+        );
+        assert_eq!(Reader(b"\x1b\x84\0\0\0\x01\xfc").only(GENERAL_STRING), Some(&b"\xfc"[..]));
     }
 
     #[test]
