@@ -187,6 +187,22 @@ pub fn escape_text(text: &str) -> String {
     out
 }
 
+/// Splits a raw value at each unescaped `separator`.
+pub fn split_unescaped(value: &str, separator: char) -> impl Iterator<Item = &str> {
+    let mut is_escaped = false;
+    let is_separator = move |ch: char| {
+        let is_separator = ch == separator && !is_escaped;
+        is_escaped = ch == '\\' && !is_escaped;
+        is_separator
+    };
+    value.split(is_separator)
+}
+
+/// Unescapes a TEXT value (RFC 5545 §3.3.11).
+pub fn unescape_text(text: &str) -> String {
+    Property(&IcalLine::text("", text)).text().into_owned()
+}
+
 /// Folds lines to at most 75 octets (RFC 5545 §3.1), without splitting a character.
 pub fn fold_lines(lines: &[String]) -> String {
     let mut out = String::with_capacity(lines.iter().map(|line| line.len() + 2).sum());

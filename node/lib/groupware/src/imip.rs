@@ -257,8 +257,7 @@ impl ReadableContent {
 }
 
 fn escape_html(text: &str) -> String {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    text.replace('"', "&quot;").chars().filter(|ch| !ch.is_control()).collect()
+    posthouse_mime::html::escape_html(&text.replace(char::is_control, ""))
 }
 
 /// Replaces control characters with spaces, so that the text cannot start a new line.

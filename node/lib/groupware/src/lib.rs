@@ -65,7 +65,10 @@ pub use calendar::{
 };
 pub use calendar_part::calendar_text;
 pub use calendar_user::email_address;
-pub use content_line::{Component, Property, escape_text, fold_lines, join_split_characters};
+pub use content_line::{
+    Component, Property, escape_text, fold_lines, join_split_characters, split_unescaped,
+    unescape_text,
+};
 pub use duplicates::canonical_content;
 pub use expand::{
     CalendarDataOptions, ComponentSelection, MAX_EXPANDED_INSTANCES, instances,

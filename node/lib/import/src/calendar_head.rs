@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use posthouse_groupware::unescape_text;
+
 use crate::dav::multistatus::colour;
 
 /// The properties of a calendar.
@@ -68,12 +70,4 @@ fn range_warning(start: Option<String>, end: Option<String>) -> Option<String> {
              Whole calendar, Full details and Include details of items marked private"
         )
     })
-}
-
-/// Unescapes a TEXT value (RFC 5545 §3.3.11).
-fn unescape_text(value: &str) -> String {
-    let unescape = |piece: &str| {
-        piece.replace("\\n", "\n").replace("\\N", "\n").replace("\\,", ",").replace("\\;", ";")
-    };
-    value.split("\\\\").map(unescape).collect::<Vec<_>>().join("\\")
 }

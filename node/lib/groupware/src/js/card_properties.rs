@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use super::{
     ValueResult,
     convert::{
-        EnumMapping, MapProperty, list, read_enum, set_keys, set_non_empty, set_value,
-        split_unescaped, text, to_set, unescape, uri,
+        EnumMapping, MapProperty, list, read_enum, set_keys, set_non_empty, set_value, text,
+        to_set, uri,
     },
 };
 use crate::{
-    content_line::{Property, escape_text, set_parameter},
+    content_line::{Property, escape_text, set_parameter, split_unescaped, unescape_text},
     vcard_date::PartialDate,
     vcard_version::{convert_to_v4, set_type_parameters, type_parameters},
 };
@@ -55,7 +55,7 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
         lines: &["ORG"],
         read: |line| {
             let (value, mut found) = (line.value(), json!({}));
-            let mut names = split_unescaped(&value, ';').into_iter().map(unescape);
+            let mut names = split_unescaped(&value, ';').map(unescape_text);
             set_non_empty(&mut found, "name", names.next());
             let units = names.filter(|name| !name.is_empty()).map(|name| json!({ "name": name }));
             set_non_empty(&mut found, "units", units.collect::<Vec<_>>());
@@ -246,9 +246,9 @@ fn write_types(
 }
 
 pub(super) fn read_components(value: &str, layout: Layout) -> Vec<Value> {
-    let all = split_unescaped(value, ';');
+    let all: Vec<_> = split_unescaped(value, ';').collect();
     let component = |(kind, at): &(&str, usize)| {
-        let value = unescape(all.get(*at).filter(|piece| !piece.trim().is_empty())?);
+        let value = unescape_text(all.get(*at).filter(|piece| !piece.trim().is_empty())?);
         Some(json!({ "kind": kind, "value": value }))
     };
     layout.iter().filter_map(component).collect()

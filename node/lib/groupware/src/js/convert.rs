@@ -11,7 +11,10 @@ use super::{PropertyError, ValueResult, in_property};
 pub(super) use crate::content_line::replace_value as set_value;
 use crate::{
     calendar::MAX_ATTENDEES,
-    content_line::{Component, EditProperties, Property, escape_text, set_parameter},
+    content_line::{
+        Component, EditProperties, Property, escape_text, set_parameter, split_unescaped,
+        unescape_text,
+    },
 };
 
 /// The maximum number of entries in a map or list.
@@ -83,21 +86,6 @@ pub(super) fn write_enum(mapping: EnumMapping, value: &Value) -> ValueResult<&'s
     found.or(value.is_null().then_some("")).ok_or("has an unknown value")
 }
 
-/// Splits a raw value at each unescaped `separator`.
-pub(super) fn split_unescaped(value: &str, separator: char) -> Vec<&str> {
-    let mut is_escaped = false;
-    let is_separator = move |ch: char| {
-        let is_separator = ch == separator && !is_escaped;
-        is_escaped = ch == '\\' && !is_escaped;
-        is_separator
-    };
-    value.split(is_separator).collect()
-}
-
-pub(super) fn unescape(piece: &str) -> String {
-    Property(&IcalLine::text("", piece)).text().into_owned()
-}
-
 /// Edits the first property called `name`, creating it if necessary.
 pub(super) fn edit_property(
     part: &mut IcalCst<'_>,
@@ -124,7 +112,7 @@ pub(super) fn set_or_remove(part: &mut IcalCst<'_>, name: &'static str, value: &
 
 pub(super) fn read_keywords(item: Component<'_>) -> Value {
     let split = |line: Property<'_>| -> Vec<String> {
-        split_unescaped(&line.value(), ',').into_iter().map(unescape).collect()
+        split_unescaped(&line.value(), ',').map(unescape_text).collect()
     };
     to_set(item.properties_named("CATEGORIES").flat_map(split).filter(|word| !word.is_empty()))
 }

@@ -5,7 +5,7 @@ use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, AddressParts,
     DomainId, NumberKind, Person,
 };
-use posthouse_groupware::{Card, Component, VCardVersion};
+use posthouse_groupware::{Card, Component, VCardVersion, split_unescaped, unescape_text};
 use uuid::Uuid;
 
 /// The limits on the length of a value and on the number of addresses of a contact.
@@ -100,18 +100,8 @@ fn address_parts(components: &[String]) -> AddressParts {
 /// components, the number in an address.
 fn components(card: Component<'_>, name: &str) -> Vec<String> {
     let value = card.property(name).map(|line| line.value()).unwrap_or_default();
-    let (mut parts, mut part, mut chars) = (Vec::new(), String::new(), value.chars());
-    while let Some(c) = chars.next().filter(|_| parts.len() < 7) {
-        match c {
-            ';' => parts.push(truncate(&std::mem::take(&mut part))),
-            '\\' => part.extend(
-                chars.next().map(|next| if matches!(next, 'n' | 'N') { '\n' } else { next }),
-            ),
-            _ => part.push(c),
-        }
-    }
-    parts.push(truncate(&part));
-    parts
+    let parts = split_unescaped(&value, ';').take(7);
+    parts.map(|part| truncate(&unescape_text(part))).collect()
 }
 
 #[cfg(test)]

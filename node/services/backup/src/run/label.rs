@@ -1,6 +1,7 @@
 //! Extracts the sender and subject of an item, so that a restore point can be searched without
 //! reading bodies.
 
+use posthouse_groupware::unescape_text;
 use posthouse_mime::{MailEnvelope, MessageStructure, decode_words};
 
 const MAX_LABEL_CHARS: usize = 200;
@@ -33,5 +34,5 @@ pub(crate) fn from_body(body: &[u8]) -> (String, String) {
         let name = name.split(';').next()?.to_ascii_uppercase();
         matches!(name.as_str(), "SUMMARY" | "FN").then_some(value)
     });
-    (String::new(), truncate(&title.unwrap_or_default().replace("\\,", ",").replace("\\;", ";")))
+    (String::new(), truncate(&unescape_text(title.unwrap_or_default()).replace('\n', " ")))
 }

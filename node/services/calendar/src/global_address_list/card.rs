@@ -7,10 +7,9 @@ use posthouse_directory::{
     AccountId, AccountKindView, AccountOriginView, AccountView, CertificateDigest, Directory,
     DomainId, NumberKind, PersonDetails, ResourceKind,
 };
-use posthouse_groupware::js::CardSearchText;
+use posthouse_groupware::{escape_text, fold_lines, js::CardSearchText};
 
 const LAST_LINE: &str = "END:VCARD\r\n";
-const MAX_LINE_BYTES: usize = 75;
 
 /// A card that is generated from a directory entry.
 pub struct DirectoryCard {
@@ -88,22 +87,11 @@ impl DirectoryCard {
 struct Lines(String);
 
 impl Lines {
-    /// Adds a property unless it is empty. Lines are folded between characters (RFC 2426 §2.6).
+    /// Adds a property unless it is empty.
     fn add(&mut self, name: &str, value: &str) {
-        if value.bytes().all(|byte| byte == b';') {
-            return;
+        if value.bytes().any(|byte| byte != b';') {
+            self.0 += &fold_lines(&[format!("{name}:{value}")]);
         }
-        let mut width = name.len() + 1;
-        self.0.extend([name, ":"]);
-        for ch in value.chars() {
-            if width + ch.len_utf8() > MAX_LINE_BYTES {
-                self.0.push_str("\r\n ");
-                width = 1;
-            }
-            self.0.push(ch);
-            width += ch.len_utf8();
-        }
-        self.0.push_str("\r\n");
     }
 
     fn add_text(&mut self, name: &str, text: &str) {
@@ -118,12 +106,6 @@ impl Lines {
             );
         }
     }
-}
-
-/// Escapes a vCard 3 text value (RFC 2426 §5).
-fn escape_text(text: &str) -> String {
-    let text = text.replace('\\', "\\\\").replace(';', "\\;").replace(',', "\\,");
-    text.replace("\r\n", "\\n").replace(['\r', '\n'], "\\n")
 }
 
 fn display_name<'a>(view: &AccountView<'a>) -> &'a str {
