@@ -10,7 +10,7 @@ use posthouse_mime::Header;
 use crate::{
     attachments, auth_results, bayes, reports,
     rules::SieveScript,
-    scan::{self, ScanRequest, ScannerAddress},
+    scan::{self, ScanRequest, ScannerAddress, ScannerProtocol},
     sender_auth::{ConnectionInfo, SenderAuth},
     spam_score::{self, ScoreInputs},
 };
@@ -167,7 +167,7 @@ pub const SCANNER_RESPONSES: &[&[u8]] = &[
     b"ICAP/1.0 200 OK\r\nX-Infection-Found: Type=0; Threat=Test.Ill;\r\n\r\n",
     b"\0\0\0\x0dO\0\0\0\x06\0\0\0\0\0\0\x02\x6f\0\0\0\x01p\0\0\0\x01c\0\0\0\x08y550 no\0",
     b"SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nA,B\r\n",
-    b"HTTP/1.1 200 OK\r\n\r\n{\"action\":\"add header\",\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
+    b"{\"action\":\"add header\",\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
 ];
 
 /// Compiles a Sieve script. A script that can be saved must also compile at delivery.
@@ -190,7 +190,11 @@ pub fn scanner_response(data: &[u8]) -> usize {
             if scanner.protocol.is_virus_scanner() {
                 return scan::query_scanner(scanner, stream, &request).await.is_ok();
             }
-            let score = scan::query_spam_filter(scanner, stream, &request).await;
+            let score = match scanner.protocol {
+                // The HTTP client needs a runtime, so only the body is varied.
+                ScannerProtocol::Rspamd => scan::parse_rspamd_response(data),
+                _ => scan::query_spam_filter(scanner, stream, &request).await,
+            };
             score
                 .inspect(|score| assert!(score.points.abs() <= 1_000 && score.rules.len() <= 5))
                 .is_ok()

@@ -19,15 +19,17 @@ use std::{net::IpAddr, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cache::Cache;
+use posthouse_net::Stream;
 use tokio::time::{Instant, timeout_at};
 
-use address::ScannerStream;
 pub use address::{ScannerAddress, ScannerProtocol};
 pub use builtin::{BuiltinScanner, LAST_SUCCESS_FILE};
 pub(crate) use clamav::version as query_clamd_version;
 pub use clamav::{ClamdVersion, SignatureVersion};
-pub(crate) use spam_filter::query as query_spam_filter;
 pub use spam_filter::{ExternalScore, external_score};
+pub(crate) use spam_filter::{
+    query as query_spam_filter, rspamd::parse_response as parse_rspamd_response,
+};
 
 /// How long results are cached, so that a delivery retry does not cause a second scan.
 const CACHE_TTL: Duration = Duration::from_secs(3600);
@@ -108,7 +110,7 @@ struct ScannerOutage {
 /// Scans a message over an open connection to a scanner.
 pub(crate) async fn query_scanner(
     scanner: &ScannerAddress,
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     request: &ScanRequest<'_>,
 ) -> Result<ScanResult, String> {
     match scanner.protocol {

@@ -3,10 +3,8 @@
 
 use std::fmt;
 
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::{TcpStream, UnixStream},
-};
+use posthouse_net::Stream;
+use tokio::net::{TcpStream, UnixStream};
 
 /// The protocol that a scanner speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,11 +52,6 @@ impl fmt::Display for ScannerAddress {
         f.write_str(&self.text)
     }
 }
-
-/// A bidirectional connection to a scanner.
-pub(crate) trait ScannerStream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> ScannerStream for T {}
 
 impl ScannerAddress {
     /// Parses a comma-separated list of addresses. The error names the invalid entry.
@@ -109,7 +102,7 @@ impl ScannerAddress {
         })
     }
 
-    pub(super) async fn connect(&self) -> Result<Box<dyn ScannerStream>, String> {
+    pub(super) async fn connect(&self) -> Result<Box<dyn Stream>, String> {
         let explain = |error: std::io::Error| format!("cannot connect: {error}");
         if self.address.starts_with('/') {
             let socket = UnixStream::connect(&self.address).await.map_err(explain)?;

@@ -3,9 +3,10 @@
 
 use mail_parser::DateTime;
 use posthouse_cluster::Timestamp;
+use posthouse_net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{ScanResult, ScannerStream};
+use super::ScanResult;
 
 /// The size of a chunk, in bytes.
 const CHUNK_SIZE: usize = 64 << 10;
@@ -29,7 +30,7 @@ pub struct SignatureVersion {
     pub built: Timestamp,
 }
 
-pub(crate) async fn version(mut stream: Box<dyn ScannerStream>) -> Result<ClamdVersion, String> {
+pub(crate) async fn version(mut stream: Box<dyn Stream>) -> Result<ClamdVersion, String> {
     let mut response = Vec::new();
     let exchange = async {
         stream.write_all(b"zVERSION\0").await?;
@@ -58,7 +59,7 @@ fn parse_version(response: &str) -> Option<ClamdVersion> {
 }
 
 pub(super) async fn scan(
-    mut stream: Box<dyn ScannerStream>,
+    mut stream: Box<dyn Stream>,
     message: &[u8],
 ) -> Result<ScanResult, String> {
     let sent = async {

@@ -1,8 +1,9 @@
 //! ICAP RESPMOD (RFC 3507). The message is submitted as the body of a synthetic HTTP response.
 
+use posthouse_net::Stream;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf};
 
-use super::{ScanResult, ScannerAddress, address::ScannerStream};
+use super::{ScanResult, ScannerAddress};
 
 /// Maximum size of a response header, in bytes.
 const MAX_HEADER_SIZE: u64 = 64 << 10;
@@ -15,11 +16,11 @@ const C_ICAP_ARGUMENTS: &str = "?allow204=on&sizelimit=off&mode=simple";
 const THREAT_FIELDS: [&str; 4] =
     ["x-infection-found", "x-virus-id", "x-virus-name", "x-violations-found"];
 
-type ResponseReader = BufReader<ReadHalf<Box<dyn ScannerStream>>>;
+type ResponseReader = BufReader<ReadHalf<Box<dyn Stream>>>;
 
 pub(super) async fn scan(
     scanner: &ScannerAddress,
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     message: &[u8],
 ) -> Result<ScanResult, String> {
     let (host, service) = (&scanner.address, &scanner.service);

@@ -5,9 +5,10 @@
 use std::net::IpAddr;
 
 use posthouse_mime::{Field, Header};
+use posthouse_net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{ScanRequest, ScanResult, address::ScannerStream};
+use super::{ScanRequest, ScanResult};
 
 const VERSION: u32 = 6;
 /// The actions that a milter may request. All are offered, because libmilter disconnects if the
@@ -36,7 +37,7 @@ const END_OF_HEADER: MilterStep = MilterStep(b'N', 0x40, 0x4_0000);
 const BODY: MilterStep = MilterStep(b'B', 0x10, 0x8_0000);
 
 struct MilterSession {
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     steps: u32,
 }
 
@@ -101,7 +102,7 @@ fn final_result(code: u8, data: &[u8]) -> EarlyResult {
 }
 
 pub(super) async fn scan(
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     request: &ScanRequest<'_>,
 ) -> Result<ScanResult, String> {
     let mut session = MilterSession { stream, steps: 0 };

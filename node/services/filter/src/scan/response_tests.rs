@@ -10,10 +10,44 @@ use super::{
     *,
 };
 
-async fn points(url: &str, response: String) -> i32 {
+/// Returns the result for a filter that sends `response`, and the request that it received.
+async fn query(
+    url: &str,
+    request: ScanRequest<'_>,
+    response: &str,
+) -> (Result<ExternalScore, String>, String) {
     let filter = ScannerAddress::parse_list(url).unwrap().remove(0);
-    let stream = tokio::io::join(std::io::Cursor::new(response), tokio::io::sink());
-    query_spam_filter(&filter, Box::new(stream), &scan_request()).await.unwrap().points
+    let (client, server) = duplex(4096);
+    let serve = async move {
+        let (mut server, mut received) = (BufReader::new(server), String::new());
+        while !received.as_bytes().ends_with(request.message) {
+            assert_ne!(server.read_line(&mut received).await.unwrap(), 0, "{received}");
+        }
+        server.write_all(response.as_bytes()).await.unwrap();
+        received
+    };
+    tokio::join!(query_spam_filter(&filter, Box::new(client), &request), serve)
+}
+
+async fn points(url: &str, response: String) -> i32 {
+    query(url, scan_request(), &response).await.0.unwrap().points
+}
+
+#[tokio::test]
+async fn rspamd_receives_any_envelope_and_may_fail() {
+    let recipients = ["jörg@a.test".to_owned(), "b@a.test".to_owned()];
+    let request = ScanRequest {
+        helo: "x\r\nPass: all\0",
+        sender: "",
+        recipients: &recipients,
+        ..scan_request()
+    };
+    let (result, received) =
+        query("rspamd:/run/r", request, "HTTP/1.1 503 Busy\r\n\r\n{\"score\":0}").await;
+    assert_eq!(result, Err("HTTP status 503 Service Unavailable".to_owned()));
+    let fields = "\r\nhelo: xPass: all\r\nfrom: \r\n";
+    assert!(received.starts_with("POST /checkv2 ") && received.contains(fields), "{received}");
+    assert!(received.contains("\r\nrcpt: jörg@a.test\r\nrcpt: b@a.test\r\n"), "{received}");
 }
 
 #[tokio::test]

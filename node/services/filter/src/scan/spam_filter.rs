@@ -1,18 +1,16 @@
 //! Clients for external spam filters: rspamd over HTTP, and SpamAssassin over the spamd protocol.
 
-mod rspamd;
+pub(crate) mod rspamd;
 mod spamassassin;
 
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    time::{Instant, timeout_at},
-};
+use posthouse_net::Stream;
+use tokio::time::{Instant, timeout_at};
 
-use super::{ScanRequest, ScannerAddress, ScannerProtocol, ScannerStream};
+use super::{ScanRequest, ScannerAddress, ScannerProtocol};
 use crate::spam_score::{JUNK_THRESHOLD, Points};
 
 /// Maximum size of a response, in bytes.
-const MAX_RESPONSE: u64 = 1 << 20;
+const MAX_RESPONSE: usize = 1 << 20;
 /// Maximum number of rule names that are kept.
 const MAX_RULES: usize = 5;
 
@@ -57,7 +55,7 @@ pub async fn external_score(
 /// Requests a score over an open connection to a filter.
 pub(crate) async fn query(
     filter: &ScannerAddress,
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     request: &ScanRequest<'_>,
 ) -> Result<ExternalScore, String> {
     match filter.protocol {
@@ -65,18 +63,4 @@ pub(crate) async fn query(
         ScannerProtocol::Spamd => spamassassin::query(stream, request).await,
         _ => Err("not a spam filter".to_owned()),
     }
-}
-
-async fn exchange(
-    mut stream: Box<dyn ScannerStream>,
-    head: &str,
-    message: &[u8],
-) -> Result<String, String> {
-    let io_error = |error: std::io::Error| error.to_string();
-    stream.write_all(head.as_bytes()).await.map_err(io_error)?;
-    stream.write_all(message).await.map_err(io_error)?;
-    stream.flush().await.map_err(io_error)?;
-    let mut response = Vec::new();
-    stream.take(MAX_RESPONSE).read_to_end(&mut response).await.map_err(io_error)?;
-    Ok(String::from_utf8_lossy(&response).into_owned())
 }

@@ -1,17 +1,16 @@
-//! The `/checkv2` request of rspamd. It uses HTTP/1.0, so the response ends with the connection.
+//! The `/checkv2` request of rspamd.
 
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::{Request, StatusCode};
+use posthouse_net::{Stream, http};
 use serde::Deserialize;
 
-use super::{ExternalScore, exchange};
-use crate::scan::{ScanRequest, ScannerAddress, ScannerStream};
+use super::{ExternalScore, MAX_RESPONSE};
+use crate::scan::{ScanRequest, ScannerAddress};
 
 /// The default score at which rspamd marks a message as spam. The response does not include it.
 const DEFAULT_SPAM_THRESHOLD: f64 = 6.0;
-
-/// Removes control characters, so that a value cannot end its header line.
-fn strip_control(text: &str) -> String {
-    text.chars().filter(|c| !c.is_control()).collect()
-}
 
 #[derive(Deserialize)]
 struct Symbol {
@@ -32,30 +31,39 @@ struct RspamdResponse {
 
 pub(super) async fn query(
     filter: &ScannerAddress,
-    stream: Box<dyn ScannerStream>,
+    stream: Box<dyn Stream>,
     request: &ScanRequest<'_>,
 ) -> Result<ExternalScore, String> {
-    let mut head = format!(
-        "POST /checkv2 HTTP/1.0\r\nHost: {}\r\nContent-Length: {}\r\nIP: {}\r\nHelo: {}\r\nFrom: {}\r\n",
-        filter.address,
-        request.message.len(),
-        request.client,
-        strip_control(request.helo),
-        strip_control(request.sender),
-    );
-    if let Some(name) = request.client_name {
-        head += &format!("Hostname: {}\r\n", strip_control(name));
+    let client = request.client.to_string();
+    let fields = [
+        ("Host", &*filter.address),
+        ("IP", &*client),
+        ("Helo", request.helo),
+        ("From", request.sender),
+    ];
+    let name = request.client_name.map(|name| ("Hostname", name));
+    let recipients = request.recipients.iter().map(|recipient| ("Rcpt", recipient.as_str()));
+    let mut post = Request::post("/checkv2");
+    for (name, value) in fields.into_iter().chain(name).chain(recipients) {
+        // An invalid value would fail the request, with which a sender could evade the filter.
+        post = post.header(name, value.replace(char::is_control, ""));
     }
-    for recipient in request.recipients {
-        head += &format!("Rcpt: {}\r\n", strip_control(recipient));
+    let message = Full::new(Bytes::copy_from_slice(request.message));
+    let post = post.body(message).map_err(|error| error.to_string())?;
+    let exchange = async {
+        let response = http::handshake(stream).await?.send_request(post).await?;
+        http::read_body(response, MAX_RESPONSE, None).await
+    };
+    let response = exchange.await.map_err(|error| error.to_string())?;
+    if response.status() != StatusCode::OK {
+        return Err(format!("HTTP status {}", response.status()));
     }
-    let response = exchange(stream, &(head + "\r\n"), request.message).await?;
-    let (first, json) = response.split_once("\r\n\r\n").ok_or("incomplete response")?;
-    if first.split(' ').nth(1) != Some("200") {
-        return Err(first.lines().next().unwrap_or_default().to_owned());
-    }
+    parse_response(response.body())
+}
+
+pub(crate) fn parse_response(json: &[u8]) -> Result<ExternalScore, String> {
     let RspamdResponse { action, score, required_score, symbols } =
-        serde_json::from_str(json).map_err(|error| format!("malformed response: {error}"))?;
+        serde_json::from_slice(json).map_err(|error| format!("malformed response: {error}"))?;
     let rules = symbols.into_iter().map(|(name, symbol)| (name, symbol.score));
     let is_spam = match action.as_str() {
         "add header" | "rewrite subject" | "reject" | "quarantine" | "discard" => true,

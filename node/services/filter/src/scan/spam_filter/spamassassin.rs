@@ -1,14 +1,23 @@
 //! The `SYMBOLS` request of spamd, the SpamAssassin daemon.
 
-use super::{ExternalScore, exchange};
-use crate::scan::{ScanRequest, ScannerStream};
+use posthouse_net::Stream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::{ExternalScore, MAX_RESPONSE};
+use crate::scan::ScanRequest;
 
 pub(super) async fn query(
-    stream: Box<dyn ScannerStream>,
+    mut stream: Box<dyn Stream>,
     request: &ScanRequest<'_>,
 ) -> Result<ExternalScore, String> {
     let head = format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n", request.message.len());
-    let response = exchange(stream, &head, request.message).await?;
+    let io_error = |error: std::io::Error| error.to_string();
+    stream.write_all(head.as_bytes()).await.map_err(io_error)?;
+    stream.write_all(request.message).await.map_err(io_error)?;
+    stream.flush().await.map_err(io_error)?;
+    let mut response = Vec::new();
+    stream.take(MAX_RESPONSE as u64).read_to_end(&mut response).await.map_err(io_error)?;
+    let response = String::from_utf8_lossy(&response);
     parse_spamd_response(&response)
         .ok_or_else(|| response.lines().next().unwrap_or("empty response").to_owned())
 }
