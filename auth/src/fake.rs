@@ -13,9 +13,9 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, Timestamp, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, ChangeError,
-    ChangeRefusedError, DirectoryUpdate, DocumentSpace, DomainId, PasswordVerifier, Rights,
-    SETTINGS, Sid, SourceId, SourceSpec, UnreadableDocument, User, key, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Actor, Change, ChangeError, ChangeRefusedError,
+    DirectoryUpdate, DocumentSpace, DomainId, PasswordVerifier, Rights, SETTINGS, Sid, SourceId,
+    SourceSpec, UnreadableDocument, User, key, new_id,
 };
 use tokio::sync::broadcast;
 
@@ -419,20 +419,12 @@ pub(crate) fn sid(rid: u8) -> Sid {
 }
 
 pub(crate) fn user(name: &str, password: Option<PasswordVerifier>) -> Account {
-    Account {
-        id: AccountId(new_id()),
-        domain: DomainId(new_id()),
-        name: name.to_owned(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { password, ..User::default() }),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }
+    Account::new(
+        AccountId(new_id()),
+        DomainId(new_id()),
+        name,
+        AccountKind::User(User { password, ..User::default() }),
+    )
 }
 
 /// Returns a user of an external directory with the given Kerberos principal.

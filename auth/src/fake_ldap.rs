@@ -12,7 +12,7 @@ use ldap3_proto::{
     },
 };
 use parking_lot::Mutex;
-use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id};
+use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, new_id};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
@@ -82,22 +82,13 @@ impl FakeLdapServer {
     /// Returns a source configuration that points to this server.
     pub(crate) fn source(&self, auth: &Authenticator, kind: SourceKind) -> SourceSpec {
         SourceSpec {
-            id: SourceId(new_id()),
-            name: "office".to_owned(),
-            kind,
-            domain: DomainId(new_id()),
             directory_domain: "ad.example.test".to_owned(),
             controllers: vec![self.controller.clone()],
-            tls: SourceTls::Ldaps,
             ca: self.ca.clone(),
             bind_name: READER.to_owned(),
             bind_secret: auth.seal(SourceSpec::SECRET_CONTEXT, READER_PASSWORD.as_bytes()),
             base: "dc=ad,dc=example,dc=test".to_owned(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(SourceId(new_id()), DomainId(new_id()), "office", kind)
         }
     }
 

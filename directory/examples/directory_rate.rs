@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant};
 
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change,
-    Directory, DirectoryOptions, Domain, DomainId, Person, PersonQuery, User, new_id,
+    Account, AccountFilter, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions,
+    Domain, DomainId, Person, PersonQuery, User, new_id,
 };
 
 /// The number of accounts per command.
@@ -20,27 +20,23 @@ fn person(domain: DomainId, number: usize) -> Account {
     let first = GIVEN_NAMES[number % 10];
     let last = SURNAMES[number / 10 % 10];
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: format!("user{number}"),
         display_name: format!("{first} {last} {number}"),
         addresses: vec![format!("p{number}.mail")],
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User {
-            person: Person {
-                given_name: first.into(),
-                surname: last.into(),
-                phone: format!("+49 30 {number:07}"),
-                ..Person::default()
-            },
-            principals: vec![format!("user{number}@AD.EXAMPLE.TEST")],
-            ..User::default()
-        }),
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(
+            AccountId(new_id()),
+            domain,
+            format!("user{number}"),
+            AccountKind::User(User {
+                person: Person {
+                    given_name: first.into(),
+                    surname: last.into(),
+                    phone: format!("+49 30 {number:07}"),
+                    ..Person::default()
+                },
+                principals: vec![format!("user{number}@AD.EXAMPLE.TEST")],
+                ..User::default()
+            }),
+        )
     }
 }
 

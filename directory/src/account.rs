@@ -318,6 +318,29 @@ pub struct Account {
 }
 
 impl Account {
+    /// Returns an enabled, published local account without further addresses or timestamps.
+    pub fn new(
+        id: AccountId,
+        domain: DomainId,
+        name: impl Into<String>,
+        kind: AccountKind,
+    ) -> Self {
+        Self {
+            id,
+            domain,
+            name: name.into(),
+            display_name: String::new(),
+            addresses: Vec::new(),
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
+            published: true,
+            description: String::new(),
+            kind,
+            created: Timestamp(0),
+            changed: Timestamp(0),
+        }
+    }
+
     /// Returns whether the account is a shared mailbox, such as `info@`.
     pub fn is_shared_mailbox(&self) -> bool {
         self.state == AccountState::SharedMailbox

@@ -81,6 +81,28 @@ impl SourceSpec {
     /// The context under which the vault of the `auth` crate encrypts [`SourceSpec::bind_secret`].
     pub const SECRET_CONTEXT: &'static str = "source.bind_secret";
 
+    /// Returns an enabled source that uses LDAPS, and has no connection details yet.
+    pub fn new(id: SourceId, domain: DomainId, name: impl Into<String>, kind: SourceKind) -> Self {
+        Self {
+            id,
+            name: name.into(),
+            kind,
+            domain,
+            directory_domain: String::new(),
+            controllers: Vec::new(),
+            tls: SourceTls::Ldaps,
+            ca: String::new(),
+            bind_name: String::new(),
+            bind_secret: Vec::new(),
+            base: String::new(),
+            user_filter: String::new(),
+            removal_threshold_percent: Self::DEFAULT_REMOVAL_THRESHOLD,
+            enabled: true,
+            watermark: None,
+            problem: String::new(),
+        }
+    }
+
     /// Returns whether a controller discovered through DNS is acceptable, which requires it to be
     /// in the directory's domain. Otherwise an attacker who spoofs DNS could name a host for which
     /// the attacker holds a valid certificate from a public CA.
@@ -99,22 +121,13 @@ mod tests {
     #[test]
     fn discovered_controllers_must_be_in_directory_domain() {
         let spec = |domain: &str| SourceSpec {
-            id: SourceId(crate::new_id()),
-            name: String::new(),
-            kind: SourceKind::ActiveDirectory,
-            domain: crate::DomainId(crate::new_id()),
             directory_domain: domain.to_owned(),
-            controllers: Vec::new(),
-            tls: SourceTls::Ldaps,
-            ca: String::new(),
-            bind_name: String::new(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(
+                SourceId(crate::new_id()),
+                crate::DomainId(crate::new_id()),
+                "",
+                SourceKind::ActiveDirectory,
+            )
         };
         for (host, inside) in [
             ("dc1.ad.example.test", true),

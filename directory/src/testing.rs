@@ -8,9 +8,9 @@ use tempfile::TempDir;
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
-    ChangeOutcome, ChangeRefusedError, DeliveryTarget, Domain, DomainId, GroupInfo, Proposal,
-    Rights, SourceId, SourceKind, SourceSpec, SourceTls, User,
+    Account, AccountId, AccountKind, AccountOrigin, Actor, AliasInfo, Change, ChangeOutcome,
+    ChangeRefusedError, DeliveryTarget, Domain, DomainId, GroupInfo, Proposal, Rights, SourceId,
+    SourceKind, SourceSpec, User,
     machine::{DirectoryMachine, decode_response},
     shared_index::SharedIndex,
 };
@@ -126,20 +126,7 @@ pub(crate) fn domain(id: DomainId, name: &str, aliases: &[&str]) -> Domain {
 }
 
 pub(crate) fn account(number: u128, name: &str, kind: AccountKind) -> Account {
-    Account {
-        id: id(number),
-        domain: DOMAIN,
-        name: name.into(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }
+    Account::new(id(number), DOMAIN, name, kind)
 }
 
 pub(crate) fn user(number: u128, name: &str, addresses: &[&str]) -> Account {
@@ -174,21 +161,8 @@ pub(crate) fn mapped(mut account: Account, key: u8) -> Account {
 
 pub(crate) fn source() -> SourceSpec {
     SourceSpec {
-        id: SOURCE,
-        name: "AD".into(),
-        kind: SourceKind::ActiveDirectory,
-        domain: DOMAIN,
         directory_domain: "ad.example.test".into(),
-        controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
         bind_name: "reader@ad.example.test".into(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
-        removal_threshold_percent: 10,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(SOURCE, DOMAIN, "AD", SourceKind::ActiveDirectory)
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
-    ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SettingChange, SourceId,
-    SourceKind, SourceSpec, StoreId, StoreInfo, User, key, new_id,
+    Account, AccountId, AccountKind, Actor, AliasInfo, Change, ChangeError, Domain, DomainId,
+    GroupInfo, NodeInfo, Person, Rights, SettingChange, SourceId, SourceKind, SourceSpec, StoreId,
+    StoreInfo, User, key, new_id,
 };
 use posthouse_store::{MailboxId, Quota};
 
@@ -295,18 +295,11 @@ impl<'a> DomainBuilder<'a> {
         kind: AccountKind,
     ) -> Account {
         Account {
-            id: AccountId(new_id()),
-            domain: self.domain,
-            name: name.to_owned(),
             display_name: display_name.to_owned(),
             addresses,
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind,
             created: self.now,
             changed: self.now,
+            ..Account::new(AccountId(new_id()), self.domain, name, kind)
         }
     }
 }
@@ -329,26 +322,23 @@ pub(crate) fn source_spec_without_secret(
     domain: DomainId,
 ) -> SourceSpec {
     SourceSpec {
-        id: SourceId(new_id()),
-        name: answers.domain.clone(),
-        kind: match answers.kind {
-            DirectoryKind::ActiveDirectory => SourceKind::ActiveDirectory,
-            DirectoryKind::OpenDirectory => SourceKind::OpenDirectory,
-            DirectoryKind::Ldap => SourceKind::Ldap,
-        },
-        domain,
         directory_domain: answers.domain.to_ascii_lowercase(),
         controllers: answers.controllers.clone(),
         tls: answers.tls.into(),
         ca: answers.ca.clone(),
         bind_name: answers.bind_name.clone(),
-        bind_secret: Vec::new(),
         base: answers.base.clone(),
         user_filter: answers.user_filter.clone(),
-        removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(
+            SourceId(new_id()),
+            domain,
+            answers.domain.clone(),
+            match answers.kind {
+                DirectoryKind::ActiveDirectory => SourceKind::ActiveDirectory,
+                DirectoryKind::OpenDirectory => SourceKind::OpenDirectory,
+                DirectoryKind::Ldap => SourceKind::Ldap,
+            },
+        )
     }
 }
 

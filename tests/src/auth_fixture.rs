@@ -8,11 +8,10 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{
     AuthError, AuthOptions, Authenticator, Identity, LoginOrigin, Service, Step, TlsSessionInfo,
 };
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, SettingChange, SourceId, SourceKind, SourceSpec, SourceTls,
-    User, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Actor, Change, Directory, DirectoryOptions,
+    Domain, DomainId, SettingChange, SourceId, SourceKind, SourceSpec, SourceTls, User, new_id,
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -49,22 +48,13 @@ pub async fn start_auth_fixture(lab: &AdLab) -> Result<AuthFixture> {
     let put = Domain { id: domain, name, aliases: vec![], primary: true, description: "".into() };
     directory.change(actor(), Change::PutDomain(put)).await?;
     let source = SourceSpec {
-        id: SourceId(new_id()),
-        name: "lab".into(),
-        kind: SourceKind::ActiveDirectory,
-        domain,
         directory_domain: lab.dns_domain.clone(),
         controllers: vec![lab.dc_host.clone()],
         tls: if lab.has_tls { SourceTls::Ldaps } else { SourceTls::Kerberos },
         ca: std::fs::read_to_string(&lab.ca)?,
         bind_name: "posthouse-read@ad.example.test".into(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
         removal_threshold_percent: 20,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(SourceId(new_id()), domain, "lab", SourceKind::ActiveDirectory)
     };
     directory.change(actor(), Change::PutSource(Box::new(source.clone()))).await?;
     let options = AuthOptions { folder: folder.path().join("auth"), host: lab.mail_host.clone() };
@@ -78,26 +68,22 @@ impl AuthFixture {
     pub async fn map_user(&self, lab: &AdLab, name: &str) -> Result<Account> {
         let known = lab.account(name);
         let account = Account {
-            id: AccountId(new_id()),
-            domain: self.domain,
-            name: name.into(),
             display_name: name.into(),
-            addresses: vec![],
             origin: AccountOrigin::Mapped {
                 source: self.source.id,
                 key: name.as_bytes().to_vec(),
                 dn: known.dn.clone(),
             },
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User {
-                principals: vec![format!("{name}@{}", lab.realm)],
-                login_names: vec![known.upn.to_lowercase(), format!("{}\\{name}", lab.netbios)],
-                ..User::default()
-            }),
-            created: Timestamp(0),
-            changed: Timestamp(0),
+            ..Account::new(
+                AccountId(new_id()),
+                self.domain,
+                name,
+                AccountKind::User(User {
+                    principals: vec![format!("{name}@{}", lab.realm)],
+                    login_names: vec![known.upn.to_lowercase(), format!("{}\\{name}", lab.netbios)],
+                    ..User::default()
+                }),
+            )
         };
         self.put(&account).await?;
         Ok(account)

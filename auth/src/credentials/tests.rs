@@ -4,7 +4,7 @@ use std::{net::TcpListener, sync::Arc, time::Duration};
 
 use posthouse_directory::{
     Account, AccountId, AccountState, Actor, DomainId, PasswordVerifier, SourceId, SourceKind,
-    SourceSpec, SourceTls, key, new_id,
+    SourceSpec, key, new_id,
 };
 use tokio::time::Instant;
 
@@ -143,22 +143,9 @@ fn black_holes(fake: &MemoryDirectory, number: usize) -> (SourceId, Vec<TcpListe
     let id = SourceId(new_id());
     let controllers = holes.iter().map(|hole| hole.local_addr().unwrap().to_string()).collect();
     let spec = SourceSpec {
-        id,
-        name: "away".to_owned(),
-        kind: SourceKind::ActiveDirectory,
-        domain: DomainId(new_id()),
         directory_domain: "ad.example.test".to_owned(),
         controllers,
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
-        bind_name: String::new(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
-        removal_threshold_percent: 10,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(id, DomainId(new_id()), "away", SourceKind::ActiveDirectory)
     };
     fake.sources.lock().push(Arc::new(spec));
     (id, holes)

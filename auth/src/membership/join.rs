@@ -357,22 +357,14 @@ impl Membership {
     ) -> SourceSpec {
         let mut spec = self.source_of_domain(&machine.domain).map_or_else(
             || SourceSpec {
-                id: SourceId(new_id()),
-                name: machine.domain.clone(),
-                kind: SourceKind::ActiveDirectory,
-                domain,
                 directory_domain: machine.domain.clone(),
-                controllers: Vec::new(),
                 tls: request.target.tls,
-                ca: String::new(),
-                bind_name: String::new(),
-                bind_secret: Vec::new(),
-                base: String::new(),
-                user_filter: String::new(),
-                removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
-                enabled: true,
-                watermark: None,
-                problem: String::new(),
+                ..SourceSpec::new(
+                    SourceId(new_id()),
+                    domain,
+                    machine.domain.clone(),
+                    SourceKind::ActiveDirectory,
+                )
             },
             |spec| spec.as_ref().clone(),
         );

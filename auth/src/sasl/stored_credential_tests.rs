@@ -6,8 +6,8 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountKind, Actor, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec,
-    SourceTls, key, new_id,
+    Account, AccountKind, Actor, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec, key,
+    new_id,
 };
 
 use super::password::handle_rejection;
@@ -145,22 +145,10 @@ impl OutageFixture {
         let closed = socket.local_addr().unwrap();
         let source = SourceId(new_id());
         let spec = SourceSpec {
-            id: source,
-            name: "away".to_owned(),
-            kind,
-            domain: DomainId(new_id()),
             directory_domain: "ad.example.test".to_owned(),
             controllers: vec![closed.to_string()],
-            tls: SourceTls::Ldaps,
             ca: ca.to_owned(),
-            bind_name: String::new(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(source, DomainId(new_id()), "away", kind)
         };
         fake.sources.lock().push(Arc::new(spec));
         let anna = mapped("anna", source, "anna@AD.EXAMPLE.TEST");

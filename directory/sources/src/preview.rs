@@ -122,18 +122,8 @@ impl From<&str> for NewDomain {
 impl NewDomain {
     fn dry_run(self, id: DomainId) -> SyncDryRun {
         let local_user = |name: String| Account {
-            id: AccountId(new_id()),
-            domain: id,
             display_name: name.clone(),
-            name,
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User::default()),
-            created: Timestamp(0),
-            changed: Timestamp(0),
+            ..Account::new(AccountId(new_id()), id, name, AccountKind::User(User::default()))
         };
         let (name, aliases, description) = (self.name, Vec::new(), String::new());
         let domain = Domain { id, name, aliases, primary: true, description };

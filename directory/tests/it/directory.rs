@@ -4,10 +4,9 @@ use std::{path::Path, time::Duration};
 
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change,
-    ChangeError, ChangeRefusedError, DeliveryTarget, Directory, DirectoryOptions, DirectoryUpdate,
-    Domain, DomainId, NodeInfo, Person, PersonQuery, Rights, SettingChange, StoreId, StoreInfo,
-    User, key, new_id,
+    Account, AccountFilter, AccountId, AccountKind, Actor, Change, ChangeError, ChangeRefusedError,
+    DeliveryTarget, Directory, DirectoryOptions, DirectoryUpdate, Domain, DomainId, NodeInfo,
+    Person, PersonQuery, Rights, SettingChange, StoreId, StoreInfo, User, key, new_id,
 };
 
 async fn open(folder: &Path) -> (Node, Directory) {
@@ -24,18 +23,8 @@ fn actor() -> Actor {
 
 fn user(domain: DomainId, name: &str) -> Account {
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
         display_name: format!("{name} of the test"),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User::default()),
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(AccountId(new_id()), domain, name, AccountKind::User(User::default()))
     }
 }
 

@@ -4,10 +4,9 @@ use std::net::Ipv4Addr;
 
 use futures_util::future::BoxFuture;
 use posthouse_auth::{Identity, LoginOrigin, Service};
-use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Domain, DomainId,
-    SettingChange, User, new_id,
+    Account, AccountId, AccountKind, AccountState, Actor, Change, Domain, DomainId, SettingChange,
+    User, new_id,
 };
 use posthouse_store::MailboxId;
 
@@ -23,18 +22,9 @@ pub fn actor() -> Actor {
 pub fn account(domain: DomainId, name: &str, kind: AccountKind) -> Account {
     let is_name_an_address = matches!(kind, AccountKind::User(_) | AccountKind::Alias(_));
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
         display_name: name.to_uppercase(),
         addresses: if is_name_an_address { Vec::new() } else { vec![name.into()] },
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(AccountId(new_id()), domain, name, kind)
     }
 }
 

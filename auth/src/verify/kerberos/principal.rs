@@ -146,7 +146,7 @@ fn unescape(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_directory::{AccountKind, DomainId, SourceId, SourceSpec, SourceTls, new_id};
+    use posthouse_directory::{AccountKind, DomainId, SourceId, SourceSpec, new_id};
 
     use super::*;
     use crate::{
@@ -232,22 +232,8 @@ mod tests {
         let fake = MemoryDirectory::new();
         let source = SourceId(new_id());
         fake.sources.lock().push(Arc::new(SourceSpec {
-            id: source,
-            name: "office".to_owned(),
-            kind: SourceKind::ActiveDirectory,
-            domain: DomainId::default(),
             directory_domain: "ad.test".to_owned(),
-            controllers: Vec::new(),
-            tls: SourceTls::Ldaps,
-            ca: String::new(),
-            bind_name: String::new(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(source, DomainId::default(), "office", SourceKind::ActiveDirectory)
         }));
         for (name, principal, rid) in [
             ("wanda", "wanda@AD.TEST", Some(1)),

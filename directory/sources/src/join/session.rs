@@ -50,22 +50,18 @@ impl JoinTarget {
     /// Converts the target to the `SourceSpec` that the connection code expects.
     pub fn to_source_spec(&self, bind_name: &str) -> SourceSpec {
         SourceSpec {
-            id: SourceId(new_id()),
-            name: self.domain.clone(),
-            kind: SourceKind::ActiveDirectory,
-            domain: DomainId(new_id()),
             directory_domain: self.domain.to_lowercase(),
             controllers: self.controllers.clone(),
             tls: self.tls,
             ca: self.ca.clone(),
             bind_name: bind_name.to_owned(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
             enabled: false,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(
+                SourceId(new_id()),
+                DomainId(new_id()),
+                self.domain.clone(),
+                SourceKind::ActiveDirectory,
+            )
         }
     }
 }

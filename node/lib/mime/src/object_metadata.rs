@@ -48,9 +48,4 @@ impl ObjectMetadata {
     pub const ALARM: u32 = 16;
     /// The object is a completed or cancelled task, or a cancelled event.
     pub const CLOSED: u32 = 32;
-
-    /// Returns whether the object may occur in this range of seconds, which excludes `to`.
-    pub fn may_overlap(&self, from: i64, to: i64) -> bool {
-        self.first < to && self.last >= from
-    }
 }

@@ -15,6 +15,7 @@ use hickory_resolver::{
 };
 
 pub use builtin::BuiltinResolver;
+pub use name_servers::resolver_builder;
 use name_servers::{DnsAnswer, NameServers};
 
 /// Maximum number of MX hosts considered for a domain.

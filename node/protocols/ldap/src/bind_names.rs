@@ -45,9 +45,8 @@ fn resolve_down_level_name(domain: &str, user: &str, directory: &Directory) -> O
 mod tests {
     use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
     use posthouse_directory::{
-        Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change,
-        DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, SyncBatch,
-        User, new_id,
+        Account, AccountId, AccountKind, AccountOrigin, Actor, Change, DirectoryOptions, Domain,
+        DomainId, SourceId, SourceKind, SourceSpec, SyncBatch, User, new_id,
     };
 
     use super::*;
@@ -68,27 +67,11 @@ mod tests {
             description: String::new(),
         };
         let source = SourceSpec {
-            id: SourceId(new_id()),
-            name: "ad".into(),
-            kind: SourceKind::ActiveDirectory,
-            domain: domain.id,
             directory_domain: "ad.example.test".into(),
-            controllers: Vec::new(),
-            tls: SourceTls::Ldaps,
-            ca: String::new(),
             bind_name: "reader".into(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: 10,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(SourceId(new_id()), domain.id, "ad", SourceKind::ActiveDirectory)
         };
         let person = |name: &str, address: &str, key: u8| Account {
-            id: AccountId(new_id()),
-            domain: domain.id,
-            name: name.into(),
             display_name: name.into(),
             addresses: vec![address.into()],
             origin: AccountOrigin::Mapped {
@@ -96,12 +79,7 @@ mod tests {
                 key: vec![key; 16],
                 dn: format!("CN={name}"),
             },
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User::default()),
-            created: Default::default(),
-            changed: Default::default(),
+            ..Account::new(AccountId(new_id()), domain.id, name, AccountKind::User(User::default()))
         };
         let (hans, petra) =
             (person("mueller", "hans.mueller", 1), person("mueller2", "mueller", 2));

@@ -6,10 +6,10 @@ use bytes::BytesMut;
 use ldap3_proto::proto::{
     LdapDerefAliases, LdapFilter, LdapMsg, LdapOp, LdapSearchRequest, LdapSearchScope,
 };
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, GroupInfo, Person, PersonQuery, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    GroupInfo, Person, PersonQuery, User, new_id,
 };
 
 use crate::{
@@ -135,18 +135,9 @@ fn account(domain: DomainId, number: usize, name: &str) -> Account {
         _ => AccountKind::Group(GroupInfo::default()),
     };
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: format!("name{number}"),
         display_name: name.into(),
         addresses: vec![format!("n.{number}@example.test")],
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(AccountId(new_id()), domain, format!("name{number}"), kind)
     }
 }
 

@@ -9,8 +9,7 @@ use posthouse_auth::NewPassword;
 use posthouse_calendar::{CalendarError, CalendarService};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change, Domain,
-    Person, StoreId, User, new_id,
+    Account, AccountFilter, AccountId, AccountKind, Change, Domain, Person, StoreId, User, new_id,
 };
 use posthouse_mailbox::{MailboxBackend, MailboxError, MailboxView, MailboxWriter};
 use posthouse_mime::{compose::MimeWriter, format_date};
@@ -152,18 +151,16 @@ impl DemoGenerator {
             ..Person::default()
         };
         Account {
-            id: AccountId(new_id()),
-            domain: self.domain.id,
-            name: name(number),
             display_name: format!("{given} {surname}"),
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
             description: "demo user".to_owned(),
-            kind: AccountKind::User(User { person, store: Some(self.store), ..User::default() }),
             created: now,
             changed: now,
+            ..Account::new(
+                AccountId(new_id()),
+                self.domain.id,
+                name(number),
+                AccountKind::User(User { person, store: Some(self.store), ..User::default() }),
+            )
         }
     }
 

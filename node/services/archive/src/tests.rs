@@ -15,8 +15,8 @@ use posthouse_cluster::{
     Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::NoNetwork,
 };
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
-    Directory, DirectoryOptions, Domain, DomainId, User,
+    Account, AccountId, AccountKind, Actor, AliasInfo, Change, Directory, DirectoryOptions, Domain,
+    DomainId, User,
 };
 use posthouse_store::{
     ArchiveEnvelope, Call, DeliveryId, IncomingMessage, LocalRecipient, MailboxId, OutgoingMessage,
@@ -70,20 +70,7 @@ struct ArchiveFixture {
 }
 
 fn account(id: AccountId, domain: Uuid, name: &str, kind: AccountKind) -> Change {
-    Change::PutAccount(Box::new(Account {
-        id,
-        domain: DomainId(domain),
-        name: name.to_owned(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }))
+    Change::PutAccount(Box::new(Account::new(id, DomainId(domain), name, kind)))
 }
 
 fn text(subject: &str) -> String {

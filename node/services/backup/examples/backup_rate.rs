@@ -11,8 +11,8 @@ use posthouse_auth::{AuthOptions, Authenticator};
 use posthouse_backup::{BackupJob, BackupPlans, BackupRunner, NodeState, file::BackupHeader};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    User, new_id,
 };
 use posthouse_remote_storage::StorageLocation;
 use posthouse_store::{
@@ -115,20 +115,12 @@ async fn create_users(parts: &NodeState) -> Result<Vec<MailboxId>, BoxError> {
     parts.directory.change(actor(), Change::PutDomain(domain)).await?;
     let mut all = Vec::new();
     for number in 0..MAILBOXES {
-        let account = Account {
-            id: AccountId(new_id()),
-            domain: id,
-            name: format!("user{number}"),
-            display_name: String::new(),
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User::default()),
-            created: Timestamp(0),
-            changed: Timestamp(0),
-        };
+        let account = Account::new(
+            AccountId(new_id()),
+            id,
+            format!("user{number}"),
+            AccountKind::User(User::default()),
+        );
         let mailbox = MailboxId(account.id.0);
         parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await?;
         parts.stores.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await?;

@@ -20,8 +20,8 @@ use posthouse_cluster::{
     env::{BoxFuture, Clock},
 };
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    User, new_id,
 };
 use posthouse_remote_storage::{
     RemoteStorage, StorageEntry, StorageErrorKind, StorageLocation, async_trait,
@@ -114,18 +114,13 @@ pub(crate) async fn create_domain(parts: &NodeState) {
 /// Creates a user with a mailbox.
 pub(crate) async fn user(parts: &NodeState, name: &str) -> MailboxId {
     let account = Account {
-        id: AccountId(new_id()),
-        domain: parts.directory.domains()[0].id,
-        name: name.into(),
         display_name: name.to_uppercase(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User::default()),
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(
+            AccountId(new_id()),
+            parts.directory.domains()[0].id,
+            name,
+            AccountKind::User(User::default()),
+        )
     };
     let mailbox = MailboxId(account.id.0);
     parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();

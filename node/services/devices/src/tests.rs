@@ -12,8 +12,8 @@ use posthouse_cluster::{
     network::{LinkError, Network, NoNetwork, PeerState, RequestHandler, Service},
 };
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
+    Account, AccountId, AccountKind, AccountState, Actor, Change, Directory, DirectoryOptions,
+    DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
 };
 use posthouse_store::{Store, StoreOptions, Stores};
 use tokio::time::timeout;
@@ -58,18 +58,14 @@ impl Fixture {
             description: String::new(),
         };
         let account = Account {
-            id: AccountId(new_id()),
-            domain: domain.id,
-            name: "anna".into(),
-            display_name: String::new(),
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User::default()),
             created: env.clock.now(),
             changed: env.clock.now(),
+            ..Account::new(
+                AccountId(new_id()),
+                domain.id,
+                "anna",
+                AccountKind::User(User::default()),
+            )
         };
         let user = account.id;
         let changes = vec![Change::PutDomain(domain), Change::PutAccount(Box::new(account))];

@@ -1,9 +1,9 @@
 //! Tests the rights decisions against a real directory.
 
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Delegate,
-    Directory, DirectoryOptions, Domain, DomainId, Share, ShareAccess, User, new_id,
+    Account, AccountId, AccountKind, AccountState, Actor, Change, Delegate, Directory,
+    DirectoryOptions, Domain, DomainId, Share, ShareAccess, User, new_id,
 };
 use posthouse_store::{Folder, FolderId, FolderUse};
 
@@ -72,18 +72,9 @@ impl Fixture {
     async fn create_account(&self, name: &str, state: &AccountState) -> AccountId {
         let id = AccountId(new_id());
         let account = Account {
-            id,
-            domain: self.domain,
-            name: name.into(),
             display_name: name.into(),
-            addresses: vec![],
-            origin: AccountOrigin::Local,
             state: state.clone(),
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User::default()),
-            created: Timestamp(0),
-            changed: Timestamp(0),
+            ..Account::new(id, self.domain, name, AccountKind::User(User::default()))
         };
         self.change(Change::PutAccount(Box::new(account))).await;
         id

@@ -85,7 +85,7 @@ impl X500Cache {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use posthouse_directory::{Change, SourceTls};
+    use posthouse_directory::Change;
     use posthouse_testkit::{TestNode, actor};
     use tokio::net::TcpListener;
 
@@ -95,22 +95,16 @@ mod tests {
     async fn broken_source(node: &TestNode) -> (SourceSpec, Arc<AtomicUsize>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let spec = SourceSpec {
-            id: SourceId(uuid::Uuid::new_v4()),
-            name: "office".into(),
-            kind: SourceKind::ActiveDirectory,
-            domain: node.domain,
             directory_domain: "ad.example.test".into(),
             controllers: vec![listener.local_addr().unwrap().to_string()],
-            tls: SourceTls::Ldaps,
-            ca: String::new(),
             bind_name: "reader@ad.example.test".into(),
             bind_secret: node.auth.seal(SourceSpec::SECRET_CONTEXT, b"secret"),
-            base: String::new(),
-            user_filter: String::new(),
-            removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(
+                SourceId(uuid::Uuid::new_v4()),
+                node.domain,
+                "office",
+                SourceKind::ActiveDirectory,
+            )
         };
         let clients = Arc::new(AtomicUsize::new(0));
         let counter = clients.clone();

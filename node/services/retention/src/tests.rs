@@ -7,8 +7,8 @@ mod retained;
 use posthouse_archive::Hold;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    User, new_id,
 };
 use posthouse_store::{
     DeletedItemRetention, Flags, FolderChange, FolderUse, MailboxId, Message, NewItem, Quota,
@@ -66,18 +66,9 @@ impl RetentionFixture {
 
     async fn account(&self, name: &str, kind: AccountKind) -> Account {
         let account = Account {
-            id: AccountId(new_id()),
-            domain: DOMAIN,
-            name: name.into(),
-            display_name: String::new(),
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind,
             created: self.now,
             changed: self.now,
+            ..Account::new(AccountId(new_id()), DOMAIN, name, kind)
         };
         self.change(Change::PutAccount(Box::new(account.clone()))).await;
         account

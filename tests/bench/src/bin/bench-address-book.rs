@@ -8,8 +8,8 @@ use anyhow::{Context, Result, anyhow};
 use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, Person, SettingChange, User, key, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    Person, SettingChange, User, key, new_id,
 };
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -75,18 +75,15 @@ async fn fill(
     let now = env.clock.now();
     let domain = DomainId(new_id());
     let account = |name: String, display_name: String, person: Person, user: User| Account {
-        id: AccountId(new_id()),
-        domain,
-        name,
         display_name,
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { person, ..user }),
         created: now,
         changed: now,
+        ..Account::new(
+            AccountId(new_id()),
+            domain,
+            name,
+            AccountKind::User(User { person, ..user }),
+        )
     };
     let admin = User { password: Some(auth.hash_password(password).await), ..User::default() };
     let put = |account| Change::PutAccount(Box::new(account));

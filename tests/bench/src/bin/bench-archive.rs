@@ -10,12 +10,10 @@ use std::{
 };
 
 use posthouse_archive::ArchivePolicy;
-use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::NoNetwork,
-};
+use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, network::NoNetwork};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, User,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    User,
 };
 use posthouse_store::{
     ArchiveEnvelope, IncomingMessage, LocalRecipient, MailboxId, OutgoingMessage, Provenance,
@@ -117,20 +115,8 @@ async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), BoxEr
         primary: true,
         description: String::new(),
     };
-    let account = Account {
-        id: AccountId(MAILBOX.0),
-        domain: domain.id,
-        name: "anna".into(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User::default()),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    };
+    let account =
+        Account::new(AccountId(MAILBOX.0), domain.id, "anna", AccountKind::User(User::default()));
     let changes = [Change::PutDomain(domain), Change::PutAccount(Box::new(account))];
     for change in changes.into_iter().chain(is_archiving.then(|| ArchivePolicy::everything().set()))
     {

@@ -20,7 +20,7 @@ use anyhow::{Context, Result};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Actor, Change, Directory, DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec,
-    SourceTls, StoreId, StoreInfo, new_id,
+    StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{Syncer, SyncerOptions};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, PASSWORD, READER};
@@ -110,22 +110,12 @@ async fn measure_initial_sync(fake: serde_json::Value, folder: &Path) -> Result<
     };
     let text = |name: &str| fake[name].as_str().unwrap_or_default().to_owned();
     let spec = SourceSpec {
-        id: SourceId(new_id()),
-        name: "large".into(),
-        kind: SourceKind::Ldap,
-        domain: domain.id,
         directory_domain: "fake.test".into(),
         controllers: vec![text("controller")],
-        tls: SourceTls::Ldaps,
         ca: text("ca"),
         bind_name: READER.into(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
-        removal_threshold_percent: 10,
         enabled: false,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(SourceId(new_id()), domain.id, "large", SourceKind::Ldap)
     };
     let source = spec.id;
     let store = StoreInfo { id: StoreId(2), home: 1, replicas: vec![1], ..StoreInfo::default() };

@@ -707,18 +707,13 @@ fn a_local_account_keeps_its_name() {
     lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;
         let local = Account {
-            id: posthouse_directory::AccountId(new_id()),
-            domain: fixture.spec().domain,
-            name: name("alice"),
             display_name: name("The local one"),
-            addresses: Vec::new(),
-            origin: posthouse_directory::AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(Default::default()),
-            created: posthouse_cluster::Timestamp(0),
-            changed: posthouse_cluster::Timestamp(0),
+            ..Account::new(
+                posthouse_directory::AccountId(new_id()),
+                fixture.spec().domain,
+                name("alice"),
+                AccountKind::User(Default::default()),
+            )
         };
         fixture.directory.change(actor(), Change::PutAccount(Box::new(local.clone()))).await?;
         fixture.sync().await?;

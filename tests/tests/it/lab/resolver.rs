@@ -3,7 +3,7 @@
 use std::{fs, net::Ipv4Addr, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id};
+use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, new_id};
 use posthouse_net::dns::{BuiltinResolver, NextHops, Resolver};
 use posthouse_tests::clients::wait_for;
 use tempfile::TempDir;
@@ -79,22 +79,8 @@ async fn controller_of_a_local_domain_is_found_despite_a_public_dns_server() -> 
     let servers = format!("nameserver {}\nnameserver {}\nsearch .\n", INTERNET.0, OFFICE.0);
     fs::write("/dev/shm/resolv.conf", servers)?;
     let source = SourceSpec {
-        id: SourceId(new_id()),
-        name: "office".to_owned(),
-        kind: SourceKind::Ldap,
-        domain: DomainId(new_id()),
         directory_domain: "corp.local".to_owned(),
-        controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
-        bind_name: String::new(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
-        removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(SourceId(new_id()), DomainId(new_id()), "office", SourceKind::Ldap)
     };
     let found = posthouse_sources::locate_controllers(&source).await?;
     assert_eq!(Vec::from_iter(found.iter().map(ToString::to_string)), ["dc1.corp.local:636"]);

@@ -6,9 +6,9 @@ use std::{sync::Arc, time::Duration};
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, DeliveryTarget,
-    Directory, DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls,
-    StoreId, StoreInfo, User, new_id,
+    Account, AccountId, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory,
+    DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, StoreId,
+    StoreInfo, User, new_id,
 };
 use posthouse_sources::{SourceOptions, SourceStatus, Syncer, SyncerOptions, plan, preview_entry};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, LdapBehaviour, PASSWORD, READER};
@@ -376,18 +376,14 @@ async fn reassigned_names_and_keys_do_not_transfer_the_mailbox() -> Result<()> {
 async fn local_accounts_and_first_source_win_name_collisions() -> Result<()> {
     let fixture = SyncFixture::open(Vec::new()).await?;
     let local = Account {
-        id: AccountId(new_id()),
-        domain: fixture.domain,
-        name: "u1".into(),
         display_name: "Local One".into(),
         addresses: vec!["user.2@example.test".into()],
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { store: Some(StoreId(2)), ..User::default() }),
-        created: posthouse_cluster::Timestamp(0),
-        changed: posthouse_cluster::Timestamp(0),
+        ..Account::new(
+            AccountId(new_id()),
+            fixture.domain,
+            "u1",
+            AccountKind::User(User { store: Some(StoreId(2)), ..User::default() }),
+        )
     };
     let own = local.id;
     fixture.directory.change(actor(), Change::PutAccount(Box::new(local))).await?;

@@ -654,28 +654,14 @@ async fn mailbox_transfer_requires_a_valid_target() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removing_a_mapped_user_only_disables_the_account() {
-    use posthouse_directory::{
-        AccountOrigin, AccountState, SourceId, SourceKind, SourceSpec, SourceTls,
-    };
+    use posthouse_directory::{AccountOrigin, AccountState, SourceId, SourceKind, SourceSpec};
     let (node, mut admin) = started().await;
     let source = SourceId(uuid::Uuid::from_u128(7));
     let spec = SourceSpec {
-        id: source,
-        name: "office".into(),
-        kind: SourceKind::ActiveDirectory,
-        domain: node.domain,
         directory_domain: "ad.example.test".into(),
-        controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
         bind_name: "reader".into(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
-        removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
         enabled: false,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(source, node.domain, "office", SourceKind::ActiveDirectory)
     };
     node.change(Change::PutSource(Box::new(spec))).await;
     let id = node.user("carla", Rights::None, node.domain).await;

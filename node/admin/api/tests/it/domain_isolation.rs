@@ -1,10 +1,8 @@
 //! Tests that domain administrators can neither see nor change anything outside their domain.
 
 use axum::http::StatusCode;
-use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, DomainId, ResourceInfo,
-    Rights, new_id,
+    Account, AccountId, AccountKind, Change, DomainId, ResourceInfo, Rights, new_id,
 };
 use serde_json::{Value, json};
 
@@ -375,20 +373,7 @@ async fn saving_a_room_keeps_managers_from_other_domains() {
     let boss = full.get("/api/v1/session").await.json()["id"].clone();
     let boss: uuid::Uuid = boss.as_str().unwrap().parse().unwrap();
     let info = ResourceInfo { managers: vec![AccountId(boss)], ..ResourceInfo::default() };
-    let room = Account {
-        id: AccountId(new_id()),
-        domain: branch,
-        name: "room12".to_owned(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::Resource(info),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    };
+    let room = Account::new(AccountId(new_id()), branch, "room12", AccountKind::Resource(info));
     let path = format!("/api/v1/resources/{}", room.id.0);
     node.change(Change::PutAccount(Box::new(room))).await;
 

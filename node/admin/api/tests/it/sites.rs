@@ -2,8 +2,8 @@
 
 use posthouse_cluster::LEVEL;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, NodeInfo, Rights,
-    SourceId, StoreId, StoreInfo, SyncBatch, User, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Change, NodeInfo, Rights, SourceId, StoreId,
+    StoreInfo, SyncBatch, User, new_id,
 };
 use serde_json::{Value, json};
 
@@ -38,22 +38,19 @@ async fn add_source(node: &TestNode, users: &[(&str, &str)]) -> String {
     let source = SourceId(created["id"].as_str().unwrap().parse().unwrap());
     let now = node.context.env.clock.now();
     let account = |(name, unit): &(&str, &str)| Account {
-        id: AccountId(new_id()),
-        domain: node.domain,
-        name: (*name).to_owned(),
-        display_name: String::new(),
-        addresses: Vec::new(),
         origin: AccountOrigin::Mapped {
             source,
             key: name.as_bytes().to_vec(),
             dn: format!("CN={name},OU={unit},DC=test"),
         },
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { store: Some(StoreId(1)), ..User::default() }),
         created: now,
         changed: now,
+        ..Account::new(
+            AccountId(new_id()),
+            node.domain,
+            *name,
+            AccountKind::User(User { store: Some(StoreId(1)), ..User::default() }),
+        )
     };
     let upserts = users.iter().map(account).collect();
     let batch = SyncBatch { source, upserts, disables: Vec::new(), watermark: None, problem: None };

@@ -62,18 +62,11 @@ pub(crate) async fn sync_leaver(
 ) -> AccountId {
     let (id, now) = (AccountId(new_id()), node.context.env.clock.now());
     let account = Account {
-        id,
-        domain: node.domain,
-        name: "leaver".to_owned(),
-        display_name: String::new(),
         addresses: vec!["leaver@example.test".to_owned()],
         origin: AccountOrigin::Mapped { source, key: id.0.into_bytes().into(), dn: "cn=x".into() },
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User::default()),
         created: now,
         changed: now,
+        ..Account::new(id, node.domain, "leaver", AccountKind::User(User::default()))
     };
     let removal = former.map(|former| (former, AccountState::REMOVED_FROM_SOURCE.to_owned()));
     let (upserts, disables) = (vec![account], removal.into_iter().collect());

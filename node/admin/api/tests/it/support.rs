@@ -25,9 +25,8 @@ use posthouse_calendar::CalendarService;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
 use posthouse_control::nodes::message_tracking::open_tracking_log;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo,
-    User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo, User, new_id,
 };
 use posthouse_http::Peer;
 use posthouse_jobs::NodeState;
@@ -187,23 +186,20 @@ impl TestNode {
         let verifier = self.context.auth.hash_password(PASSWORD).await;
         let now = self.context.env.clock.now();
         let account = Account {
-            id,
-            domain,
-            name: name.to_owned(),
             display_name: format!("{name} Example"),
-            addresses: Vec::new(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind: AccountKind::User(User {
-                password: Some(verifier),
-                rights,
-                store: Some(StoreId(1)),
-                ..User::default()
-            }),
             created: now,
             changed: now,
+            ..Account::new(
+                id,
+                domain,
+                name,
+                AccountKind::User(User {
+                    password: Some(verifier),
+                    rights,
+                    store: Some(StoreId(1)),
+                    ..User::default()
+                }),
+            )
         };
         let request = posthouse_store::Request::BeginMailbox {
             mailbox: MailboxId(id.0),

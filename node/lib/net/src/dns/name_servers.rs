@@ -14,7 +14,7 @@ use std::{
 };
 
 use hickory_resolver::{
-    TokioResolver,
+    ResolverBuilder, TokioResolver,
     config::{ConnectionConfig, NameServerConfig, ResolverConfig},
     net::{DnsError, NetError, runtime::TokioRuntimeProvider},
     proto::{
@@ -186,6 +186,18 @@ impl WatchedConfig {
     }
 }
 
+/// Starts a resolver that asks only this name server, over UDP and TCP.
+pub fn resolver_builder(server: SocketAddr) -> ResolverBuilder<TokioRuntimeProvider> {
+    let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
+        connection.port = server.port();
+        connection
+    });
+    let config = NameServerConfig::new(server.ip(), true, connections.to_vec());
+    let config = ResolverConfig::from_name_servers(vec![config]);
+    let provider = TokioRuntimeProvider::default();
+    TokioResolver::builder_with_config(config, provider)
+}
+
 impl ServerList {
     fn first(&self) -> Option<&NameServer> {
         let answers = |server: &&NameServer| !server.unresponsive.load(Ordering::Relaxed);
@@ -194,15 +206,7 @@ impl ServerList {
 
     fn new(servers: &[SocketAddr], timeout_secs: u32, rounds: u32) -> Result<Self, String> {
         let servers = servers.iter().map(|server| {
-            let connections =
-                [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
-                    connection.port = server.port();
-                    connection
-                });
-            let config = NameServerConfig::new(server.ip(), true, connections.to_vec());
-            let config = ResolverConfig::from_name_servers(vec![config]);
-            let provider = TokioRuntimeProvider::default();
-            let mut builder = TokioResolver::builder_with_config(config, provider);
+            let mut builder = resolver_builder(*server);
             let options = builder.options_mut();
             options.timeout = Duration::from_secs(timeout_secs.clamp(1, MAX_TIMEOUT_SECS).into());
             options.attempts = 0;

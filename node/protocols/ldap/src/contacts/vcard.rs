@@ -2,8 +2,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, AddressParts,
-    DomainId, NumberKind, Person,
+    Account, AccountEntry, AccountId, AccountKind, AddressParts, DomainId, NumberKind, Person,
 };
 use posthouse_groupware::{Card, Component, VCardVersion, split_unescaped, unescape_text};
 use uuid::Uuid;
@@ -69,18 +68,10 @@ pub(super) fn vcard_to_entry(
     let addresses: Vec<_> = addresses.filter(|one| !one.is_empty()).take(MAX_ADDRESSES).collect();
     let names = [property("FN"), person.company.clone()].into_iter().chain(addresses.clone());
     let account = Account {
-        id,
-        domain: DomainId::default(),
-        name: String::new(),
         display_name: names.into_iter().find(|name| !name.is_empty())?,
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::Contact(person),
         created: changed,
         changed,
+        ..Account::new(id, DomainId::default(), "", AccountKind::Contact(person))
     };
     Some(AccountEntry::new(account, &addresses))
 }

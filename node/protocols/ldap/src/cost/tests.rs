@@ -4,10 +4,10 @@ use ldap3_proto::proto::{
     LdapDerefAliases, LdapFilter, LdapResultCode as Code, LdapSearchRequest, LdapSearchScope,
     LdapSubstringFilter,
 };
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, GroupInfo, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    GroupInfo, User, new_id,
 };
 
 use crate::{
@@ -20,18 +20,8 @@ const MEMBERS: usize = 1_000;
 
 fn account(domain: DomainId, name: &str, kind: AccountKind) -> Change {
     Change::PutAccount(Box::new(Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
         display_name: name.into(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(AccountId(new_id()), domain, name, kind)
     }))
 }
 

@@ -1,10 +1,10 @@
 //! Checks that the index lookup never drops an account that the filter matches.
 
 use ldap3_proto::proto::{LdapDerefAliases, LdapFilter, LdapSubstringFilter};
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, GroupInfo, Person, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    GroupInfo, Person, User, new_id,
 };
 use proptest::{
     prelude::*,
@@ -46,21 +46,12 @@ fn account(domain: DomainId, number: usize) -> Account {
         _ => AccountKind::User(User { person, ..User::default() }),
     };
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: format!("name{number}"),
         display_name: if number.is_multiple_of(4) { String::new() } else { text(0) },
         addresses: match number % 5 {
             1 => vec![format!("An.{number}@Remote.test"), format!("an.{number}@example.test")],
             _ => vec![format!("an.{number}@example.test")],
         },
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..Account::new(AccountId(new_id()), domain, format!("name{number}"), kind)
     }
 }
 

@@ -6,9 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, DomainId, User,
-};
+use posthouse_directory::{Account, AccountId, AccountKind, Actor, DomainId, User};
 use posthouse_mailbox::MailboxBackend;
 use posthouse_store::{
     BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusal, Request, Response, StoreError,
@@ -152,20 +150,12 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 }
 
 fn owner_view() -> MailboxView {
-    MailboxView::for_owner(Arc::new(Account {
-        id: AccountId(uuid::Uuid::from_u128(1)),
-        domain: DomainId::default(),
-        name: "anna".into(),
-        display_name: String::new(),
-        addresses: vec![],
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User::default()),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }))
+    MailboxView::for_owner(Arc::new(Account::new(
+        AccountId(uuid::Uuid::from_u128(1)),
+        DomainId::default(),
+        "anna",
+        AccountKind::User(User::default()),
+    )))
 }
 
 struct TestSession<'a> {

@@ -8,10 +8,10 @@ use axum::{
     http::Request,
 };
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
+    SourceId, SourceKind, SourceSpec, new_id,
 };
 use posthouse_scim::{ScimContext, TokenHash, router};
 use serde_json::{Value, json};
@@ -60,22 +60,9 @@ impl Fixture {
     pub(crate) async fn add_source(&self) -> Client {
         let source = SourceId(new_id());
         let spec = SourceSpec {
-            id: source,
-            name: "Entra ID".into(),
-            kind: SourceKind::Scim,
-            domain: self.domain,
             directory_domain: "example.test".into(),
-            controllers: Vec::new(),
-            tls: SourceTls::Ldaps,
-            ca: String::new(),
-            bind_name: String::new(),
-            bind_secret: Vec::new(),
-            base: String::new(),
-            user_filter: String::new(),
             removal_threshold_percent: 100,
-            enabled: true,
-            watermark: None,
-            problem: String::new(),
+            ..SourceSpec::new(source, self.domain, "Entra ID", SourceKind::Scim)
         };
         let (token, hash) = TokenHash::generate(&self.directory);
         let changes = vec![Change::PutSource(Box::new(spec)), Change::put(source, &hash)];
@@ -95,18 +82,8 @@ impl Fixture {
     pub(crate) async fn add_local(&self, name: &str, address: &str, kind: AccountKind) -> String {
         let id = AccountId(new_id());
         let account = Account {
-            id,
-            domain: self.domain,
-            name: name.into(),
-            display_name: String::new(),
             addresses: address.split_terminator(',').map(str::to_owned).collect(),
-            origin: AccountOrigin::Local,
-            state: AccountState::Enabled,
-            published: true,
-            description: String::new(),
-            kind,
-            created: Timestamp(0),
-            changed: Timestamp(0),
+            ..Account::new(id, self.domain, name, kind)
         };
         self.change(Change::PutAccount(Box::new(account))).await;
         id.0.to_string()

@@ -1,6 +1,5 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 
-use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, DocumentSpace, Domain, DomainId, Rights, User,
 };
@@ -72,20 +71,12 @@ fn actor() -> Actor {
 pub(super) async fn create_anna(site: &TestNode) -> Uuid {
     let (id, name, description) = (DomainId(Uuid::new_v4()), "example.test".into(), String::new());
     let domain = Domain { id, name, aliases: Vec::new(), primary: true, description };
-    let account = Account {
-        id: AccountId(site.target.mailbox.0),
-        domain: id,
-        name: "anna".into(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: posthouse_directory::AccountOrigin::Local,
-        state: posthouse_directory::AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { rights: Rights::Full, ..User::default() }),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    };
+    let account = Account::new(
+        AccountId(site.target.mailbox.0),
+        id,
+        "anna",
+        AccountKind::User(User { rights: Rights::Full, ..User::default() }),
+    );
     let changes = vec![Change::PutDomain(domain), Change::PutAccount(Box::new(account))];
     site.migrations.directory.change(actor(), Change::All(changes)).await.unwrap();
     site.target.mailbox.0

@@ -8,8 +8,7 @@ use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use hickory_resolver::{
     TokioResolver,
-    config::{ConnectionConfig, NameServerConfig, ResolverConfig},
-    net::{DnsError, NetError, runtime::TokioRuntimeProvider},
+    net::{DnsError, NetError},
     proto::{
         dnssec::TrustAnchors,
         op::ResponseCode,
@@ -17,7 +16,7 @@ use hickory_resolver::{
     },
 };
 use parking_lot::Mutex;
-use posthouse_net::dns::host_name;
+use posthouse_net::dns::{host_name, resolver_builder};
 use tokio::time::timeout;
 
 use crate::dns_routing::is_private_name;
@@ -210,15 +209,7 @@ impl DnssecResolvers {
     }
 
     fn resolver(&self, server: SocketAddr) -> Result<ValidatingResolver, NetError> {
-        let connections =
-            [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
-                connection.port = server.port();
-                connection
-            });
-        let config = NameServerConfig::new(server.ip(), true, connections.to_vec());
-        let config = ResolverConfig::from_name_servers(vec![config]);
-        let provider = TokioRuntimeProvider::default();
-        let mut builder = TokioResolver::builder_with_config(config, provider);
+        let mut builder = resolver_builder(server);
         builder.options_mut().validate = true;
         if let Some(anchors) = &self.anchors {
             builder = builder.with_trust_anchor(anchors.clone());

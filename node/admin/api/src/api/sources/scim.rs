@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ScimCredentials, ScimSourceInput};
-use posthouse_directory::{Change, SourceId, SourceKind, SourceSpec, SourceTls, new_id};
+use posthouse_directory::{Change, SourceId, SourceKind, SourceSpec, new_id};
 use posthouse_scim::{BASE_PATH, TokenHash};
 use uuid::Uuid;
 
@@ -73,22 +73,14 @@ async fn create_scim_source(
 ) -> Result<(StatusCode, Json<ScimCredentials>), Problem> {
     let (id, domain) = (SourceId(new_id()), mail_domain(&context, input.domain)?);
     let spec = SourceSpec {
-        id,
-        name: validate_name(&context, id, &input.name)?,
-        kind: SourceKind::Scim,
-        domain: domain.id,
         directory_domain: domain.name.clone(),
-        controllers: Vec::new(),
-        tls: SourceTls::Ldaps,
-        ca: String::new(),
-        bind_name: String::new(),
-        bind_secret: Vec::new(),
-        base: String::new(),
-        user_filter: String::new(),
         removal_threshold_percent: 100,
-        enabled: true,
-        watermark: None,
-        problem: String::new(),
+        ..SourceSpec::new(
+            id,
+            domain.id,
+            validate_name(&context, id, &input.name)?,
+            SourceKind::Scim,
+        )
     };
     let changes = vec![Change::PutSource(Box::new(spec))];
     Ok((StatusCode::CREATED, issue_token(&context, caller, id, changes).await?))

@@ -11,8 +11,8 @@ use posthouse_cluster::{
     env::{BoxFuture, Clock},
 };
 use posthouse_directory::{
-    Account, AccountKind, AccountOrigin, AccountState, Actor, Change, DeliveryTarget, Directory,
-    DirectoryOptions, Domain, DomainId, Rights, SettingChange, User, new_id,
+    Account, AccountKind, Actor, Change, DeliveryTarget, Directory, DirectoryOptions, Domain,
+    DomainId, Rights, SettingChange, User, new_id,
 };
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
 use posthouse_smtp_proto::{Address, MailFrom, MailParameters};
@@ -41,20 +41,12 @@ async fn add_anna(directory: &Directory) -> MailboxId {
     let (aliases, description) = Default::default();
     let primary = Domain { id: domain, name, aliases, primary: true, description };
     change(directory, Change::PutDomain(primary)).await;
-    let anna = Account {
+    let anna = Account::new(
         id,
         domain,
-        name: "anna".into(),
-        display_name: String::new(),
-        addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind: AccountKind::User(User { rights: Rights::Full, ..User::default() }),
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    };
+        "anna",
+        AccountKind::User(User { rights: Rights::Full, ..User::default() }),
+    );
     change(directory, Change::PutAccount(Box::new(anna))).await;
     MailboxId(id.0)
 }
