@@ -2,16 +2,12 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use axum::{
-    Router,
-    body::{Body, to_bytes},
-    http::{HeaderMap, Request as HttpRequest},
-};
-use posthouse_auth::{Identity, Service};
+use axum::{body::Body, http::Request as HttpRequest};
+use posthouse_auth::Service;
 use posthouse_directory::{AccountId, Rights, Share, ShareAccess, User, new_id};
 use posthouse_store::{FolderUse, MailboxId};
-use posthouse_testkit::{TestNode, allow_all_recipients};
-use tower::ServiceExt;
+pub use posthouse_testkit::TestResponse;
+use posthouse_testkit::{RouterClient, TestNode, allow_all_recipients};
 
 pub const NAMESPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav' \
      xmlns:S='http://calendarserver.org/ns/' xmlns:A='http://apple.com/ns/ical/' \
@@ -28,39 +24,7 @@ pub struct TestServer {
 #[derive(Clone)]
 pub struct TestClient {
     pub id: AccountId,
-    identity: Option<Identity>,
-    router: Router,
-}
-
-#[derive(Debug)]
-pub struct TestResponse {
-    pub status: u16,
-    pub headers: HeaderMap,
-    pub text: String,
-}
-
-impl TestResponse {
-    pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
-    }
-
-    /// Returns the text of all elements with this local name.
-    pub fn element_texts(&self, name: &str) -> Vec<String> {
-        fn gather(element: &posthouse_dav::codec::Element, name: &str, found: &mut Vec<String>) {
-            if element.name.parts().1 == name {
-                found.push(element.text().into_owned());
-            }
-            element.children().for_each(|child| gather(child, name, found));
-        }
-        let root = posthouse_dav::codec::Element::parse(self.text.as_bytes());
-        let mut found = Vec::new();
-        gather(&root.unwrap_or_else(|_| panic!("{self:?}")), name, &mut found);
-        found
-    }
-
-    pub fn has_element(&self, name: &str) -> bool {
-        !self.element_texts(name).is_empty()
-    }
+    client: RouterClient,
 }
 
 impl Deref for TestServer {
@@ -85,11 +49,16 @@ impl TestServer {
         let service = node.calendar_service(allow_all_recipients());
         let shared = posthouse_dav::DavState::default();
         let router = posthouse_dav::router(Arc::new(posthouse_dav::DavContext { service, shared }));
-        let anonymous = TestClient { id: AccountId(new_id()), identity: None, router };
+        let anonymous = TestClient {
+            id: AccountId(new_id()),
+            client: RouterClient { router: router.clone(), identity: None },
+        };
         let add_user = async |name| TestClient {
             id: node.add_user(name, User { rights: Rights::Full, ..User::default() }).await,
-            identity: Some(node.sign_in(name, Service::Dav).await),
-            ..anonymous.clone()
+            client: RouterClient {
+                router: router.clone(),
+                identity: Some(node.sign_in(name, Service::Dav).await),
+            },
         };
         let anna = add_user("anna").await;
         let ben = add_user("ben").await;
@@ -142,17 +111,11 @@ impl TestClient {
         headers: &[(&str, &str)],
         body: &[u8],
     ) -> TestResponse {
-        let mut request = HttpRequest::builder().method(method).uri(path);
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        if let Some(identity) = &self.identity {
-            request = request.extension(identity.clone());
-        }
-        let request = request.body(Body::from(body.to_owned())).unwrap();
-        let (parts, body) = self.router.clone().oneshot(request).await.unwrap().into_parts();
-        let text = String::from_utf8(to_bytes(body, usize::MAX).await.unwrap().into()).unwrap();
-        TestResponse { status: parts.status.as_u16(), headers: parts.headers, text }
+        let request = HttpRequest::builder().method(method).uri(path);
+        let response = self.client.send(request, headers, Body::from(body.to_owned())).await;
+        let response = TestResponse::read(response).await;
+        assert!(response.body == response.text, "the response is not UTF-8: {response:?}");
+        response
     }
 
     pub async fn get(&self, path: &str) -> TestResponse {

@@ -2,18 +2,12 @@
 
 use std::{net::IpAddr, ops::Deref, sync::Arc};
 
-use axum::{
-    Router,
-    body::{Body, to_bytes},
-    http::{HeaderMap, Request as HttpRequest},
-    response::Response,
-};
-use posthouse_auth::{Identity, Service};
+use axum::{body::Body, http::Request as HttpRequest, response::Response};
+use posthouse_auth::Service;
 use posthouse_directory::{AccountId, Rights, User, new_id};
-pub use posthouse_testkit::account;
-use posthouse_testkit::{HOST, TestNode};
+use posthouse_testkit::{HOST, RouterClient, TestNode};
+pub use posthouse_testkit::{TestResponse, account};
 use serde_json::{Value, json};
-use tower::ServiceExt;
 
 const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
@@ -31,25 +25,7 @@ pub struct TestServer {
 pub struct TestUser {
     pub id: AccountId,
     pub session: Option<posthouse_auth::WebSessionId>,
-    identity: Option<Identity>,
-    router: Router,
-}
-
-#[derive(Debug)]
-pub struct TestResponse {
-    pub status: u16,
-    pub headers: HeaderMap,
-    pub text: String,
-}
-
-impl TestResponse {
-    pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
-    }
-
-    pub fn json(&self) -> Value {
-        serde_json::from_str(&self.text).unwrap_or_else(|_| panic!("{self:?}"))
-    }
+    client: RouterClient,
 }
 
 impl Deref for TestServer {
@@ -92,10 +68,17 @@ impl TestServer {
             push_service: Arc::new(push),
         });
         let router = posthouse_jmap::router(context.clone());
-        let anonymous = TestUser { id: AccountId(new_id()), session: None, identity: None, router };
+        let anonymous = TestUser {
+            id: AccountId(new_id()),
+            session: None,
+            client: RouterClient { router: router.clone(), identity: None },
+        };
         let add_user = async |name| TestUser {
             id: node.add_user(name, User { rights: Rights::Full, ..User::default() }).await,
-            identity: Some(node.sign_in(name, Service::Http).await),
+            client: RouterClient {
+                router: router.clone(),
+                identity: Some(node.sign_in(name, Service::Http).await),
+            },
             ..anonymous.clone()
         };
         let anna = add_user("anna").await;
@@ -112,7 +95,7 @@ impl TestUser {
 
     /// Returns the path patterns of all routes under `/jmap/`.
     pub fn routes(&self) -> std::collections::BTreeSet<String> {
-        let debug = format!("{:?}", self.router);
+        let debug = format!("{:?}", self.client.router);
         debug.split('"').filter(|word| word.starts_with("/jmap/")).map(str::to_owned).collect()
     }
 
@@ -125,16 +108,10 @@ impl TestUser {
         body: impl Into<Body>,
     ) -> Response {
         let mut request = HttpRequest::builder().method(method).uri(path).extension(CLIENT_IP);
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        if let Some(identity) = &self.identity {
-            request = request.extension(identity.clone());
-        }
         if let Some(session) = self.session {
             request = request.extension(session);
         }
-        self.router.clone().oneshot(request.body(body.into()).unwrap()).await.unwrap()
+        self.client.send(request, headers, body.into()).await
     }
 
     pub async fn send(
@@ -144,10 +121,7 @@ impl TestUser {
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> TestResponse {
-        let (parts, body) = self.send_streaming(method, path, headers, body).await.into_parts();
-        let bytes = to_bytes(body, usize::MAX).await.unwrap();
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        TestResponse { status: parts.status.as_u16(), headers: parts.headers, text }
+        TestResponse::read(self.send_streaming(method, path, headers, body).await).await
     }
 
     pub async fn get(&self, path: &str) -> TestResponse {
