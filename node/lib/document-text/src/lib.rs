@@ -9,7 +9,7 @@
 mod office;
 mod pdf;
 mod plain;
-#[doc(hidden)]
+#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;

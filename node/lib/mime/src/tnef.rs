@@ -4,7 +4,7 @@ pub mod compressed_rtf;
 mod envelope;
 mod properties;
 mod reader;
-#[doc(hidden)]
+#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,8 @@
 //! [`PstFile::read`] converts an item. The results depend only on the file and the [`TargetUser`].
 //! Damage affects only the items that it touches, and every loss is returned as a [`Remark`].
 #![forbid(unsafe_code)]
+// The reader shares some definitions with the writer in `testing`, which exports them.
+#![cfg_attr(not(feature = "testing"), allow(unused, unreachable_pub))]
 
 mod address;
 mod code_page;
@@ -12,7 +14,7 @@ mod convert;
 mod cursor;
 mod file;
 mod folders;
-#[doc(hidden)]
+#[cfg(any(test, feature = "testing"))]
 pub mod fuzz;
 mod item;
 mod listing;
@@ -21,7 +23,7 @@ mod named_properties;
 mod ndb;
 mod properties;
 mod tags;
-#[doc(hidden)]
+#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;

@@ -15,6 +15,7 @@ mod path;
 mod propfind;
 mod proppatch;
 mod report;
+#[cfg(any(test, feature = "testing"))]
 pub(crate) mod samples;
 mod share;
 mod value;

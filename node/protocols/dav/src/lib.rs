@@ -5,7 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod codec;
-#[doc(hidden)]
+#[cfg(any(test, feature = "testing"))]
 pub mod fuzz;
 mod server;
 

@@ -115,6 +115,7 @@ fn modifications(data: &[u8]) {
 }
 
 /// Returns the seeds for [`unpack`]: TNEF streams and a text with a uuencoded file.
+#[cfg(any(test, feature = "testing"))]
 pub fn packed_files() -> Vec<Vec<u8>> {
     use posthouse_mime::tnef::testing::{binary, file, item, message, recipients, stream, text};
 
