@@ -22,15 +22,15 @@ use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::{
     Environment, GroupId, NodeId,
-    network::{LinkError, Network, NoNetwork},
+    network::{Network, NoNetwork},
 };
 use tokio::sync::broadcast;
 
 use crate::{
-    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, ReplicaState, Request,
+    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, Request,
     RequestId, Response, SpamFeedback, Store, StoreError,
     archive::MessageOrigin,
-    peer::{ChunkedTransfers, PeerClient, StoreResponse},
+    peer::{ChunkedTransfers, PeerClient},
     store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},
 };
 use events::EventBuffer;
@@ -44,8 +44,6 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const FEEDBACK_CHANNEL_CAPACITY: usize = 256;
 /// The delay before retrying a request for a mailbox that is being moved.
 const MOVE_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// The timeout for another node to report the state of its replica.
-const STATE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The stores of the cluster. Cheap to clone.
 #[derive(Clone)]
@@ -215,22 +213,6 @@ impl Stores {
 
     fn last_call_succeeded(&self, store: GroupId) -> bool {
         !self.inner.down.read().contains(&store)
-    }
-
-    /// Returns the state of a node's replica of a store, which the leader checks before promoting
-    /// it to a voter.
-    pub async fn replica_state(
-        &self,
-        node: NodeId,
-        store: GroupId,
-    ) -> Result<ReplicaState, LinkError> {
-        if let Some(local) = self.store(store).filter(|local| local.node() == node) {
-            return Ok(local.state());
-        }
-        match self.inner.peers.state(node, store, STATE_TIMEOUT).await? {
-            StoreResponse::State(state) => Ok(state),
-            _ => Err(LinkError::Refused(node, "unexpected response".into())),
-        }
     }
 
     /// Executes a call in the store of the request's mailbox, on whichever node leads it. The call

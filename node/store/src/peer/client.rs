@@ -71,17 +71,6 @@ impl PeerClient {
         self.store_request(to, request, timeout).await
     }
 
-    /// Requests the state of a node's replica of a store.
-    pub(crate) async fn state(
-        &self,
-        to: NodeId,
-        store: GroupId,
-        timeout: Duration,
-    ) -> Result<StoreResponse, LinkError> {
-        let request = encode(&StoreRequest::State { store });
-        self.store_request(to, request.map_err(|text| protocol_error(to, text))?, timeout).await
-    }
-
     async fn store_request(
         &self,
         to: NodeId,

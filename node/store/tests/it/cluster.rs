@@ -162,7 +162,7 @@ async fn replica_fetches_missed_bodies_in_background() {
     assert_eq!(late.state().fetched_bodies, 0);
     cluster.wires.heal();
     wait_until("all bodies came", || late.state().fetched_bodies == 10 && late.is_complete()).await;
-    let state = cluster.stores(1).replica_state(NodeId(3), GroupId(1)).await.unwrap();
+    let state = late.state();
     assert!(state.complete && state.fetched_bytes > 10 * LARGE_SIZE as u64, "{state:?}");
     cluster.store(1, 1).group().transfer_leadership(NodeId(3)).await.unwrap();
     cluster.leader(1, &[3]).await;
