@@ -5,12 +5,14 @@ mod documents;
 mod draft;
 mod fields;
 mod objects;
+pub(crate) mod proxy_grant;
 mod values;
 
 pub use action::{AuditAction, AuditDetails, AuditObject, Difference, ValueChange};
 pub use documents::DocumentWrite;
 pub use draft::AuditDraft;
 pub(crate) use objects::{Audited, compare, compare_setting, may_be_secret};
+pub use proxy_grant::LIMITED_GRANT_PLACEHOLDER;
 pub(crate) use values::NameOf;
 
 use crate::{Account, AccountKind, AccountState, AuditEntry};

@@ -140,11 +140,17 @@ impl CommandContext<'_> {
             self.db
                 .prepare_cached("delete from audit where sequence <= ?")?
                 .execute([self.db.last_insert_rowid() - MAX_AUDIT_ENTRIES])?;
-            decode_audit_entry(&mut entry);
+            decode_entry(&mut entry);
             tracing::info!(target: "config", actor = self.actor_name(), "{}", entry.line());
         }
         Ok(())
     }
+}
+
+/// Translates the stored names and forms in an entry into those that administrators know.
+fn decode_entry(entry: &mut AuditEntry) {
+    decode_audit_entry(entry);
+    audit::proxy_grant::decode(entry);
 }
 
 /// Reads audit entries, newest first.
@@ -169,7 +175,7 @@ pub(crate) fn read_audit(
         if let Some(details) = row.get_ref(2).ok().and_then(|value| value.as_blob().ok()) {
             entry.details = schema::decode("audit", details)?;
         }
-        decode_audit_entry(&mut entry);
+        decode_entry(&mut entry);
         if predicate(&entry) {
             entries.push(entry);
         }

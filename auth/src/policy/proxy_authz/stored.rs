@@ -1,12 +1,9 @@
 //! The stored form of a [`ProxyGrant`].
 
-use posthouse_directory::{AccountId, Document, DocumentSpace};
+use posthouse_directory::{AccountId, Document, DocumentSpace, LIMITED_GRANT_PLACEHOLDER};
 use serde::{Deserialize, Serialize};
 
 use super::ProxyGrant;
-
-/// What the outer network list of a limited grant contains. Nothing interprets it.
-const PLACEHOLDER: &str = "limited, see below";
 
 /// A grant that is limited by service or target is stored in `limited`. Any other grant consists of
 /// `networks`.
@@ -34,7 +31,7 @@ impl From<&ProxyGrant> for StoredProxyGrant {
         let ProxyGrant { networks, services, accounts, domains } = grant;
         match services.is_empty() && accounts.is_empty() && domains.is_empty() {
             true => Self { networks: networks.clone(), limited: None },
-            false => Self { networks: PLACEHOLDER.to_owned(), limited: Some(grant.clone()) },
+            false => Self { networks: LIMITED_GRANT_PLACEHOLDER.to_owned(), limited: Some(grant.clone()) },
         }
     }
 }

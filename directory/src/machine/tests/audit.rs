@@ -271,6 +271,27 @@ fn changes_of_documents_name_their_values() {
 }
 
 #[test]
+fn limited_proxy_grants_are_shown_by_their_effective_values() {
+    let plain = |networks: &str| json!({"networks": networks});
+    let limited = |networks: &str| {
+        let grant = json!({"networks": networks, "services": ["imap"]});
+        json!({"networks": "limited, see below", "limited": grant})
+    };
+    let mut directory = office(Rule::AuditDetails.level());
+    for (grant, expected) in [
+        (limited(""), "services: added imap"),
+        (limited("@office"), "networks: none → @office"),
+        (plain("@lan"), "services: removed imap; networks: @office → @lan"),
+        (limited("@lan"), "services: added imap"),
+        (plain(""), "services: removed imap; networks: @lan → none"),
+        (plain("@lan"), "networks: none → @lan"),
+    ] {
+        let written = entries(&mut directory, write(DocumentSpace::Proxy, key(&[ANNA]), grant));
+        assert_eq!(written[0].details.describe_changes(), expected);
+    }
+}
+
+#[test]
 fn every_space_gives_one_entry_and_hides_secrets() {
     let mut directory = office(Rule::AuditDetails.level());
     let mut document = json!({"flag": true, "list": [{"token": "hush"}], "name": [201, 202]});
