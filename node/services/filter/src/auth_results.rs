@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The prefix of the header fields that only this server writes.
-const INTERNAL_PREFIX: &str = "X-Posthouse-";
+pub const INTERNAL_PREFIX: &str = "X-Posthouse-";
 pub(crate) const AUTH_RESULTS_FIELD: &str = "Authentication-Results";
 /// The field that records the authenticated sender domain, for per-user allow and block lists.
 pub const AUTHENTICATED_DOMAIN_FIELD: &str = "X-Posthouse-Proven";

@@ -1,6 +1,7 @@
 //! Message processing in transit: header fields, trace fields, submission checks and fix-ups, DSNs
 //! and MDNs.
 
+pub(crate) mod attached;
 mod dedup;
 mod dsn;
 mod instruction;

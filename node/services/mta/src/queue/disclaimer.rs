@@ -1,5 +1,6 @@
-//! Adds a disclaimer that is meant only for the external recipients of a message that also has local
-//! ones. All other messages get their disclaimer at submission.
+//! Prepares the body of a message for another server. It adds a disclaimer that is meant only for the
+//! external recipients of a message that also has local ones. All other messages get their
+//! disclaimer at submission.
 
 use std::sync::Arc;
 
@@ -7,13 +8,13 @@ use posthouse_directory::AccountId;
 use posthouse_mime::Header;
 use posthouse_store::Message;
 
-use super::active::{ActiveEntry, LoadError};
-use crate::{disclaimer, message::Instruction};
+use super::{active::{ActiveEntry, LoadError}, dkim::is_locally_submitted};
+use crate::{disclaimer, message::{Instruction, attached::{may_have_attached_fields, strip_attached}}};
 
 impl ActiveEntry<'_> {
     /// Returns the message as the recipients in `domain` receive it.
     pub(super) async fn message_for(&self, domain: &str) -> Result<Arc<Message>, LoadError> {
-        let (message, directory) = (self.message().await?, &self.context.directory);
+        let (message, directory) = (self.without_attached_fields().await?, &self.context.directory);
         let is_external = || directory.domain_by_name(domain).is_none();
         let user = submitting_user(&message.0).filter(|_| is_external());
         let selected =
@@ -24,6 +25,19 @@ impl ActiveEntry<'_> {
             Err(_) => message,
         };
         self.context.env.blocking(add).await.map_err(|_| LoadError::Unavailable)
+    }
+
+    /// Local copies keep these fields, because one of them makes a message private.
+    async fn without_attached_fields(&self) -> Result<Arc<Message>, LoadError> {
+        let message = self.message().await?;
+        if !may_have_attached_fields(&message.0) || !is_locally_submitted(&Header::parse(&message.0)) {
+            return Ok(message);
+        }
+        let strip = move || match strip_attached(&message.0) {
+            Some(stripped) => Arc::new(Message(stripped.into())),
+            None => message,
+        };
+        self.context.env.blocking(strip).await.map_err(|_| LoadError::Unavailable)
     }
 }
 
