@@ -79,7 +79,7 @@ export function DebugLoggingNotice() {
             {plural(Math.ceil(seconds / 60), "{node}: {topics} ({n} minute left)", "{node}: {topics} ({n} minutes left)", { node, topics: topics.map((topic) => TOPICS[topic].label).join(", ") })}
           </Text>
         ))}
-        {state.silent.length > 0 && <Text size="sm">{t("These nodes did not respond or need an update: {nodes}", { nodes: state.silent.join(", ") })}</Text>}
+        {state.silent.length > 0 && <Text size="sm">{t("These nodes did not respond: {nodes}.", { nodes: state.silent.join(", ") })}</Text>}
         {rights.full && <Button variant="default" size="xs" loading={change.isPending} onClick={() => change.mutate({ topics: [], minutes: 1 })}>{t("Turn off debug logging")}</Button>}
         <ProblemAlert error={change.error} />
       </Stack>

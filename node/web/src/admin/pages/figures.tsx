@@ -33,7 +33,7 @@ export function FiguresPage() {
   return (
     <Page title={t("Statistics")} about={t("The charts show how many messages were received, sent, rejected and classified as spam on all nodes.")}
       actions={<Select aria-label={t("Period")} w={140} data={[{ value: "7", label: t("7 days") }, { value: "30", label: t("30 days") }, { value: "365", label: t("1 year") }]} value={days} onChange={(value) => setDays(value ?? "30")} allowDeselect={false} />}>
-      <MissingCounts />
+      <MissingCounts hosts={counts.data?.silent} />
       <Loaded query={counts}>
         {({ items }) => items.length === 0 ? <Empty title={t("There was no mail in this period")} /> : (
           <SimpleGrid cols={{ base: 1, md: 2 }}>
@@ -58,8 +58,9 @@ function Reports({ days }: { days: number }) {
   const reports = useQuery({ queryKey: ["mail-reports", days], queryFn: () => api("get", "/reports", { query: { days } }) });
   return (
     <Loaded query={reports}>
-      {({ items }) => (
+      {({ items, silent }) => (
         <Stack>
+          <MissingCounts hosts={silent} />
           {ABOUT.map(([about, title, text]) => {
             const rows = items.filter((one) => one.about === about);
             return (

@@ -108,7 +108,7 @@ function Coverage({
       {silent.length > 0 && (
         <Alert color="yellow" variant="light">
           {t(
-            "The report lacks the mail of these nodes, which did not respond or need an update: {hosts}",
+            "The report lacks the mail of these nodes, which did not respond: {hosts}",
             { hosts: silent.join(", ") },
           )}
         </Alert>

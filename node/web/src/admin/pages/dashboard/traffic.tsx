@@ -4,7 +4,7 @@ import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { DayChart } from "../../parts/day-chart";
 import { Panel } from "./panel";
-import { useMailCounts, useNodes } from "./queries";
+import { useMailCounts } from "./queries";
 
 const DAYS = 14;
 const EVENTS = [["accepted", t("Accepted|messages")], ["sent", t("Sent to other servers")]];
@@ -17,13 +17,12 @@ export function Traffic() {
       <Loaded query={counts}>
         {({ items }) => <DayChart title={title} days={DAYS} height={190} series={EVENTS.map(([what, label]) => ({ label, counts: items.filter((count) => count.what === what) }))} />}
       </Loaded>
-      <MissingCounts />
+      <MissingCounts hosts={counts.data?.silent} />
     </Panel>
   );
 }
 
-/** Each node counts its own mail, so the totals lack the mail of unreachable nodes. */
-export function MissingCounts() {
-  const hosts = useNodes()?.filter((node) => !node.reachable).map((node) => node.host) ?? [];
-  return hosts.length > 0 && <Text size="sm" c="dimmed">{t("The numbers do not include these unreachable nodes: {hosts}", { hosts: hosts.join(", ") })}</Text>;
+/** Each node counts its own mail, so the totals lack the mail of nodes that failed or did not respond. */
+export function MissingCounts({ hosts = [] }: { hosts: string[] | undefined }) {
+  return hosts.length > 0 && <Text size="sm" c="dimmed">{t("The numbers do not include these nodes: {hosts}", { hosts: hosts.join(", ") })}</Text>;
 }
