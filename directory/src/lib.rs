@@ -74,7 +74,8 @@ pub use account_states::{AccountStates, LocalState, SourceState};
 pub use actor::Actor;
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use audit::{
-    AuditAction, AuditDetails, AuditDraft, AuditObject, Difference, DocumentWrite, LIMITED_GRANT_PLACEHOLDER, ValueChange,
+    AuditAction, AuditDetails, AuditDraft, AuditObject, Difference, DocumentWrite,
+    LIMITED_GRANT_PLACEHOLDER, ValueChange,
 };
 pub use bayes::{BayesTable, BayesTotals, TrainingSample};
 pub use booking::BookingPolicy;

@@ -1,4 +1,4 @@
-"""The update of an appliance that is based on Debian 12. Building that appliance requires a Debian 12 host."""
+"""The update of an appliance that runs the previous release."""
 
 import os
 import re
@@ -23,7 +23,7 @@ from scenarios import (
 )
 from vm import Machine, with_credential
 
-PREVIOUS_COMMIT = "997cef9"
+PREVIOUS_COMMIT = "88d6052"
 PREVIOUS_VERSION = "0.1.0"
 # Without its health checks, a release stays on trial, so the test decides when to roll back.
 ENDLESS_TRIAL = "systemd.mask=posthouse-trial.service"
@@ -35,10 +35,7 @@ def build_previous(image: str, work: str) -> str:
     output = str(Path(work, "previous", PREVIOUS_VERSION))
     source.mkdir(exist_ok=True)
     run("tar", "-x", "-C", source, input=run("git", "-C", REPO, "archive", PREVIOUS_COMMIT))
-    program = os.environ.get("PREVIOUS_PROGRAM")
-    if not program:
-        run("cargo", "build", "--locked", "-p", "posthouse", "--target-dir", "target", cwd=source)
-        program = str(source / "target/debug/posthouse")
+    program = os.environ.get("PREVIOUS_PROGRAM") or run(Path(REPO, "tests/tools/build-previous")).decode().strip()
     settings = {
         "IMAGE_VERSION": PREVIOUS_VERSION,
         "IMAGE_OUT": output,
@@ -92,7 +89,7 @@ def roll_back_and_update(node: Machine, abandoned: str, kept: str) -> None:
 
 
 def upgrade(image: str, work: str) -> None:
-    """A Debian 12 appliance updates, rolls back and updates again: with UEFI and an encrypted disk, and with BIOS."""
+    """The previous release updates, rolls back and updates again: with UEFI and an encrypted disk, and with BIOS."""
     previous = build_previous(image, work)
     abandoned = f"{version_of(image)}-1"
     kept = f"{version_of(image)}-2"

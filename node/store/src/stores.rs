@@ -27,8 +27,8 @@ use posthouse_cluster::{
 use tokio::sync::broadcast;
 
 use crate::{
-    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, Request,
-    RequestId, Response, SpamFeedback, Store, StoreError,
+    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, Request, RequestId, Response,
+    SpamFeedback, Store, StoreError,
     archive::MessageOrigin,
     peer::{ChunkedTransfers, PeerClient},
     store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},

@@ -31,7 +31,10 @@ impl From<&ProxyGrant> for StoredProxyGrant {
         let ProxyGrant { networks, services, accounts, domains } = grant;
         match services.is_empty() && accounts.is_empty() && domains.is_empty() {
             true => Self { networks: networks.clone(), limited: None },
-            false => Self { networks: LIMITED_GRANT_PLACEHOLDER.to_owned(), limited: Some(grant.clone()) },
+            false => Self {
+                networks: LIMITED_GRANT_PLACEHOLDER.to_owned(),
+                limited: Some(grant.clone()),
+            },
         }
     }
 }

@@ -8,8 +8,17 @@ use posthouse_directory::AccountId;
 use posthouse_mime::Header;
 use posthouse_store::Message;
 
-use super::{active::{ActiveEntry, LoadError}, dkim::is_locally_submitted};
-use crate::{disclaimer, message::{Instruction, attached::{may_have_attached_fields, strip_attached}}};
+use super::{
+    active::{ActiveEntry, LoadError},
+    dkim::is_locally_submitted,
+};
+use crate::{
+    disclaimer,
+    message::{
+        Instruction,
+        attached::{may_have_attached_fields, strip_attached},
+    },
+};
 
 impl ActiveEntry<'_> {
     /// Returns the message as the recipients in `domain` receive it.
@@ -30,7 +39,9 @@ impl ActiveEntry<'_> {
     /// Local copies keep these fields, because one of them makes a message private.
     async fn without_attached_fields(&self) -> Result<Arc<Message>, LoadError> {
         let message = self.message().await?;
-        if !may_have_attached_fields(&message.0) || !is_locally_submitted(&Header::parse(&message.0)) {
+        if !may_have_attached_fields(&message.0)
+            || !is_locally_submitted(&Header::parse(&message.0))
+        {
             return Ok(message);
         }
         let strip = move || match strip_attached(&message.0) {
