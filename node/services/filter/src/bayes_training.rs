@@ -360,6 +360,8 @@ type CachedTable = Option<Arc<BayesTable>>;
 
 /// How long a cached table is used before it is reloaded.
 const CACHE_TTL: Duration = Duration::from_secs(60);
+/// How long a domain counts as untrained, so that the filter works when its status says so.
+const UNTRAINED_TTL: Duration = Duration::from_secs(1);
 /// Maximum number of cached tables, each of which takes up to 8 MiB.
 const MAX_TABLES: usize = 16;
 
@@ -368,7 +370,7 @@ impl BayesTableCache {
     pub async fn get(&self, directory: &Directory, domain: DomainId, now: Duration) -> CachedTable {
         let cached = self.0.lock().get(&domain).cloned();
         if let Some((at, table)) = cached
-            && now.saturating_sub(at) < CACHE_TTL
+            && now.saturating_sub(at) < if table.is_some() { CACHE_TTL } else { UNTRAINED_TTL }
         {
             return table;
         }
