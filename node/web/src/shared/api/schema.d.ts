@@ -725,27 +725,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/backup-plans/{id}/rehearsals": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Requests a restore test, which restores and verifies the newest restore point. The test has
-         *     finished when the plan's `asked` field stops listing it.
-         * @deprecated
-         */
-        post: operations["rehearse_backup_plan"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/backup-plans/{id}/restore-tests": {
         parameters: {
             query?: never;
@@ -844,30 +823,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/clean-out": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the result of the last retention run.
-         * @deprecated
-         */
-        get: operations["last_clean_out"];
-        put?: never;
-        /**
-         * Starts a retention run within seconds, regardless of when the last one ran.
-         * @deprecated
-         */
-        post: operations["begin_clean_out"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/client-certificates": {
         parameters: {
             query?: never;
@@ -880,30 +835,6 @@ export interface paths {
         put?: never;
         post?: never;
         delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/client-certificates/authorities": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
-         * @deprecated
-         */
-        post: operations["trust_authority"];
-        /**
-         * Stops trusting a CA.
-         * @deprecated
-         */
-        delete: operations["distrust_authority"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1332,26 +1263,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/directories/look": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Discovers a directory and checks its controllers, clock and certificate. No password is sent.
-         * @deprecated
-         */
-        post: operations["look_at_directory"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/directories/preview": {
         parameters: {
             query?: never;
@@ -1597,32 +1508,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/domains/{id}/elsewhere": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the server that receives mail for a domain's recipients who are not local (split-domain
-         *     routing).
-         * @deprecated
-         */
-        get: operations["get_elsewhere"];
-        /**
-         * Sets the server that receives mail for a domain's recipients who are not local, for a migration
-         *     or for a backup MX.
-         * @deprecated
-         */
-        put: operations["set_elsewhere"];
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/domains/{id}/export": {
         parameters: {
             query?: never;
@@ -1637,30 +1522,6 @@ export interface paths {
          */
         get: operations["export_domain"];
         put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/domains/{id}/keeping": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the retention policy of a domain.
-         * @deprecated
-         */
-        get: operations["get_domain_keeping"];
-        /**
-         * Sets the retention policy of a domain.
-         * @deprecated
-         */
-        put: operations["put_domain_keeping"];
         post?: never;
         delete?: never;
         options?: never;
@@ -2159,201 +2020,6 @@ export interface paths {
         /** Sets the journal address and the mail that is journaled. */
         put: operations["put_journaling"];
         post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/keeping": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the default retention policy for all domains.
-         * @deprecated
-         */
-        get: operations["get_keeping"];
-        /**
-         * Sets the default retention policy for all domains.
-         * @deprecated
-         */
-        put: operations["put_keeping"];
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the retained mailboxes of removed users, 200 per page.
-         * @deprecated
-         */
-        get: operations["list_kept"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns a retained mailbox.
-         * @deprecated
-         */
-        get: operations["get_kept"];
-        put?: never;
-        post?: never;
-        /**
-         * Permanently erases a retained mailbox, including its recoverable items. The request is rejected
-         *     while a hold covers the mailbox.
-         * @deprecated
-         */
-        delete: operations["erase_kept"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/folders": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
-         * @deprecated
-         */
-        get: operations["kept_folders"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/folders/{folder}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
-         *     sender and recipients. The access is recorded in the audit log.
-         * @deprecated
-         */
-        get: operations["kept_messages"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/folders/{folder}/{uid}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns a message of a retained mailbox as text. The access is recorded in the audit log.
-         * @deprecated
-         */
-        get: operations["kept_message"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/folders/{folder}/{uid}/file": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Downloads a message of a retained mailbox as a file, with its attachments. The access is
-         *     recorded in the audit log.
-         * @deprecated
-         */
-        get: operations["kept_file"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/give": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Transfers a retained mailbox into a folder of another user's mailbox, with all its folders as
-         *     subfolders. It leaves the list once all messages have been transferred. If the request is
-         *     repeated before then with a different user, that user receives the remainder. The request is
-         *     rejected while a hold covers the mailbox.
-         * @deprecated
-         */
-        post: operations["give_kept"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/kept-mailboxes/{id}/user": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
-         *     contacts.
-         * @deprecated
-         */
-        post: operations["revive_kept"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2910,26 +2576,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/messages/{id}/wrong": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
-         * @deprecated
-         */
-        post: operations["correct_message"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/migrations": {
         parameters: {
             query?: never;
@@ -3456,94 +3102,6 @@ export interface paths {
         get: operations["export_performance"];
         put?: never;
         post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/pickups": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the servers that are polled with ETRN.
-         * @deprecated
-         */
-        get: operations["list_pickups"];
-        put?: never;
-        /**
-         * Adds a server to poll regularly with ETRN.
-         * @deprecated
-         */
-        post: operations["create_pickup"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/pickups/{id}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        /**
-         * Updates an ETRN server and its schedule.
-         * @deprecated
-         */
-        put: operations["update_pickup"];
-        post?: never;
-        /**
-         * Removes an ETRN server.
-         * @deprecated
-         */
-        delete: operations["remove_pickup"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/pickups/{id}/ask": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Polls an ETRN server now and returns the SMTP transcript.
-         * @deprecated
-         */
-        post: operations["ask_pickup"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/places/trial": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Tests a storage location from this node. Nothing is saved.
-         * @deprecated
-         */
-        post: operations["try_place"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4558,67 +4116,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/session/bin": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the recoverable items in the caller's mailbox.
-         * @deprecated
-         */
-        get: operations["own_bin"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/session/bin/folders": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the folders of the caller's mailbox that have recoverable items.
-         * @deprecated
-         */
-        get: operations["own_bin_folders"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/session/bin/recover": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
-         *     fit. The request can safely be repeated.
-         * @deprecated
-         */
-        post: operations["own_bin_recover"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/session/calendars": {
         parameters: {
             query?: never;
@@ -4861,48 +4358,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/session/deputies": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Adds a delegate for the caller. The user, or the members of the group, can send mail on the
-         *     caller's behalf, and can send and answer invitations in the caller's calendars to which they
-         *     have write access.
-         * @deprecated
-         */
-        post: operations["name_own_deputy"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/session/deputies/{who}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        post?: never;
-        /**
-         * Removes one of the caller's delegates.
-         * @deprecated
-         */
-        delete: operations["dismiss_own_deputy"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/session/devices": {
         parameters: {
             query?: never;
@@ -5095,26 +4550,6 @@ export interface paths {
         put?: never;
         /** Refreshes one of the caller's Internet calendars now. A failed download is reported in `error`. */
         post: operations["refresh_own_internet_calendar"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/session/keeping": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the caller's effective retention policy.
-         * @deprecated
-         */
-        get: operations["own_keeping"];
-        put?: never;
-        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -5712,26 +5147,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/session/trail": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the mailbox audit log of the caller: who moved or deleted messages.
-         * @deprecated
-         */
-        get: operations["own_trail"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/settings": {
         parameters: {
             query?: never;
@@ -6225,50 +5640,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/times": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the named time ranges.
-         * @deprecated
-         */
-        get: operations["list_times"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/times/{name}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        /**
-         * Creates or replaces a named time range.
-         * @deprecated
-         */
-        put: operations["put_times"];
-        post?: never;
-        /**
-         * Removes a time range. The time range must not be in use.
-         * @deprecated
-         */
-        delete: operations["remove_times"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/tls": {
         parameters: {
             query?: never;
@@ -6318,26 +5689,6 @@ export interface paths {
         post?: never;
         /** Removes the TLS policy of a partner domain. */
         delete: operations["remove_tls_policy"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/tls/authority": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Downloads the certificate of the internal CA, for clients to trust.
-         * @deprecated
-         */
-        get: operations["get_tls_authority"];
-        put?: never;
-        post?: never;
-        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -6728,10 +6079,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
-         *     nothing.
-         */
+        /** Decodes a file from UTF-8, UTF-16 or a code page. This operation changes nothing. */
         post: operations["table_text"];
         delete?: never;
         options?: never;
@@ -6875,88 +6223,6 @@ export interface paths {
         post?: never;
         /** Revokes a user's app password. */
         delete: operations["revoke_app_password"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/bin": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the recoverable items in a mailbox. The access is recorded in the audit log.
-         * @deprecated
-         */
-        get: operations["user_bin"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/bin/erase": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
-         *     mailbox.
-         * @deprecated
-         */
-        post: operations["user_bin_erase"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/bin/folders": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Lists the folders of a mailbox that have recoverable items.
-         * @deprecated
-         */
-        get: operations["user_bin_folders"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/bin/recover": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
-         *     request can safely be repeated.
-         * @deprecated
-         */
-        post: operations["user_bin_recover"];
-        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -7131,46 +6397,6 @@ export interface paths {
         post?: never;
         /** Removes a delegate from a user, or a member from a shared mailbox. */
         delete: operations["remove_user_delegate"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/deputies": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Adds a delegate to a user, or a member to a shared mailbox.
-         * @deprecated
-         */
-        post: operations["name_user_deputy"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/deputies/{who}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        post?: never;
-        /**
-         * Removes a delegate from a user, or a member from a shared mailbox.
-         * @deprecated
-         */
-        delete: operations["dismiss_user_deputy"];
         options?: never;
         head?: never;
         patch?: never;
@@ -7370,30 +6596,6 @@ export interface paths {
         put?: never;
         /** Refreshes an Internet calendar of a mailbox now. A failed download is reported in `error`. */
         post: operations["refresh_user_internet_calendar"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/users/{id}/keeping": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the retention policy of a user.
-         * @deprecated
-         */
-        get: operations["get_user_keeping"];
-        /**
-         * Sets the retention policy of a user. Each value overrides that of the domain.
-         * @deprecated
-         */
-        put: operations["put_user_keeping"];
-        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -7803,27 +7005,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/users/{id}/trail": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
-         *     in the audit log.
-         * @deprecated
-         */
-        get: operations["user_trail"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/users/{id}/unlock": {
         parameters: {
             query?: never;
@@ -7989,6 +7170,13 @@ export interface components {
             /** @description The site assigned directly to the account; empty if there is none. */
             site: string;
         };
+        /** @description The new state of an account. */
+        AccountStateInput: {
+            /** @description The reason for disabling the account. The default is `disabled by an administrator`. */
+            because?: string;
+            /** @description Whether the account is enabled. */
+            enabled: boolean;
+        };
         /** @description The fields common to all accounts. */
         AccountView: {
             /** @description Additional addresses: local parts in the account's domain, or full addresses. */
@@ -8034,31 +7222,26 @@ export interface components {
             /** @description Whether the account appears in the address book. */
             published: boolean;
         };
-        /** @description An action that a rule applies to a message. */
-        Action: {
-            /** @enum {string} */
-            do: "move";
-            /** @description Moves the message to this folder, which is created if necessary. */
-            with: string;
-        } | {
-            /** @enum {string} */
-            do: "copy";
-            /** @description Copies the message to this folder. */
-            with: string;
-        } | {
-            /** @enum {string} */
-            do: "read";
-        } | {
-            /** @enum {string} */
-            do: "flag";
-        } | {
-            /** @enum {string} */
-            do: "forward";
-            /** @description Forwards a copy of the message to this address. */
-            with: string;
-        } | {
-            /** @enum {string} */
-            do: "delete";
+        /** @description The status of ACME certificate orders (RFC 8555). */
+        AcmeOrdersView: {
+            /**
+             * @description Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
+             *     service.
+             */
+            agreed: boolean;
+            /** @description The directory URL of the CA. */
+            directory: string;
+            /** @description The node names that are omitted from orders because no public CA certifies them. */
+            left_out: string[];
+            /**
+             * Format: int64
+             * @description The time of the next retry after a failure, in milliseconds since the Unix epoch.
+             */
+            next?: number | null;
+            /** @description Why the last attempt failed; empty if it did not. */
+            problem: string;
+            /** @description The URL of the CA's terms of service; empty until the CA has been contacted. */
+            terms: string;
         };
         /** @description The ActiveSync access of one user. */
         ActiveSyncAccessInput: {
@@ -8080,6 +7263,11 @@ export interface components {
              */
             messages: number;
         };
+        /**
+         * @description The administrative rights of an account.
+         * @enum {string}
+         */
+        AdminRole: "none" | "own_domain" | "help_desk" | "read_only" | "full";
         /** @description A directory administrator's credentials. The password is used once and is not stored. */
         AdministratorInput: {
             /**
@@ -8089,11 +7277,6 @@ export interface components {
             password: string;
             /** @description `Administrator`, `user@domain` or `DOMAIN\user`. */
             user: string;
-        };
-        /** @description The approval of a node that is waiting to join. */
-        AdmitInput: {
-            /** @description The node's fingerprint, as shown in the invite's `waiting` field. */
-            fingerprint: string;
         };
         /** @description The settings of an alert channel. */
         AlertChannelInput: {
@@ -8209,11 +7392,6 @@ export interface components {
             dead_targets: components["schemas"]["UnresolvedTarget"][];
             /** @description The delivery targets: full addresses, or names in the alias's domain. */
             targets: string[];
-        };
-        /** @description All time ranges. */
-        AllTimes: {
-            /** @description The time ranges, sorted by name. */
-            items: components["schemas"]["ScheduleView"][];
         };
         /** @description A requirement of ClamAV that a node does not meet. */
         AntivirusRequirement: {
@@ -8425,41 +7603,6 @@ export interface components {
             /** @description The target, which starts with `https://`, `http://`, `mailto:` or `tel:`. */
             url: string;
         };
-        /** @description The result of one stage of an integrity check. */
-        ArchiveCheck: {
-            /**
-             * Format: int64
-             * @description The number of messages that retention has erased.
-             */
-            erased: number;
-            /**
-             * Format: int32
-             * @description The number of messages that were read and are unchanged.
-             */
-            messages: number;
-            /**
-             * Format: int32
-             * @description The record after which the check continues.
-             */
-            next?: number | null;
-            /** @description The problems found. */
-            problems: string[];
-        };
-        /** @description A page of search results. */
-        ArchiveFound: {
-            /** @description Whether archiving is turned off, so that only mail from earlier periods can be found. */
-            archiving_disabled?: boolean;
-            /**
-             * Format: int32
-             * @description The number of archive records that were skipped because they have been altered since they
-             *     were written.
-             */
-            damaged: number;
-            /** @description The messages, newest first. */
-            items: components["schemas"]["ArchivedMessage"][];
-            /** @description Where the next page begins. */
-            next?: string | null;
-        };
         /** @description A retention rule. An omitted criterion matches all mail. */
         ArchiveRetention: {
             /** @description Mail from or to this address. */
@@ -8504,6 +7647,41 @@ export interface components {
              * @description The record number.
              */
             number: number;
+        };
+        /** @description A page of search results. */
+        ArchiveSearchResults: {
+            /** @description Whether archiving is turned off, so that only mail from earlier periods can be found. */
+            archiving_disabled?: boolean;
+            /**
+             * Format: int32
+             * @description The number of archive records that were skipped because they have been altered since they
+             *     were written.
+             */
+            damaged: number;
+            /** @description The messages, newest first. */
+            items: components["schemas"]["ArchivedMessage"][];
+            /** @description Where the next page begins. */
+            next?: string | null;
+        };
+        /** @description The result of one stage of an integrity check. */
+        ArchiveVerificationReport: {
+            /**
+             * Format: int64
+             * @description The number of messages that retention has erased.
+             */
+            erased: number;
+            /**
+             * Format: int32
+             * @description The number of messages that were read and are unchanged.
+             */
+            messages: number;
+            /**
+             * Format: int32
+             * @description The record after which the check continues.
+             */
+            next?: number | null;
+            /** @description The problems found. */
+            problems: string[];
         };
         /** @description An archive volume, which holds the mail that one store accepted in one month. */
         ArchiveVolume: {
@@ -8569,6 +7747,15 @@ export interface components {
             /** @description The subject, truncated if it is long. */
             subject: string;
         };
+        /** @description An archived message with its text. */
+        ArchivedMessageContent: {
+            /** @description The names of the attachments. */
+            attachments: string[];
+            /** @description The envelope. */
+            envelope: components["schemas"]["ArchivedMessage"];
+            /** @description The body text, truncated if it is long. HTML is converted to plain text. */
+            text: string;
+        };
         /** @description A recipient of an archived message. */
         ArchivedRecipient: {
             /** @description The address as given in the envelope. */
@@ -8595,7 +7782,7 @@ export interface components {
             kind: "hidden";
         };
         /** @description An audit log entry. */
-        AuditLine: {
+        AuditEntryView: {
             /** @description The description of the action alone. */
             action?: string;
             /**
@@ -8642,25 +7829,6 @@ export interface components {
             /** @description The credential ID. */
             credential_id: string;
         };
-        /** @description The CAs to trust. */
-        AuthorityInput: {
-            /** @description One or more certificates in PEM format. */
-            certificate: string;
-        };
-        /** @description The cluster's certificate authority. */
-        AuthorityView: {
-            /**
-             * Format: int64
-             * @description The number of days until the CA certificate expires.
-             */
-            days?: number | null;
-            /** @description The SHA-256 fingerprint of the CA certificate, in hexadecimal. */
-            fingerprint: string;
-            /** @description The SHA-256 fingerprint of the new CA during a rotation; otherwise empty. */
-            next_fingerprint: string;
-            /** @description The nodes that do not yet have a certificate from the new CA. */
-            waiting_for: number[];
-        };
         /** @description A release that is newer than the running one. */
         AvailableRelease: {
             /** @description The URL of the release notes. */
@@ -8669,64 +7837,6 @@ export interface components {
             security: boolean;
             /** @description The version of the release. */
             version: string;
-        };
-        /** @description An out-of-office reply. */
-        Away: {
-            /**
-             * @description Whether only internal senders receive a reply.
-             * @default false
-             */
-            colleagues_only: boolean;
-            /**
-             * @description Whether the reply is sent.
-             * @default false
-             */
-            enabled: boolean;
-            /**
-             * @description The exclusive end in RFC 3339 format, or an empty string for no end. It overrides `until`.
-             *     If it is omitted, the stored time is kept as long as `until` is unchanged. The API returns
-             *     it as `away_ends_at`.
-             * @default null
-             */
-            ends_at: string | null;
-            /**
-             * @description The first day in UTC, such as `2026-12-24`. If empty, replies start immediately.
-             * @default
-             */
-            from: string;
-            /**
-             * @description The HTML version of `text`. If it is omitted, the stored version is kept as long as `text`
-             *     is unchanged. An empty string removes it. The API returns it as `away_html`.
-             * @default null
-             */
-            html: string | null;
-            /**
-             * @description The reply to external senders. If empty, they receive `text`.
-             * @default
-             */
-            outside: string;
-            /**
-             * @description The exact start in RFC 3339 format, or an empty string to start immediately. It overrides
-             *     `from`. If it is omitted, the stored time is kept as long as `from` is unchanged. The API
-             *     returns it as `away_starts_at`.
-             * @default null
-             */
-            starts_at: string | null;
-            /**
-             * @description The subject. If empty, the subject of the incoming message is used with a prefix.
-             * @default
-             */
-            subject: string;
-            /**
-             * @description The reply to internal senders.
-             * @default
-             */
-            text: string;
-            /**
-             * @description The last day in UTC. If empty, replies continue until they are turned off.
-             * @default
-             */
-            until: string;
         };
         /** @description A background job on one node, with its result since that node started. */
         BackgroundJob: {
@@ -8761,6 +7871,22 @@ export interface components {
          * @enum {string}
          */
         BackgroundJobState: "started" | "completed" | "failed" | "standby";
+        /** @description An alert about a backup plan. */
+        BackupAlert: {
+            /**
+             * @description Whether the alert is critical: a backup has failed, is incomplete or is overdue, or a
+             *     restore test has failed and no repair has followed.
+             */
+            grave: boolean;
+            /** @description A key that stays the same for the same problem. */
+            key: string;
+            /** @description A description of the problem. */
+            message: string;
+            /** @description The recommended action. */
+            remedy: string;
+            /** @description A short title, suitable as a subject line. */
+            title: string;
+        };
         /** @description A request for an encrypted backup file. */
         BackupInput: {
             /**
@@ -8897,68 +8023,8 @@ export interface components {
             /** @description A description of the current step. */
             step: string;
         };
-        /** @description The result of a restore test. */
-        BackupRehearsal: {
-            /**
-             * Format: int64
-             * @description When the test started, in milliseconds since the Unix epoch.
-             */
-            began: number;
-            /**
-             * Format: int64
-             * @description Their total size in bytes.
-             */
-            bytes: number;
-            /** @description The files that are missing or damaged (the first 20). */
-            damaged: string[];
-            /** @description The data that was not restored correctly (the first 20 entries). */
-            differences: string[];
-            /**
-             * Format: int64
-             * @description When the test ended.
-             */
-            ended: number;
-            /** @description Why the test did not finish. */
-            error?: string | null;
-            /**
-             * Format: int64
-             * @description The number of mailboxes restored.
-             */
-            mailboxes: number;
-            /**
-             * Format: int64
-             * @description The number of messages restored with matching flags and hashes.
-             */
-            messages: number;
-            /** @description Whether all data was restored as it was saved and every file is intact. */
-            passed: boolean;
-            point?: components["schemas"]["RestorePoint"] | null;
-        };
-        /**
-         * @description The retention policy for restore points.
-         *
-         *     Only days, weeks and months that have a restore point are counted, so no restore point expires
-         *     while backups are not running.
-         */
-        BackupRetention: {
-            /**
-             * Format: int32
-             * @description Keep all restore points for this many days.
-             */
-            days: number;
-            /**
-             * Format: int32
-             * @description Keep the last restore point of each month for this many months.
-             */
-            months: number;
-            /**
-             * Format: int32
-             * @description Keep the last restore point of each week for this many weeks.
-             */
-            weeks: number;
-        };
         /** @description The result of a backup run. */
-        BackupRun: {
+        BackupReport: {
             /**
              * Format: int64
              * @description When the run started, in milliseconds since the Unix epoch.
@@ -9009,177 +8075,75 @@ export interface components {
             /** @description Why old restore points or files could not be deleted. */
             untidy?: string | null;
         };
-        /** @description The status of backup downloads. */
-        BackupStatus: {
-            last?: components["schemas"]["LastBackup"] | null;
+        /**
+         * @description The retention policy for restore points.
+         *
+         *     Only days, weeks and months that have a restore point are counted, so no restore point expires
+         *     while backups are not running.
+         */
+        BackupRetention: {
+            /**
+             * Format: int32
+             * @description Keep all restore points for this many days.
+             */
+            days: number;
+            /**
+             * Format: int32
+             * @description Keep the last restore point of each month for this many months.
+             */
+            months: number;
+            /**
+             * Format: int32
+             * @description Keep the last restore point of each week for this many weeks.
+             */
+            weeks: number;
         };
         /** @description When a plan runs, in the node's time zone. */
-        BackupTimetable: {
+        BackupSchedule: {
             /** @description The time of day, such as `01:00`. */
             time: string;
             /** @description The days of the week, from 1 (Monday) to 7 (Sunday). */
             weekdays: number[];
         };
-        /** @description An alert about a backup plan. */
-        BackupTrouble: {
-            /**
-             * @description Whether the alert is critical: a backup has failed, is incomplete or is overdue, or a
-             *     restore test has failed and no repair has followed.
-             */
-            grave: boolean;
-            /** @description A key that stays the same for the same problem. */
-            key: string;
-            /** @description A description of the problem. */
-            message: string;
-            /** @description The recommended action. */
-            remedy: string;
-            /** @description A short title, suitable as a subject line. */
-            title: string;
-        };
-        /**
-         * @description Selects the items that match all given criteria. At least one of `items`, `folder`, `since` and
-         *     `all` is required.
-         */
-        BinChoice: {
-            /** @description Selects all items. */
-            all?: boolean;
-            /** @description Selects items from the folder with this name or title, and from its deleted subfolders. */
-            folder?: string | null;
-            /** @description Up to 1000 item IDs. Items that are not recoverable any more are skipped. */
-            items?: string[] | null;
-            /**
-             * Format: int64
-             * @description Selects items deleted at or after this time.
-             */
-            since?: number | null;
-            /**
-             * @description An alternative destination for a recovery. Messages go to the folder with this name, which
-             *     is created if necessary. Events and contacts go to the calendar or address book with this
-             *     title, if it exists.
-             */
-            to?: string | null;
-        };
-        /** @description The folders that have recoverable items, sorted by name. */
-        BinFolderList: {
-            /**
-             * Format: int32
-             * @description The retention period in days; 0 if deleted items are not kept.
-             */
-            days: number;
-            /** @description The folders. */
-            items: components["schemas"]["RecoverableFolderView"][];
-        };
-        /** @description The recoverable items of one folder. */
-        BinFolderView: {
-            /**
-             * Format: int64
-             * @description The total size of the items.
-             */
-            bytes: number;
-            /**
-             * Format: int64
-             * @description When the latest item was deleted.
-             */
-            deleted: number;
-            /** @description The folder. */
-            folder: components["schemas"]["OriginalFolderView"];
-            /**
-             * Format: int64
-             * @description The number of items.
-             */
-            items: number;
-        };
-        /** @description A recoverable item. */
-        BinItem: {
-            /**
-             * Format: int64
-             * @description When the item was deleted.
-             */
-            deleted: number;
-            /** @description The actor who deleted the item: an address, or the name of an automatic task. */
-            deleted_by: string;
-            /** @description The folder from which the item was deleted. */
-            folder: components["schemas"]["OriginalFolderView"];
-            /** @description The value to pass in `items` in a recovery. */
-            id: string;
-            /** @description The Message-ID, for a message. */
-            message_id: string;
-            /**
-             * Format: int64
-             * @description When the message was received, or the object was last stored.
-             */
-            received: number;
-            /** @description Whether a newer version has replaced the item. */
-            replaced: boolean;
-            /** @description The sender, for a message. */
-            sender: string;
-            /**
-             * Format: int32
-             * @description The size in bytes.
-             */
-            size: number;
-            /** @description Subject of a message, title of an event, name of a contact. */
-            subject: string;
-            /**
-             * Format: int64
-             * @description When the item expires.
-             */
-            until: number;
-        };
-        /** @description A page of recoverable items, most recently deleted first. */
-        BinItemList: {
-            /**
-             * Format: int32
-             * @description The retention period in days; 0 if deleted items are not kept.
-             */
-            days: number;
-            /** @description The items. A search can return a short or empty page and still have more results. */
-            items: components["schemas"]["RecoverableItemView"][];
-            /** @description The value to pass as `after` if there may be more items. */
-            next?: string | null;
-        };
-        /**
-         * @description The kind of items in a folder.
-         * @enum {string}
-         */
-        BinKind: "mail" | "calendar" | "tasks" | "notes" | "contacts";
-        /** @description The folder from which an item was deleted. */
-        BinOrigin: {
-            /** @description Whether the folder itself was deleted. It is recreated when an item is recovered. */
-            gone: boolean;
-            /** @description The kind of items in the folder. */
-            kind: components["schemas"]["FolderContentKind"];
-            /** @description The value to pass as `folder` in a search or a recovery. */
-            name: string;
-            /** @description The display name. */
-            title: string;
-        };
-        /** @description The result of recovering or erasing items. */
-        BinOutcome: {
-            /** @description Up to 20 of the folders that now contain the items. */
-            folders: string[];
-            /**
-             * Format: int64
-             * @description The number of events or contacts that were not recovered because their folder has another
-             *     version. Use `to` to recover them into a different folder.
-             */
-            in_the_way: number;
-            /**
-             * Format: int64
-             * @description The number of items recovered or erased.
-             */
-            items: number;
-            /** @description Whether items remain. If so, repeat the request. */
-            more: boolean;
+        /** @description The status of backup downloads. */
+        BackupStatus: {
+            last?: components["schemas"]["LastBackup"] | null;
         };
         /** @description A room or a piece of equipment that the caller may book. */
-        BookableView: {
+        BookableResourceView: {
             /** @description Whether the caller manages the resource. If so, its calendar is always shown. */
             managed: boolean;
             /** @description The resource. */
             room: components["schemas"]["ColleagueView"];
             /** @description Whether the caller's clients show the resource's calendar. */
             subscribed: boolean;
+        };
+        /** @description The initial data of the web UI. */
+        BootstrapData: {
+            /**
+             * @description The appearance settings and enabled features of the user's domain or, before sign-in, of the
+             *     domain that the requested host name belongs to. Unauthenticated clients get only what the
+             *     sign-in page shows.
+             */
+            appearance: unknown;
+            /** @description Whether webmail should try single sign-on automatically from this client's network. */
+            automatic_sign_on: boolean;
+            /** @description The name of the identity provider, if users can sign in with OpenID Connect. */
+            identity_provider?: string | null;
+            /** @description The host name at which passkeys work. */
+            passkey_host: string;
+            /** @description The user's webmail preferences. */
+            preferences: unknown;
+            /** @description The server version; empty for unauthenticated clients. */
+            release: string;
+            session?: components["schemas"]["CurrentUser"] | null;
+            /**
+             * Format: int64
+             * @description The days for which a user can stay signed in; null if that is not offered.
+             */
+            stay_signed_in_days?: number | null;
+            /** @description Whether single sign-on is available to this client. */
+            tickets: boolean;
         };
         /**
          * @description The state of the built-in scanner. With `no_signatures` and `unsupported`, mail is delivered
@@ -9189,9 +8153,9 @@ export interface components {
         BuiltinScannerState: "off" | "unsupported" | "no_signatures" | "starting" | "running" | "failed";
         /** @description The result of an import. */
         CalendarImport: {
-            guess?: null | { charset: string; names: string[] };
             /** @description The number of existing entries that were replaced by a newer version. */
             changed: number;
+            guess?: components["schemas"]["CharsetGuess"] | null;
             /**
              * @description The number of entries that were not processed before the time limit. Import the file again
              *     to continue.
@@ -9287,6 +8251,13 @@ export interface components {
             /** @description The certificate's subject. */
             subject: string;
         };
+        /** @description The guessed charset of a file. */
+        CharsetGuess: {
+            /** @description The web name of the charset, such as `windows-1252`. */
+            charset: string;
+            /** @description The first 20 values that are not ASCII, which show whether the guess is right. */
+            names: string[];
+        };
         /** @description A task of the go-live checklist. */
         ChecklistItem: {
             /** @description The stable name of the task: `users`, `dns`, `certificate` or `backup`. */
@@ -9303,96 +8274,14 @@ export interface components {
          * @enum {string}
          */
         ChecklistState: "done" | "open" | "unchecked";
-        /** @description Accounts to select or deselect. */
-        ChooseInput: {
-            /** @description The entries, each given by login name, address, name, key or distinguished name. */
-            entries: string[];
-            /** @description Whether to deselect the accounts instead of selecting them. */
-            remove?: boolean;
-        };
         /** @description The mapping of one class of entries. */
-        ClassView: {
+        ClassMappingView: {
             /** @description The default filter for this kind of directory; empty if no entries are mapped. */
             default: string;
             /** @description The filter in use. */
             filter: string;
             /** @description The class name. */
             name: string;
-        };
-        /** @description A folder that would lose messages. */
-        CleanOutLine: {
-            /**
-             * Format: int32
-             * @description The retention period that applies to the folder, in days.
-             */
-            days: number;
-            /** @description The full name of the folder. */
-            folder: string;
-            /**
-             * Format: int64
-             * @description The number of messages that would be deleted.
-             */
-            messages: number;
-            /** @description The owner of the folder. */
-            user: string;
-        };
-        /** @description The messages that a retention policy would delete now. */
-        CleanOutPreview: {
-            /** @description The 20 folders that would lose the most messages. */
-            folders: components["schemas"]["ExpiryPreviewFolder"][];
-            /**
-             * Format: int64
-             * @description The number of expired messages that are kept because of a hold.
-             */
-            held: number;
-            /**
-             * Format: int64
-             * @description The number of mailboxes that would lose messages.
-             */
-            mailboxes: number;
-            /**
-             * Format: int64
-             * @description The number of messages that would be deleted from the scanned mailboxes.
-             */
-            messages: number;
-            /**
-             * Format: int64
-             * @description The number of mailboxes that were not scanned, because their store is unavailable or the
-             *     preview timed out.
-             */
-            not_seen: number;
-        };
-        /** @description The result of a retention policy run. */
-        CleanOutRun: {
-            /**
-             * @description Whether a run has been requested and has not finished yet.
-             * @default false
-             */
-            asked: boolean;
-            /**
-             * Format: int64
-             * @description When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
-             * @default 0
-             */
-            at: number;
-            /**
-             * Format: int64
-             * @description The number of mailboxes that could not be processed. The next run retries them.
-             * @default 0
-             */
-            failed: number;
-            /**
-             * Format: int64
-             * @description The number of empty folders removed.
-             * @default 0
-             */
-            folders: number;
-            /**
-             * Format: int64
-             * @description The number of messages deleted.
-             * @default 0
-             */
-            messages: number;
         };
         /** @description The trusted CAs and the registered client certificates. */
         ClientCertificates: {
@@ -9444,6 +8333,20 @@ export interface components {
             now: number;
             /** @description Whether expiry is paused because the two times differ by more than three days. */
             paused: boolean;
+        };
+        /** @description The cluster's certificate authority. */
+        ClusterCaView: {
+            /**
+             * Format: int64
+             * @description The number of days until the CA certificate expires.
+             */
+            days?: number | null;
+            /** @description The SHA-256 fingerprint of the CA certificate, in hexadecimal. */
+            fingerprint: string;
+            /** @description The SHA-256 fingerprint of the new CA during a rotation; otherwise empty. */
+            next_fingerprint: string;
+            /** @description The nodes that do not yet have a certificate from the new CA. */
+            waiting_for: number[];
         };
         /** @description The connectivity from one node to another, as measured by the first. */
         ClusterLink: {
@@ -9548,7 +8451,7 @@ export interface components {
          */
         ClusterNodeState: "active" | "draining" | "removed";
         /** @description A command that changes the cluster. Every command supports a dry run. */
-        ClusterOrder: {
+        ClusterOperation: {
             /** @description Removes a dead node even if data may be lost. The plan lists what is at risk. */
             force?: boolean;
             /** @enum {string} */
@@ -9712,6 +8615,13 @@ export interface components {
             /** @description The site. */
             site: string;
         };
+        /** @description A request to change the cluster. */
+        ClusterOperationInput: {
+            /** @description Whether to return the plan without carrying it out. */
+            dry_run?: boolean;
+            /** @description The command to run. */
+            order: components["schemas"]["ClusterOperation"];
+        };
         /** @description The result of a cluster command. */
         ClusterOutcome: components["schemas"]["ClusterPlan"] & {
             /** @description Whether the command was completed or started. It is false after a dry run or a rejection. */
@@ -9848,11 +8758,6 @@ export interface components {
              * @description The desired number of replicas.
              */
             wanted: number;
-        };
-        /** @description A code of the second factor. */
-        Code: {
-            /** @description The code. */
-            code: string;
         };
         /** @description The colleague whose calendar is to be shown. */
         ColleagueCalendarInput: {
@@ -10147,35 +9052,6 @@ export interface components {
          * @enum {string}
          */
         CollectionTlsMode: "tls" | "starttls" | "none";
-        /** @description Commands for a domain administrator, for use when this cluster may not create its own account. */
-        CommandsView: {
-            /** @description The commands, one per line. */
-            lines: string[];
-            /** @description Where to run the commands. */
-            title: string;
-        };
-        /** @description A condition that a message must meet. */
-        Condition: {
-            /**
-             * @description The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
-             *     `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
-             *     `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
-             *     `encrypted`, `unchecked` or `page`), `attachment-name` (a file name), `attachment-type` (a
-             *     MIME type) and `group` (the address of a local group or user).
-             * @default
-             */
-            field: string;
-            /**
-             * @description How the field is compared.
-             * @default contains
-             */
-            how: components["schemas"]["MatchType"];
-            /**
-             * @description The value with which the field is compared.
-             * @default
-             */
-            text: string;
-        };
         /** @description The users who match a condition. */
         ConditionMatches: {
             /** @description The first 200 users, by name. */
@@ -10192,10 +9068,7 @@ export interface components {
         ConnectionList: {
             /** @description The matching connections up to the limit, newest first. */
             items: components["schemas"]["ConnectionView"][];
-            /**
-             * @description The host names of nodes that did not report their connections, because they are unreachable
-             *     or run an older version.
-             */
+            /** @description The host names of nodes that did not report their connections. */
             silent: string[];
             /** @description The number of matching connections. */
             total: number;
@@ -10252,34 +9125,23 @@ export interface components {
             /** @description Personal details. */
             person: components["schemas"]["PersonView"];
         };
-        /** @description The result of reporting a misclassified message. */
-        Correction: {
+        /** @description A certificate that a controller presents. */
+        ControllerCertificate: {
+            /** @description Whether it is a CA certificate. */
+            authority: boolean;
+            /** @description SHA-256, in hexadecimal with colons. */
+            fingerprint: string;
+            /** @description The issuer. */
+            issuer: string;
             /**
-             * @description The authenticated author address, which can be added to an allow list. It is empty if the
-             *     author is not authenticated, or if an allow list would not have changed the classification.
+             * Format: int64
+             * @description The expiry time, in milliseconds since the Unix epoch.
              */
-            author: string;
-            /** @description The recipients' domains, whose allow lists apply. */
-            domains: string[];
-            /** @description The reason why the filter was not trained; empty on success. */
-            problem: string;
-        };
-        /** @description The numbers of accounts, domains, sources and queued messages. */
-        Counts: {
-            /** @description Aliases. */
-            aliases: number;
-            /** @description Contacts. */
-            contacts: number;
-            /** @description Domains. */
-            domains: number;
-            /** @description Groups. */
-            groups: number;
-            /** @description Messages in the queue, counted up to 1,000. */
-            queue: number;
-            /** @description Sources. */
-            sources: number;
-            /** @description Users. */
-            users: number;
+            not_after: number;
+            /** @description The certificate in PEM format, to be passed as `ca`. */
+            pem: string;
+            /** @description The subject. */
+            subject: string;
         };
         /** @description A new API token. */
         CreatedApiToken: components["schemas"]["ApiTokenView"] & {
@@ -10299,6 +9161,68 @@ export interface components {
             /** @description Whether the web UI requires a second factor. */
             totp: boolean;
         };
+        /** @description The signed-in caller. */
+        CurrentUser: {
+            /** @description The caller's IP address as the node sees it; null for the local command line. */
+            address?: string | null;
+            /**
+             * @description Whether the account has administrative or archive search rights that do not apply, because
+             *     the user has stayed signed in for longer than `http.session_seconds`.
+             */
+            admin_rights_expired: boolean;
+            /** @description Whether the password can be changed here, wherever it is stored. */
+            can_change_password: boolean;
+            /** @description The host name that users enter in their clients: the client host name, or else `host`. */
+            client_host: string;
+            /** @description The display name. */
+            display_name: string;
+            /**
+             * Format: uuid
+             * @description The account's domain.
+             */
+            domain?: string | null;
+            /** @description Host name of this node. */
+            host: string;
+            /**
+             * Format: uuid
+             * @description The account ID; null for the local command line.
+             */
+            id?: string | null;
+            /**
+             * Format: int64
+             * @description The idle timeout of the session in seconds, if it has one.
+             */
+            idle_seconds?: number | null;
+            /** @description Whether the password is stored locally and can be changed here. */
+            local_password: boolean;
+            /** @description The primary address. */
+            mail: string;
+            /** @description The authentication mechanism. */
+            mechanism: string;
+            /** @description Login name. */
+            name: string;
+            /**
+             * @description Whether the account has administrative or archive search rights that do not apply, because
+             *     the setting `admin.networks` does not include the caller's IP address.
+             */
+            outside_admin_networks: boolean;
+            /** @description Whether this is a public computer, on which nothing is stored in the browser. */
+            public: boolean;
+            /** @description The public URL without a trailing slash; null unless it or the client host name is set. */
+            public_url?: string | null;
+            /** @description The caller's administrative rights. */
+            rights: components["schemas"]["AdminRole"];
+            /** @description Whether the caller may search the archive. */
+            searches_archive: boolean;
+            /**
+             * Format: int64
+             * @description The time by which the user must set up two-factor authentication, in milliseconds since the
+             *     Unix epoch; null if that is not necessary.
+             */
+            two_factor_due?: number | null;
+            /** @description The server version. */
+            version: string;
+        };
         /** @description The request to move the data of an appliance to another disk. */
         DataDiskInput: {
             /** @description The device name of a blank disk, such as `sdb`. */
@@ -10308,23 +9232,6 @@ export interface components {
              * @description The node ID.
              */
             node: number;
-        };
-        /** @description A local address that belongs to no account. */
-        DeadTarget: {
-            /** @description The address. */
-            address: string;
-            /**
-             * Format: uuid
-             * @description The retained mailbox of the user who had the address.
-             */
-            kept_mailbox?: string | null;
-            /**
-             * Format: int64
-             * @description When that user was removed, in milliseconds since the Unix epoch.
-             */
-            removed?: number | null;
-            /** @description An explanation of why the address does not exist. */
-            why: string;
         };
         /** @description The debug topics that are enabled on all nodes. */
         DebugLogging: {
@@ -10349,11 +9256,6 @@ export interface components {
          * @enum {string}
          */
         DebugTopic: "smtp" | "clients" | "authentication" | "directories" | "cluster";
-        /**
-         * @description The action of a mail rule.
-         * @enum {string}
-         */
-        Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove" | "copy" | "redirect";
         /** @description A delegate to add or change. */
         DelegateAccessInput: {
             /** @description The permissions, which replace the current ones. */
@@ -10367,6 +9269,16 @@ export interface components {
             permissions: components["schemas"]["DelegatePermissions"];
             /** @description The user or group. */
             who: components["schemas"]["ColleagueView"];
+        };
+        /** @description A delegate to add or change. */
+        DelegateInput: {
+            /**
+             * @description Whether the delegate can see private messages, events, tasks and notes in the shared
+             *     folders. If omitted, a new delegate cannot, and an existing one keeps the permission.
+             */
+            private_items?: boolean | null;
+            /** @description Address, name or id of a user or a group. */
+            who: string;
         };
         /** @description What a delegate may do, besides sending on the owner's behalf. */
         DelegatePermissions: {
@@ -10411,6 +9323,16 @@ export interface components {
             /** @description The accounts, sorted by name. */
             items: components["schemas"]["DeletedGroup"][];
         };
+        /** @description A final delivery target. */
+        DeliveryTargetView: {
+            /** @description The primary address of the mailbox, or the external address. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The user ID, for a local mailbox.
+             */
+            user?: string | null;
+        };
         /** @description The demo users to create. */
         DemoInput: {
             /**
@@ -10451,16 +9373,6 @@ export interface components {
              * @description The total number of users to create.
              */
             total: number;
-        };
-        /** @description A delegate to add or change. */
-        DeputyInput: {
-            /**
-             * @description Whether the delegate can see private messages, events, tasks and notes in the shared
-             *     folders. If omitted, a new delegate cannot, and an existing one keeps the permission.
-             */
-            private_items?: boolean | null;
-            /** @description Address, name or id of a user or a group. */
-            who: string;
         };
         /** @description The access state of one device. */
         DeviceAccessInput: {
@@ -10541,8 +9453,28 @@ export interface components {
             /** @description The number of digests that were delivered. */
             sent: number;
         };
+        /** @description The connection settings of a directory. */
+        DirectoryLocation: {
+            /**
+             * @description The certificates to trust, in PEM format: either CA certificates or the controllers' own
+             *     certificates. If empty, a connected domain keeps its own, and a new one uses the system's CAs.
+             */
+            ca?: string;
+            /**
+             * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+             *     through SRV records.
+             */
+            controllers?: string[];
+            /** @description DNS name of the domain, such as `ad.example.test`. */
+            domain: string;
+            /**
+             * @description The protection of the connection. By default, a connected domain keeps its protection. A new
+             *     one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
+             */
+            tls?: components["schemas"]["SourceTlsMode"];
+        };
         /** @description The result of probing a directory without signing in. */
-        DirectoryLook: {
+        DirectoryProbeView: {
             certificate?: components["schemas"]["ControllerCertificate"] | null;
             /**
              * Format: int64
@@ -10564,26 +9496,6 @@ export interface components {
              *     own. The list is empty until the domain is configured as a source.
              */
             trusts: string[];
-        };
-        /** @description The connection settings of a directory. */
-        DirectoryPlace: {
-            /**
-             * @description The certificates to trust, in PEM format: either CA certificates or the controllers' own
-             *     certificates. If empty, a connected domain keeps its own, and a new one uses the system's CAs.
-             */
-            ca?: string;
-            /**
-             * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
-             *     through SRV records.
-             */
-            controllers?: string[];
-            /** @description DNS name of the domain, such as `ad.example.test`. */
-            domain: string;
-            /**
-             * @description The protection of the connection. By default, a connected domain keeps its protection. A new
-             *     one uses LDAPS, or Kerberos sealing if a controller has no certificate and `ca` is empty.
-             */
-            tls?: components["schemas"]["SourceTlsMode"];
         };
         /**
          * @description What its external directory says about a user. No administrator can override it.
@@ -10661,6 +9573,22 @@ export interface components {
              *     until they are in contact with the cluster again.
              */
             silent: string[];
+        };
+        /** @description A person whose files were found at a migration source. */
+        DiscoveredOwner: {
+            /** @description The name at the source. */
+            login: string;
+            /** @description The owner's directories and files. */
+            paths: string[];
+            /** @description The local user with this name or address. */
+            user?: string | null;
+        };
+        /** @description The owners of files at the sources of a migration. */
+        DiscoveredOwnerList: {
+            /** @description The owners, sorted by name. */
+            items: components["schemas"]["DiscoveredOwner"][];
+            /** @description The locations that could not be read. */
+            problems: string[];
         };
         /** @description Where an appliance stores its data, and which other disks it has. */
         DiskStatus: {
@@ -10778,6 +9706,13 @@ export interface components {
             website: string;
             zone: string;
         };
+        /** @description Commands for a domain administrator, for use when this cluster may not create its own account. */
+        DomainAdminCommands: {
+            /** @description The commands, one per line. */
+            lines: string[];
+            /** @description Where to run the commands. */
+            title: string;
+        };
         /** @description The Raft group that replicates the directory. */
         DomainGroupView: {
             /**
@@ -10820,6 +9755,36 @@ export interface components {
             /** @description Whether the domain becomes the primary domain. */
             primary?: boolean;
         };
+        /** @description The result of joining a domain. */
+        DomainJoinResult: components["schemas"]["MembershipView"] & {
+            /** @description Whether the account was created rather than taken over. */
+            created: boolean;
+            /** @description The keytab entries, without their keys. */
+            keytab: string[];
+            /** @description The principal that signed in with a Kerberos ticket to verify the join. */
+            proven: string;
+            /**
+             * @description The domain's trust relationships, one per line. Each trusted domain needs a source of its
+             *     own.
+             */
+            trusts: string[];
+            /** @description Warnings for the administrator. */
+            warnings: string[];
+        };
+        /** @description Options for leaving a domain. */
+        DomainLeaveInput: {
+            by?: components["schemas"]["AdministratorInput"] | null;
+            /**
+             * @description Whether to keep the source, disabled, and leave its accounts unchanged. Otherwise the
+             *     accounts are disabled and keep their mail.
+             */
+            keep_source?: boolean;
+        };
+        /** @description Steps that were not completed, and notes for the administrator. */
+        DomainMembershipNotes: {
+            /** @description One sentence or name each. */
+            notes: string[];
+        };
         /** @description A mail domain. */
         DomainView: {
             /** @description The number of accounts in the domain. */
@@ -10850,11 +9815,125 @@ export interface components {
             /** @description The number of users, including disabled users and shared mailboxes. */
             users?: number;
         };
-        /** @description An entry on which to preview a mapping. */
-        EntryInput: {
-            /** @description Login name, address, name, key or distinguished name. */
-            entry: string;
-            mapping?: components["schemas"]["MappingInput"] | null;
+        /** @description A server to poll with ETRN. */
+        EtrnServerInput: {
+            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
+            at?: string;
+            /** @description A description for administrators. */
+            description?: string;
+            /** @description Whether polling is disabled. */
+            disabled?: boolean;
+            /** @description The domains whose queued mail is requested. */
+            domains: string[];
+            /** @description The name of the time range in which the server is polled; empty for always. */
+            during?: string;
+            /**
+             * Format: int32
+             * @description The polling interval in minutes.
+             */
+            every?: number;
+            /** @description The server. */
+            server: components["schemas"]["RelayInput"];
+        };
+        /** @description A server that is polled with ETRN, and its schedule. */
+        EtrnServerView: {
+            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
+            at?: string;
+            /** @description A description for administrators. */
+            description: string;
+            /** @description Whether polling is disabled. */
+            disabled: boolean;
+            /** @description The domains whose queued mail is requested. */
+            domains: string[];
+            /** @description The name of the time range in which the server is polled; empty for always. */
+            during: string;
+            /**
+             * Format: int32
+             * @description The polling interval in minutes.
+             */
+            every: number;
+            /**
+             * Format: uuid
+             * @description The ID of the entry.
+             */
+            id: string;
+            /** @description The server. */
+            server: components["schemas"]["RelayView"];
+        };
+        /** @description The messages that a retention policy would delete now. */
+        ExpiryPreview: {
+            /** @description The 20 folders that would lose the most messages. */
+            folders: components["schemas"]["ExpiryPreviewFolder"][];
+            /**
+             * Format: int64
+             * @description The number of expired messages that are kept because of a hold.
+             */
+            held: number;
+            /**
+             * Format: int64
+             * @description The number of mailboxes that would lose messages.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description The number of messages that would be deleted from the scanned mailboxes.
+             */
+            messages: number;
+            /**
+             * Format: int64
+             * @description The number of mailboxes that were not scanned, because their store is unavailable or the
+             *     preview timed out.
+             */
+            not_seen: number;
+        };
+        /** @description A folder that would lose messages. */
+        ExpiryPreviewFolder: {
+            /**
+             * Format: int32
+             * @description The retention period that applies to the folder, in days.
+             */
+            days: number;
+            /** @description The full name of the folder. */
+            folder: string;
+            /**
+             * Format: int64
+             * @description The number of messages that would be deleted.
+             */
+            messages: number;
+            /** @description The owner of the folder. */
+            user: string;
+        };
+        /** @description The result of a retention policy run. */
+        ExpiryRun: {
+            /**
+             * @description Whether a run has been requested and has not finished yet.
+             * @default false
+             */
+            asked: boolean;
+            /**
+             * Format: int64
+             * @description When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
+             * @default 0
+             */
+            at: number;
+            /**
+             * Format: int64
+             * @description The number of mailboxes that could not be processed. The next run retries them.
+             * @default 0
+             */
+            failed: number;
+            /**
+             * Format: int64
+             * @description The number of empty folders removed.
+             * @default 0
+             */
+            folders: number;
+            /**
+             * Format: int64
+             * @description The number of messages deleted.
+             * @default 0
+             */
+            messages: number;
         };
         /**
          * @description The state of the external scanners, as of the last message. `unused` means that no message has
@@ -10910,10 +9989,7 @@ export interface components {
         FailureList: {
             /** @description The failures, newest first. */
             items: components["schemas"]["FailureView"][];
-            /**
-             * @description The host names of nodes that did not report their failures, because they are unreachable or
-             *     run an older version.
-             */
+            /** @description The host names of nodes that did not respond. */
             silent: string[];
         };
         /** @description A failed sign-in, as reported between nodes and to administrators. */
@@ -10942,13 +10018,8 @@ export interface components {
             /** @description The service. */
             service: string;
         };
-        /** @description The location of an update. */
-        FetchInput: {
-            /** @description The URL of the update. Updates are signed, so `http` is sufficient. */
-            url: string;
-        };
         /** @description The mapping of one field. */
-        FieldView: {
+        FieldMappingView: {
             /** @description The attributes in use. */
             attributes: string[];
             /** @description The default attributes for this kind of directory. */
@@ -11014,6 +10085,11 @@ export interface components {
             /** @description The name of the site. */
             site: string;
         };
+        /**
+         * @description The kind of items in a folder.
+         * @enum {string}
+         */
+        FolderContentKind: "mail" | "calendar" | "tasks" | "notes" | "contacts";
         /** @description The numbers of stored messages that were read for training. */
         FolderTrainingResult: {
             /** Format: int32 */
@@ -11065,27 +10141,6 @@ export interface components {
             mode: components["schemas"]["SplitDomainForwardingMode"];
             /** @description The name of the schedule. It applies only to the mode `schedule`. */
             schedule?: string;
-        };
-        /**
-         * @description When mail is forwarded to the other server of a split domain.
-         * @enum {string}
-         */
-        ForwardingModeName: "immediate" | "schedule" | "etrn";
-        /** @description A person whose files were found at a migration source. */
-        FoundOwner: {
-            /** @description The name at the source. */
-            login: string;
-            /** @description The owner's directories and files. */
-            paths: string[];
-            /** @description The local user with this name or address. */
-            user?: string | null;
-        };
-        /** @description The owners of files at the sources of a migration. */
-        FoundOwners: {
-            /** @description The owners, sorted by name. */
-            items: components["schemas"]["DiscoveredOwner"][];
-            /** @description The locations that could not be read. */
-            problems: string[];
         };
         /** @description The Internet free/busy URL for Outlook. */
         FreeBusyView: {
@@ -11196,6 +10251,22 @@ export interface components {
          * @enum {string}
          */
         GroupKind: "static" | "dynamic" | "synchronised" | "mailing_list";
+        /** @description A member of a group. */
+        GroupMemberView: {
+            /** @description The display name. */
+            display_name: string;
+            /**
+             * Format: uuid
+             * @description The account ID.
+             */
+            id: string;
+            /** @description `user`, `group` or `contact`. */
+            kind: string;
+            /** @description The primary address. */
+            mail: string;
+            /** @description The account name. */
+            name: string;
+        };
         /** @description A page of groups. */
         GroupPage: {
             /** @description The groups on this page. */
@@ -11203,6 +10274,11 @@ export interface components {
             /** @description The total number of groups. */
             total: number;
         };
+        /**
+         * @description The senders who may send mail to a group.
+         * @enum {string}
+         */
+        GroupSenderPolicy: "anyone" | "inside" | "members" | "some" | "directory";
         /** @description A group. */
         GroupView: components["schemas"]["AccountView"] & {
             condition?: components["schemas"]["GroupCondition"] | null;
@@ -11225,6 +10301,18 @@ export interface components {
              *     or allows anyone.
              */
             senders_decided_here: boolean;
+        };
+        /** @description A failed TLS handshake. */
+        HandshakeFailureView: {
+            /** @description The client's IP address. */
+            address: string;
+            /**
+             * Format: int64
+             * @description The time of the last attempt, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /** @description The reason for the failure. */
+            reason: string;
         };
         /** @description Held messages, newest first. */
         HeldMessageList: {
@@ -11334,11 +10422,6 @@ export interface components {
              */
             since?: number | null;
         };
-        /**
-         * @description How a value is compared. Comparisons ignore case.
-         * @enum {string}
-         */
-        How: "contains" | "lacks" | "is" | "matches" | "exists" | "missing" | "over" | "regex";
         /** @description The HTTP proxy to use. */
         HttpProxyInput: {
             /**
@@ -11574,6 +10657,29 @@ export interface components {
             state: components["schemas"]["InviteState"];
             waiting?: components["schemas"]["WaitingNode"] | null;
         };
+        /**
+         * @description Selects the items that match all given criteria. At least one of `items`, `folder`, `since` and
+         *     `all` is required.
+         */
+        ItemSelectionInput: {
+            /** @description Selects all items. */
+            all?: boolean;
+            /** @description Selects items from the folder with this name or title, and from its deleted subfolders. */
+            folder?: string | null;
+            /** @description Up to 1000 item IDs. Items that are not recoverable any more are skipped. */
+            items?: string[] | null;
+            /**
+             * Format: int64
+             * @description Selects items deleted at or after this time.
+             */
+            since?: number | null;
+            /**
+             * @description An alternative destination for a recovery. Messages go to the folder with this name, which
+             *     is created if necessary. Events and contacts go to the calendar or address book with this
+             *     title, if it exists.
+             */
+            to?: string | null;
+        };
         /** @description A request to join a domain. */
         JoinInput: components["schemas"]["DirectoryLocation"] & components["schemas"]["AdministratorInput"] & {
             /**
@@ -11600,22 +10706,6 @@ export interface components {
             /** @description An LDAP filter that users must match. By default, a connected domain keeps its filter. */
             user_filter?: string | null;
         };
-        /** @description The result of joining a domain. */
-        JoinedView: components["schemas"]["MembershipView"] & {
-            /** @description Whether the account was created rather than taken over. */
-            created: boolean;
-            /** @description The keytab entries, without their keys. */
-            keytab: string[];
-            /** @description The principal that signed in with a Kerberos ticket to verify the join. */
-            proven: string;
-            /**
-             * @description The domain's trust relationships, one per line. Each trusted domain needs a source of its
-             *     own.
-             */
-            trusts: string[];
-            /** @description Warnings for the administrator. */
-            warnings: string[];
-        };
         /** @description Journaling to an external archive. */
         JournalingConfig: {
             /** @description The external address that receives the journal reports, including those that are queued. */
@@ -11623,192 +10713,11 @@ export interface components {
             /** @description The mail that is journaled. An empty list turns journaling off. */
             scopes: components["schemas"]["MailScope"][];
         };
-        /**
-         * @description Retention periods in days. An omitted value is inherited from the level above, and 0 disables
-         *     the rule.
-         */
-        KeepingRules: {
-            /**
-             * Format: int32
-             * @description The retention period for all mail folders without their own rule. The minimum is 30.
-             * @default null
-             */
-            all: number | null;
-            /**
-             * Format: int32
-             * @description How long deleted items remain recoverable. The maximum is 365 and the default is 30. It
-             *     cannot be set for individual users.
-             * @default null
-             */
-            bin: number | null;
-            /**
-             * @description Retention periods for individual folders, by full name, such as `Lists/News`.
-             * @default {}
-             */
-            folders: {
-                [key: string]: number;
-            };
-            /**
-             * Format: int32
-             * @description The retention period for Junk and its subfolders.
-             * @default null
-             */
-            junk: number | null;
-            /**
-             * Format: int32
-             * @description The retention period for Sent and its subfolders.
-             * @default null
-             */
-            sent: number | null;
-            /**
-             * Format: int32
-             * @description The retention period for Trash and its subfolders.
-             * @default null
-             */
-            trash: number | null;
-        };
-        /** @description A retention policy. */
-        KeepingView: {
-            /** @description The inherited values, which apply where nothing is set at this level. */
-            inherited: components["schemas"]["RetentionRules"];
-            preview?: components["schemas"]["ExpiryPreview"] | null;
-            /** @description The values set at this level. */
-            set: components["schemas"]["RetentionRules"];
-        };
-        /** @description A mail folder. */
-        KeptFolder: {
-            /**
-             * Format: int64
-             * @description Their total size in bytes.
-             */
-            bytes: number;
-            /**
-             * Format: int64
-             * @description The folder id.
-             */
-            id: number;
-            /**
-             * Format: int32
-             * @description The number of messages.
-             */
-            messages: number;
-            /** @description The full name of the folder. */
-            name: string;
-        };
-        /** @description The target of a mailbox transfer. */
-        KeptHeir: {
-            /**
-             * Format: uuid
-             * @description The user who receives the mailbox.
-             */
-            mail_to: string;
-        };
-        /** @description A message with its text. */
-        KeptLetter: components["schemas"]["RetainedMessageSummary"] & {
-            /** @description The names of the attachments. */
-            attachments: string[];
-            /** @description The body as plain text, truncated if it is long. */
-            text: string;
-        };
-        /** @description A message in a list. */
-        KeptLine: {
-            /**
-             * Format: int32
-             * @description The size in bytes.
-             */
-            bytes: number;
-            /** @description The sender. */
-            from: string;
-            /**
-             * Format: int64
-             * @description When the message was received, in milliseconds since the Unix epoch.
-             */
-            received: number;
-            /** @description The subject. */
-            subject: string;
-            /** @description The recipients. */
-            to: string;
-            /**
-             * Format: int32
-             * @description The UID of the message in its folder.
-             */
-            uid: number;
-        };
-        /** @description A page of the messages in a folder, newest first. */
-        KeptLines: {
-            /** @description The messages on this page, at most 50. */
-            items: components["schemas"]["RetainedMessageSummary"][];
-            /**
-             * Format: int64
-             * @description The total number of matching messages.
-             */
-            total: number;
-        };
-        /** @description A page of retained mailboxes, most recently removed first. */
-        KeptPage: {
-            /** @description The mailboxes on this page. */
-            items: components["schemas"]["RetainedMailboxView"][];
-            /** @description The total number of retained mailboxes. */
-            total: number;
-        };
-        /** @description The retained mailbox of a removed user. */
-        KeptView: {
-            /**
-             * Format: int64
-             * @description The total size of the items.
-             */
-            bytes?: number | null;
-            /** @description The full name. */
-            display_name: string;
-            /**
-             * Format: uuid
-             * @description The domain, if it is known.
-             */
-            domain?: string | null;
-            /** @description Whether a hold prevents the mailbox from being erased or transferred. */
-            held: boolean;
-            /**
-             * Format: uuid
-             * @description The ID of the removed user.
-             */
-            id: string;
-            /**
-             * @description The address of the removed user. If `removed` is null, the address is inferred from the
-             *     messages; if that fails, the field holds the ID.
-             */
-            mail: string;
-            /**
-             * Format: int64
-             * @description The number of items; null while the store is not responding.
-             */
-            messages?: number | null;
-            /** @description The name within the domain; empty if it is not known. */
-            name: string;
-            /**
-             * Format: int64
-             * @description When the user was removed, in milliseconds since the Unix epoch; missing for an orphaned
-             *     mailbox, which was found in a store without an account.
-             */
-            removed?: number | null;
-            successor?: components["schemas"]["MailboxTransferView"] | null;
-        };
-        /** @description A request to create service keys. */
-        KeysInput: components["schemas"]["AdministratorInput"] & {
-            /** @description Host names by which clients reach the cluster, in addition to the nodes' own names. */
-            names?: string[];
-            /** @description Whether existing keys are replaced. Tickets for the previous keys are then rejected. */
-            replace?: boolean;
-        };
         /** @description The keytab entries, without their keys. */
         KeytabView: {
             /** @description The principal, key version and encryption type of each entry. */
             entries: string[];
         };
-        /**
-         * @description The kind of directory.
-         * @enum {string}
-         */
-        KindName: "active_directory" | "open_directory" | "ldap" | "scim";
         /** @description The last backup that was downloaded completely. */
         LastBackup: {
             /**
@@ -11831,15 +10740,6 @@ export interface components {
              * @description The number of messages.
              */
             messages: number;
-        };
-        /** @description Options for leaving a domain. */
-        LeaveInput: {
-            by?: components["schemas"]["AdministratorInput"] | null;
-            /**
-             * @description Whether to keep the source, disabled, and leave its accounts unchanged. Otherwise the
-             *     accounts are disabled and keep their mail.
-             */
-            keep_source?: boolean;
         };
         /**
          * @description How mail is handled for a leaver, that is, a user who is disabled or has expired.
@@ -11952,11 +10852,6 @@ export interface components {
             list: string;
             subscribe: boolean;
         };
-        /** @description The user or IP address to unlock. */
-        Locked: {
-            /** @description A user name or an IP address. */
-            name: string;
-        };
         /** @description A log line. */
         LogLine: {
             /**
@@ -11979,6 +10874,37 @@ export interface components {
             items: components["schemas"]["LogLine"][];
             /** @description The host names of nodes that did not respond. */
             silent: string[];
+        };
+        /** @description A sign-in request. */
+        LoginInput: {
+            /**
+             * @description A second-factor code or a recovery code. If one is required but missing, the error code is
+             *     `second_factor`.
+             */
+            code?: string;
+            /** @description Login name, address, or `DOMAIN\name`. */
+            name: string;
+            /**
+             * Format: password
+             * @description A new password to set while signing in. It is required after the error `password_expired`.
+             */
+            new_password?: string;
+            /**
+             * Format: password
+             * @description Password.
+             */
+            password: string;
+            /**
+             * @description Whether this is a public computer. If true, the session ends when the browser closes or
+             *     after 15 minutes of inactivity. If false, it survives a browser restart. If omitted, it ends
+             *     when the browser closes.
+             */
+            public?: boolean | null;
+            /**
+             * @description Whether the session lasts for `http.persistent_session_days`. It has no effect if that
+             *     setting is 0, or on a public computer.
+             */
+            stay_signed_in?: boolean;
         };
         /** @description The count of one kind of event on one day. */
         MailCount: {
@@ -12013,6 +10939,8 @@ export interface components {
         MailCounts: {
             /** @description The counts per day and event, from all nodes that responded. */
             items: components["schemas"]["MailCount"][];
+            /** @description The host names of nodes that failed or did not respond. */
+            silent: string[];
         };
         /** @description The mail folders of a mailbox, and the rights that apply to the whole mailbox. */
         MailFolderList: {
@@ -12082,6 +11010,8 @@ export interface components {
         MailReports: {
             /** @description The totals per domain and source. */
             items: components["schemas"]["MailReport"][];
+            /** @description The host names of nodes that failed or did not respond. */
+            silent: string[];
         };
         /** @description An administrator's mail rule. */
         MailRule: {
@@ -12130,6 +11060,11 @@ export interface components {
              */
             sent: boolean;
         };
+        /**
+         * @description The action of a mail rule.
+         * @enum {string}
+         */
+        MailRuleAction: "take" | "junk" | "refuse" | "rate" | "hold" | "remove" | "copy" | "redirect";
         /** @description When the administrator's mail rules last matched a message. */
         MailRuleUse: {
             /**
@@ -12213,6 +11148,57 @@ export interface components {
              */
             submitted: number;
         };
+        /**
+         * @description An action in the mailbox audit log.
+         * @enum {string}
+         */
+        MailboxAuditAction: "moved" | "deleted" | "replaced" | "recovered" | "folder_moved" | "folder_deleted" | "erased";
+        /** @description An entry in the mailbox audit log. */
+        MailboxAuditEntryView: {
+            /** @description The action. */
+            action: components["schemas"]["MailboxAuditAction"];
+            /** @description The client's IP address. */
+            address: string;
+            /**
+             * Format: int64
+             * @description The time of the action.
+             */
+            at: number;
+            /** @description The source folder. */
+            from: string;
+            /**
+             * Format: int64
+             * @description The number of items; 1 for a message.
+             */
+            items: number;
+            /** @description The Message-ID, for a message. */
+            message_id: string;
+            /** @description The name by which the client application identified itself, if any. */
+            program: string;
+            /**
+             * @description The protocol that was used: `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty if the server
+             *     itself acted.
+             */
+            protocol: string;
+            /** @description The sender, for a message. */
+            sender: string;
+            /** @description The subject, for a message. */
+            subject: string;
+            /** @description The destination folder. */
+            to?: string | null;
+            /** @description The actor: an address, or the name of an automatic task. */
+            who: string;
+        };
+        /** @description Mailbox audit log entries of the last 30 days, newest first. */
+        MailboxAuditList: {
+            /** @description The entries. */
+            items: components["schemas"]["MailboxAuditEntryView"][];
+            /**
+             * Format: int64
+             * @description The value to pass as `after` if there are more entries.
+             */
+            next?: number | null;
+        };
         /** @description A page of mailboxes. Those in the wrong site come first. */
         MailboxPlacementPage: {
             /** @description The mailboxes on this page. */
@@ -12279,6 +11265,26 @@ export interface components {
             main_site?: string | null;
             /** @description The sites that have a store that accepts mailboxes. */
             sites: string[];
+        };
+        /** @description The transfer of a removed user's mailbox to another user. */
+        MailboxTransferView: {
+            /** @description The destination folder in the target's mailbox. */
+            folder: string;
+            /**
+             * Format: uuid
+             * @description The ID of the target user.
+             */
+            id: string;
+            /**
+             * Format: int64
+             * @description The number of messages at the start of the transfer. The usage of the source mailbox shows
+             *     how many remain.
+             */
+            messages: number;
+            /** @description The address of the target user. */
+            name: string;
+            /** @description The reason why the transfer is stalled; empty if it is progressing. */
+            problem: string;
         };
         /** @description A new or changed mailing list. The name is the local part of its address and cannot be changed. */
         MailingListInput: components["schemas"]["AccountInput"] & {
@@ -12418,6 +11424,12 @@ export interface components {
             /** @description The Kerberos realm. If empty, the directory's domain in upper case is used. */
             realm?: string;
         };
+        /** @description An entry on which to preview a mapping. */
+        MappingPreviewInput: {
+            /** @description Login name, address, name, key or distinguished name. */
+            entry: string;
+            mapping?: components["schemas"]["MappingInput"] | null;
+        };
         /** @description The mapping of a source. */
         MappingView: {
             /** @description All classes; empty for Active Directory, whose classes are fixed. */
@@ -12430,26 +11442,15 @@ export interface components {
             problem: string;
         };
         /**
+         * @description How a value is compared. Comparisons ignore case.
+         * @enum {string}
+         */
+        MatchType: "contains" | "lacks" | "is" | "matches" | "exists" | "missing" | "over" | "regex";
+        /**
          * @description Who receives invitations and other meeting messages.
          * @enum {string}
          */
         MeetingRecipients: "both" | "delegate_only" | "owner_only";
-        /** @description A member of a group. */
-        Member: {
-            /** @description The display name. */
-            display_name: string;
-            /**
-             * Format: uuid
-             * @description The account ID.
-             */
-            id: string;
-            /** @description `user`, `group` or `contact`. */
-            kind: string;
-            /** @description The primary address. */
-            mail: string;
-            /** @description The account name. */
-            name: string;
-        };
         /** @description The members to add to and remove from a group. */
         MemberChange: {
             /** @description The users, groups and contacts to add. */
@@ -12670,17 +11671,12 @@ export interface components {
             /** @description The events, grouped by message, newest message first. */
             items: components["schemas"]["MessageEvent"][];
             /**
-             * @description The host names of nodes that answered only in part. A node with an older version matches
-             *     only whole addresses, domains and IDs.
+             * @description The host names of nodes that returned their matches, but not their other events of the
+             *     listed messages.
              */
             partial?: string[];
             /** @description The host names of nodes that did not respond. */
             silent: string[];
-        };
-        /** @description The correct classification of a message. */
-        MessageOpinion: {
-            /** @description True for spam that was missed, false for legitimate mail that was classified as spam. */
-            spam: boolean;
         };
         /** @description A spam rule that matched a message. */
         MessageReason: {
@@ -12809,6 +11805,28 @@ export interface components {
             /** @description The kind of data. */
             kind: components["schemas"]["MigrationKind"];
         };
+        /**
+         * @description The users whose mail delivery is switched from the old server to this one. If neither `users`
+         *     nor `domain` is given, all users are switched.
+         */
+        MigrationCutoverInput: {
+            /**
+             * @description Switches the users back to the old server.
+             * @default false
+             */
+            back: boolean;
+            /**
+             * Format: uuid
+             * @description Switches all users of this domain.
+             * @default null
+             */
+            domain: string | null;
+            /**
+             * @description Switches these users.
+             * @default null
+             */
+            users: string[] | null;
+        };
         /** @description A source folder and the local folder to which it is mapped. */
         MigrationFolder: {
             /** @description All items in the folder. */
@@ -12845,72 +11863,37 @@ export interface components {
             /** @description The migrations, oldest first. */
             items: components["schemas"]["MigrationPlan"][];
         };
-        /** @description A migration source: a server or a set of files. */
-        MigrationOrigin: {
-            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
-            fingerprint?: string | null;
-            /** @description The host name or IP address. */
-            host: string;
+        /** @description How to sign in to the mailboxes of an IMAP server. */
+        MigrationLogin: {
             /** @enum {string} */
-            kind: "imap";
-            /**
-             * Format: int32
-             * @description The port, usually 993 with `tls` and otherwise 143.
-             */
-            port: number;
-            /** @description The transport security of the connection. */
-            security?: components["schemas"]["MigrationSecurity"];
-            /** @description How to sign in to the mailboxes. */
-            sign_on?: components["schemas"]["MigrationLogin"];
-        } | {
-            /**
-             * @description The account that signs in on behalf of all users. The URLs must then contain a
-             *     placeholder for the user. If this is not set, each user's own password is used.
-             */
-            administrator?: string | null;
-            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
-            fingerprint?: string | null;
-            /** @enum {string} */
-            kind: "dav";
-            /**
-             * @description Up to 4 URLs of the server or of a user's collections. `{name}` stands for the user name
-             *     on the source server, and `{local}` and `{domain}` for its parts.
-             */
-            urls: string[];
+            by: "own";
         } | {
             /** @enum {string} */
-            kind: "files";
-            /** @description The location of the files. The source's password is used as the secret for the location. */
-            place: components["schemas"]["StorageLocation"];
+            by: "administrator";
+            /** @description The administrator's user name. */
+            name: string;
         } | {
-            /**
-             * @description The service account, as `DOMAIN\name` or a user principal name. It impersonates each
-             *     user if it may, and otherwise needs full access to the mailboxes. If this is not set,
-             *     each user's own password is used.
-             */
-            administrator?: string | null;
-            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
-            fingerprint?: string | null;
             /** @enum {string} */
-            kind: "ews";
-            /** @description The `https` URL of Exchange Web Services. The default path is `/EWS/Exchange.asmx`. */
-            url: string;
-        };
-        /** @description A user in a migration. */
-        MigrationPerson: {
-            /**
-             * Format: uuid
-             * @description The ID of the local account.
-             */
-            account: string;
-            /** @description Whether the user's own password is stored. */
-            has_password: boolean;
-            /** @description The user name on the source server. */
-            login: string;
-            /** @description The progress of the current or most recent run. */
-            progress: components["schemas"]["MigrationProgress"];
-            /** @description The user's cutover stage. */
-            stage: components["schemas"]["MigrationStage"];
+            by: "master";
+            /** @description The name of the master user. */
+            name: string;
+            /** @description The separator between the two names, usually `*`. */
+            separator: string;
+        } | {
+            /** @enum {string} */
+            by: "exchange";
+            /** @description The account name, as `DOMAIN/administrator`. */
+            name: string;
+        } | {
+            /** @enum {string} */
+            by: "kerio";
+        } | {
+            /** @enum {string} */
+            by: "microsoft";
+            /** @description The application (client) ID. */
+            client: string;
+            /** @description The tenant ID. */
+            tenant: string;
         };
         /** @description A migration. */
         MigrationPlan: {
@@ -13060,6 +12043,13 @@ export interface components {
             /** @description Up to 5,000 remarks. */
             remarks: components["schemas"]["MigrationRemark"][];
         };
+        /** @description A migration run to start. */
+        MigrationRunInput: {
+            /** @description The kind of run. */
+            job: components["schemas"]["MigrationJob"];
+            /** @description The users to process. The default is all users. */
+            users?: string[] | null;
+        };
         /**
          * @description The transport security of the connection to an IMAP server.
          * @enum {string}
@@ -13098,37 +12088,56 @@ export interface components {
              */
             shares_domain?: boolean;
         };
-        /** @description How to sign in to the mailboxes of an IMAP server. */
-        MigrationSignOn: {
+        /** @description A migration source: a server or a set of files. */
+        MigrationSource: {
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
+            fingerprint?: string | null;
+            /** @description The host name or IP address. */
+            host: string;
             /** @enum {string} */
-            by: "own";
+            kind: "imap";
+            /**
+             * Format: int32
+             * @description The port, usually 993 with `tls` and otherwise 143.
+             */
+            port: number;
+            /** @description The transport security of the connection. */
+            security?: components["schemas"]["MigrationSecurity"];
+            /** @description How to sign in to the mailboxes. */
+            sign_on?: components["schemas"]["MigrationLogin"];
+        } | {
+            /**
+             * @description The account that signs in on behalf of all users. The URLs must then contain a
+             *     placeholder for the user. If this is not set, each user's own password is used.
+             */
+            administrator?: string | null;
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
+            fingerprint?: string | null;
+            /** @enum {string} */
+            kind: "dav";
+            /**
+             * @description Up to 4 URLs of the server or of a user's collections. `{name}` stands for the user name
+             *     on the source server, and `{local}` and `{domain}` for its parts.
+             */
+            urls: string[];
         } | {
             /** @enum {string} */
-            by: "administrator";
-            /** @description The administrator's user name. */
-            name: string;
+            kind: "files";
+            /** @description The location of the files. The source's password is used as the secret for the location. */
+            place: components["schemas"]["StorageLocation"];
         } | {
+            /**
+             * @description The service account, as `DOMAIN\name` or a user principal name. It impersonates each
+             *     user if it may, and otherwise needs full access to the mailboxes. If this is not set,
+             *     each user's own password is used.
+             */
+            administrator?: string | null;
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
+            fingerprint?: string | null;
             /** @enum {string} */
-            by: "master";
-            /** @description The name of the master user. */
-            name: string;
-            /** @description The separator between the two names, usually `*`. */
-            separator: string;
-        } | {
-            /** @enum {string} */
-            by: "exchange";
-            /** @description The account name, as `DOMAIN/administrator`. */
-            name: string;
-        } | {
-            /** @enum {string} */
-            by: "kerio";
-        } | {
-            /** @enum {string} */
-            by: "microsoft";
-            /** @description The application (client) ID. */
-            client: string;
-            /** @description The tenant ID. */
-            tenant: string;
+            kind: "ews";
+            /** @description The `https` URL of Exchange Web Services. The default path is `/EWS/Exchange.asmx`. */
+            url: string;
         };
         /**
          * @description The cutover stage of a user.
@@ -13140,6 +12149,42 @@ export interface components {
          * @enum {string}
          */
         MigrationState: "prepared" | "running" | "stopped" | "finished";
+        /** @description A user in a migration. */
+        MigrationUser: {
+            /**
+             * Format: uuid
+             * @description The ID of the local account.
+             */
+            account: string;
+            /** @description Whether the user's own password is stored. */
+            has_password: boolean;
+            /** @description The user name on the source server. */
+            login: string;
+            /** @description The progress of the current or most recent run. */
+            progress: components["schemas"]["MigrationProgress"];
+            /** @description The user's cutover stage. */
+            stage: components["schemas"]["MigrationStage"];
+        };
+        /** @description A user to migrate. */
+        MigrationUserInput: {
+            /**
+             * @description The login name on the old server. If omitted, it is unchanged or defaults to the local
+             *     address.
+             */
+            login?: string;
+            /**
+             * @description The user's password on the old server. If omitted, it is unchanged; an empty string removes
+             *     it.
+             */
+            password?: string | null;
+            /** @description The local user: ID, name or address. */
+            user: string;
+        };
+        /** @description The users of a migration. */
+        MigrationUserList: {
+            /** @description The users, sorted by address. */
+            items: components["schemas"]["MigrationUserView"][];
+        };
         /** @description The result of validating or importing a table of users to migrate. */
         MigrationUserPreview: {
             /** @description The rows. */
@@ -13176,17 +12221,46 @@ export interface components {
              */
             text: string;
         };
-        /** @description A failed TLS handshake. */
-        MisfitView: {
-            /** @description The client's IP address. */
+        /** @description A user in a migration. */
+        MigrationUserView: components["schemas"]["MigrationUser"] & {
+            /** @description The local address. */
             address: string;
             /**
-             * Format: int64
-             * @description The time of the last attempt, in milliseconds since the Unix epoch.
+             * Format: uuid
+             * @description The local domain.
              */
-            at: number;
-            /** @description The reason for the failure. */
-            reason: string;
+            domain: string;
+            /** @description Whether incoming mail is forwarded to the old server. */
+            mail_goes_there: boolean;
+            /** @description The display name. */
+            name: string;
+        };
+        /** @description Users to add or update. */
+        MigrationUsersInput: {
+            /**
+             * Format: uuid
+             * @description Also adds all users of this domain, and its rooms if the migration has an EWS source.
+             */
+            domain?: string | null;
+            /** @description Individual users. */
+            people?: components["schemas"]["MigrationUserInput"][];
+            /**
+             * @description Whether the users of `domain` sign in to the old server with their names rather than their
+             *     addresses.
+             */
+            short_names?: boolean;
+        };
+        /** @description The result of reporting a misclassified message. */
+        MisclassificationResult: {
+            /**
+             * @description The authenticated author address, which can be added to an allow list. It is empty if the
+             *     author is not authenticated, or if an allow list would not have changed the classification.
+             */
+            author: string;
+            /** @description The recipients' domains, whose allow lists apply. */
+            domains: string[];
+            /** @description The reason why the filter was not trained; empty on success. */
+            problem: string;
         };
         /** @description A page of devices. */
         MobileDeviceList: {
@@ -13245,11 +12319,6 @@ export interface components {
             user_name: string;
             wipe?: components["schemas"]["DeviceWipeView"] | null;
         };
-        /**
-         * @description Which entries are mapped.
-         * @enum {string}
-         */
-        ModeName: "all" | "chosen";
         /** @description A moderator's decision. */
         ModerationInput: {
             approve: boolean;
@@ -13318,89 +12387,6 @@ export interface components {
              */
             to: number;
         };
-        /** @description A user in a migration. */
-        Mover: components["schemas"]["MigrationUser"] & {
-            /** @description The local address. */
-            address: string;
-            /**
-             * Format: uuid
-             * @description The local domain.
-             */
-            domain: string;
-            /** @description Whether incoming mail is forwarded to the old server. */
-            mail_goes_there: boolean;
-            /** @description The display name. */
-            name: string;
-        };
-        /** @description A user to migrate. */
-        MoverInput: {
-            /**
-             * @description The login name on the old server. If omitted, it is unchanged or defaults to the local
-             *     address.
-             */
-            login?: string;
-            /**
-             * @description The user's password on the old server. If omitted, it is unchanged; an empty string removes
-             *     it.
-             */
-            password?: string | null;
-            /** @description The local user: ID, name or address. */
-            user: string;
-        };
-        /** @description The users of a migration. */
-        MoverList: {
-            /** @description The users, sorted by address. */
-            items: components["schemas"]["MigrationUserView"][];
-        };
-        /** @description Users to add or update. */
-        MoversInput: {
-            /**
-             * Format: uuid
-             * @description Also adds all users of this domain, and its rooms if the migration has an EWS source.
-             */
-            domain?: string | null;
-            /** @description Individual users. */
-            people?: components["schemas"]["MigrationUserInput"][];
-            /**
-             * @description Whether the users of `domain` sign in to the old server with their names rather than their
-             *     addresses.
-             */
-            short_names?: boolean;
-        };
-        /** @description A migration run to start. */
-        MoversRun: {
-            /** @description The kind of run. */
-            job: components["schemas"]["MigrationJob"];
-            /** @description The users to process. The default is all users. */
-            users?: string[] | null;
-        };
-        /**
-         * @description The users whose mail delivery is switched from the old server to this one. If neither `users`
-         *     nor `domain` is given, all users are switched.
-         */
-        MoversSwitch: {
-            /**
-             * @description Switches the users back to the old server.
-             * @default false
-             */
-            back: boolean;
-            /**
-             * Format: uuid
-             * @description Switches all users of this domain.
-             * @default null
-             */
-            domain: string | null;
-            /**
-             * @description Switches these users.
-             * @default null
-             */
-            users: string[] | null;
-        };
-        /** @description Whether a password change is required at the next sign-in. */
-        MustChange: {
-            /** @description Whether the user must change the password. */
-            must_change: boolean;
-        };
         /** @description The senders that a group accepts if `senders` is `some`. */
         NamedSenders: {
             /**
@@ -13413,14 +12399,6 @@ export interface components {
              * @default []
              */
             external: string[];
-        };
-        /** @description A request to register service principal names. */
-        NamesInput: components["schemas"]["AdministratorInput"] & {
-            /**
-             * @description Host names by which clients reach the cluster, in addition to the nodes' own names. If
-             *     omitted, they are unchanged.
-             */
-            names?: string[] | null;
         };
         /** @description The contents of a network group. */
         NetworkGroupInput: {
@@ -13487,13 +12465,6 @@ export interface components {
              * @description The password.
              */
             password: string;
-        };
-        /** @description The new state of an account. */
-        NewState: {
-            /** @description The reason for disabling the account. The default is `disabled by an administrator`. */
-            because?: string;
-            /** @description Whether the account is enabled. */
-            enabled: boolean;
         };
         /** @description The secret of a second factor that is being set up. It is shown only once. */
         NewTotpView: {
@@ -13584,6 +12555,11 @@ export interface components {
              */
             viruses_found: number;
         };
+        /** @description The approval of a node that is waiting to join. */
+        NodeApprovalInput: {
+            /** @description The node's fingerprint, as shown in the invite's `waiting` field. */
+            fingerprint: string;
+        };
         /** @description The debug topics that are enabled on one node. */
         NodeDebugLogging: {
             /** @description The host name of the node. */
@@ -13625,6 +12601,56 @@ export interface components {
             /** @description The services. */
             items: components["schemas"]["ServiceStatus"][];
         };
+        /** @description The status of the node. */
+        NodeStatusView: {
+            /**
+             * Format: int64
+             * @description When the TLS certificate that this node presents to clients expires.
+             */
+            certificate_expires?: number | null;
+            /** @description The go-live checklist. The server is ready for production when every item is done. */
+            checklist?: components["schemas"]["ChecklistItem"][];
+            /** @description The numbers of accounts, domains, sources and queued messages. */
+            counts: components["schemas"]["ObjectCounts"];
+            /**
+             * Format: int64
+             * @description The free bytes on the data disk; null if the value cannot be read.
+             */
+            disk_free?: number | null;
+            /** @description Raft groups of this node. */
+            groups: components["schemas"]["RaftGroup"][];
+            /** @description Host name. */
+            host: string;
+            /**
+             * Format: int64
+             * @description When the newest complete backup started, whether a backup job or a download; null if there
+             *     is none.
+             */
+            last_backup?: number | null;
+            /**
+             * Format: int64
+             * @description The node's current time, in milliseconds since the Unix epoch.
+             */
+            now: number;
+            /**
+             * Format: int64
+             * @description When the oldest queued message was accepted; null if no message was found.
+             */
+            oldest_queued?: number | null;
+            /** @description The problems that need attention, most severe first. */
+            problems: components["schemas"]["StatusProblem"][];
+            /** @description Whether a store did not respond, so that its queued messages are not included. */
+            queue_incomplete?: boolean;
+            /** @description Whether all services are available. */
+            ready: boolean;
+            /**
+             * Format: int64
+             * @description When the node started.
+             */
+            started: number;
+            /** @description The server version. */
+            version: string;
+        };
         /** @description The installed releases and the update status of one node. */
         NodeUpdate: {
             /** @description Whether the node is an appliance, which updates itself. */
@@ -13657,18 +12683,6 @@ export interface components {
             /** @description The release that will be tried at the next start; empty if there is none. */
             written: string;
         };
-        /** @description An entry that was not imported. */
-        NotImported: {
-            /** @description The subject or the contact's name; may be empty. */
-            what: string;
-            /** @description The reason why the entry was rejected. */
-            why: string;
-        };
-        /** @description Steps that were not completed, and notes for the administrator. */
-        NotesView: {
-            /** @description One sentence or name each. */
-            notes: string[];
-        };
         /** @description A language in which the server writes bounces and other notices. */
         NoticeLanguageView: {
             /** @description Whether the server has built-in texts in this language. */
@@ -13679,6 +12693,23 @@ export interface components {
             missing: string[];
             /** @description The number of uploaded texts. They take precedence over built-in texts. */
             uploaded: number;
+        };
+        /** @description The numbers of accounts, domains, sources and queued messages. */
+        ObjectCounts: {
+            /** @description Aliases. */
+            aliases: number;
+            /** @description Contacts. */
+            contacts: number;
+            /** @description Domains. */
+            domains: number;
+            /** @description Groups. */
+            groups: number;
+            /** @description Messages in the queue, counted up to 1,000. */
+            queue: number;
+            /** @description Sources. */
+            sources: number;
+            /** @description Users. */
+            users: number;
         };
         /** @description The options for offboarding a user. */
         OffboardInput: {
@@ -13833,64 +12864,74 @@ export interface components {
             /** @description The value of the subject claim, if the token has it. */
             subject?: string | null;
         };
-        /** @description An archived message with its text. */
-        OpenedMessage: {
-            /** @description The names of the attachments. */
-            attachments: string[];
-            /** @description The envelope. */
-            envelope: components["schemas"]["ArchivedMessage"];
-            /** @description The body text, truncated if it is long. HTML is converted to plain text. */
-            text: string;
-        };
-        /** @description A request to change the cluster. */
-        OrderInput: {
-            /** @description Whether to return the plan without carrying it out. */
-            dry_run?: boolean;
-            /** @description The command to run. */
-            order: components["schemas"]["ClusterOperation"];
-        };
-        /** @description The status of ACME certificate orders (RFC 8555). */
-        OrdersView: {
-            /**
-             * @description Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
-             *     service.
-             */
-            agreed: boolean;
-            /** @description The directory URL of the CA. */
-            directory: string;
-            /** @description The node names that are omitted from orders because no public CA certifies them. */
-            left_out: string[];
-            /**
-             * Format: int64
-             * @description The time of the next retry after a failure, in milliseconds since the Unix epoch.
-             */
-            next?: number | null;
-            /** @description Why the last attempt failed; empty if it did not. */
-            problem: string;
-            /** @description The URL of the CA's terms of service; empty until the CA has been contacted. */
-            terms: string;
-        };
-        /** @description A calendar or address book that another account has shared. */
-        OthersCalendarView: {
-            /** @description The access level. */
-            access: components["schemas"]["AccessLevel"];
-            /** @description The CalDAV or CardDAV URL. */
-            address: string;
-            /** @description The collection ID, which is unique per owner. */
-            id: string;
-            /** @description The kind of objects in the collection. */
-            kind: components["schemas"]["CalendarKind"];
-            /** @description The display name. */
+        /** @description The folder from which an item was deleted. */
+        OriginalFolderView: {
+            /** @description Whether the folder itself was deleted. It is recreated when an item is recovered. */
+            gone: boolean;
+            /** @description The kind of items in the folder. */
+            kind: components["schemas"]["FolderContentKind"];
+            /** @description The value to pass as `folder` in a search or a recovery. */
             name: string;
+            /** @description The display name. */
+            title: string;
+        };
+        /** @description An out-of-office reply. */
+        OutOfOffice: {
             /**
-             * Format: int32
-             * @description Number of events, tasks, notes or contacts in it.
+             * @description Whether only internal senders receive a reply.
+             * @default false
              */
-            objects: number;
-            /** @description The owner. */
-            owner: components["schemas"]["ColleagueView"];
-            /** @description Whether the collection is shown in clients. */
-            subscribed: boolean;
+            colleagues_only: boolean;
+            /**
+             * @description Whether the reply is sent.
+             * @default false
+             */
+            enabled: boolean;
+            /**
+             * @description The exclusive end in RFC 3339 format, or an empty string for no end. It overrides `until`.
+             *     If it is omitted, the stored time is kept as long as `until` is unchanged. The API returns
+             *     it as `away_ends_at`.
+             * @default null
+             */
+            ends_at: string | null;
+            /**
+             * @description The first day in UTC, such as `2026-12-24`. If empty, replies start immediately.
+             * @default
+             */
+            from: string;
+            /**
+             * @description The HTML version of `text`. If it is omitted, the stored version is kept as long as `text`
+             *     is unchanged. An empty string removes it. The API returns it as `away_html`.
+             * @default null
+             */
+            html: string | null;
+            /**
+             * @description The reply to external senders. If empty, they receive `text`.
+             * @default
+             */
+            outside: string;
+            /**
+             * @description The exact start in RFC 3339 format, or an empty string to start immediately. It overrides
+             *     `from`. If it is omitted, the stored time is kept as long as `from` is unchanged. The API
+             *     returns it as `away_starts_at`.
+             * @default null
+             */
+            starts_at: string | null;
+            /**
+             * @description The subject. If empty, the subject of the incoming message is used with a prefix.
+             * @default
+             */
+            subject: string;
+            /**
+             * @description The reply to internal senders.
+             * @default
+             */
+            text: string;
+            /**
+             * @description The last day in UTC. If empty, replies continue until they are turned off.
+             * @default
+             */
+            until: string;
         };
         /** @description An app password to create for the caller. */
         OwnAppPasswordInput: {
@@ -14009,8 +13050,8 @@ export interface components {
         /** @description A sign-in with a passkey. */
         PasskeyLoginInput: {
             /**
-             * @description The account password. It is required once after it has changed in an external directory; the
-             *     sign-in fails with `password_required` until then.
+             * @description The account password. It is required after it has changed in an external directory, and while
+             *     the account's state cannot be read there. The sign-in then fails with `password_required`.
              */
             password?: string;
             /** @description Whether this is a public computer, as for a sign-in with a password. */
@@ -14041,11 +13082,11 @@ export interface components {
             /** @description The name that its owner gave it. */
             name: string;
         };
-        /**
-         * @description How the password changes of a source's users are sent to the directory.
-         * @enum {string}
-         */
-        PasswordChangeName: "auto" | "ldap" | "kerberos" | "never";
+        /** @description Whether a password change is required at the next sign-in. */
+        PasswordChangeRequirement: {
+            /** @description Whether the user must change the password. */
+            must_change: boolean;
+        };
         /** @description The expiry of the caller's password. */
         PasswordExpiryView: {
             /**
@@ -14056,6 +13097,25 @@ export interface components {
             expires?: number | null;
             /** @description Whether the password has expired or will within 14 days. */
             is_near: boolean;
+        };
+        /** @description The result of changing the machine account's password. */
+        PasswordRotationResult: {
+            /**
+             * Format: int32
+             * @description The new key version.
+             */
+            after: number;
+            /**
+             * Format: int32
+             * @description The previous key version.
+             */
+            before: number;
+            /**
+             * Format: int64
+             * @description The time until which tickets for the previous key are accepted, in milliseconds since the
+             *     Unix epoch.
+             */
+            overlap_until: number;
         };
         /**
          * @description A change to a user's access that the node could not replicate. It applies on the nodes that this
@@ -14168,160 +13228,12 @@ export interface components {
              */
             title: string;
         };
-        /** @description A server to poll with ETRN. */
-        PickupInput: {
-            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
-            at?: string;
-            /** @description A description for administrators. */
-            description?: string;
-            /** @description Whether polling is disabled. */
-            disabled?: boolean;
-            /** @description The domains whose queued mail is requested. */
-            domains: string[];
-            /** @description The name of the time range in which the server is polled; empty for always. */
-            during?: string;
-            /**
-             * Format: int32
-             * @description The polling interval in minutes.
-             */
-            every?: number;
-            /** @description The server. */
-            server: components["schemas"]["RelayInput"];
-        };
-        /** @description A server that is polled with ETRN, and its schedule. */
-        PickupView: {
-            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
-            at?: string;
-            /** @description A description for administrators. */
-            description: string;
-            /** @description Whether polling is disabled. */
-            disabled: boolean;
-            /** @description The domains whose queued mail is requested. */
-            domains: string[];
-            /** @description The name of the time range in which the server is polled; empty for always. */
-            during: string;
-            /**
-             * Format: int32
-             * @description The polling interval in minutes.
-             */
-            every: number;
-            /**
-             * Format: uuid
-             * @description The ID of the entry.
-             */
-            id: string;
-            /** @description The server. */
-            server: components["schemas"]["RelayView"];
-        };
         /** @description A PFX (PKCS #12) file with a certificate for all nodes. */
         Pkcs12Input: {
             /** @description The file, encoded in Base64. It may have up to 256 KiB and must contain one private key. */
             file: string;
             /** @description The password of the file; empty if it has none. */
             password: string;
-        };
-        /**
-         * @description The location of remote storage. It contains no secret: the share password or S3 secret key is
-         *     stored separately.
-         */
-        PlaceLocation: {
-            /** @enum {string} */
-            kind: "folder";
-            /**
-             * @description The mount point of the disk or share that holds the directory. The storage is
-             *     unavailable while nothing is mounted there.
-             */
-            mount?: string | null;
-            /** @description The absolute path. */
-            path: string;
-        } | {
-            /** @description The host name or IP address of the server. */
-            host: string;
-            /** @enum {string} */
-            kind: "smb";
-            /** @description A directory within the share. */
-            path?: string;
-            /**
-             * Format: int32
-             * @description The port, if it is not 445.
-             */
-            port?: number | null;
-            /** @description The name of the share. */
-            share: string;
-            /** @description The user, as `name`, `DOMAIN\name` or `name@domain`. */
-            user: string;
-        } | {
-            /** @description The exported path. */
-            export: string;
-            /**
-             * Format: int32
-             * @description The group id for file access. The default is 65534.
-             */
-            gid?: number | null;
-            /** @description The host name or IP address of the server. */
-            host: string;
-            /** @enum {string} */
-            kind: "nfs";
-            /**
-             * Format: int32
-             * @description The port of the mount service. By default, the server's port mapper is queried.
-             */
-            mount_port?: number | null;
-            /** @description A directory within the export. */
-            path?: string;
-            /**
-             * Format: int32
-             * @description The NFS port. By default, the server's port mapper is queried.
-             */
-            port?: number | null;
-            /**
-             * Format: int32
-             * @description The user id for file access. The default is 65534 (nobody).
-             */
-            uid?: number | null;
-        } | {
-            /** @description The access key id. */
-            access_key: string;
-            /** @description The name of an existing bucket. */
-            bucket: string;
-            /** @description The endpoint as `https://host[:port]`, without the bucket. */
-            endpoint: string;
-            /**
-             * @description The SHA-256 fingerprint of the certificate to trust, if it is not issued by a trusted
-             *     CA.
-             */
-            fingerprint?: string | null;
-            /**
-             * @description Whether to use virtual-hosted-style URLs (`bucket.host`) instead of path-style URLs
-             *     (`host/bucket`).
-             */
-            host_style?: boolean;
-            /** @enum {string} */
-            kind: "s3";
-            /** @description A folder (key prefix) within the bucket. */
-            path?: string;
-            /** @description The region. The default is `us-east-1`. */
-            region?: string;
-        };
-        /** @description The result of a storage test. */
-        PlaceTrial: {
-            /** @description The number of files and directories at the location. */
-            entries: number;
-            /** @description The SHA-256 fingerprint of an untrusted certificate. */
-            fingerprint?: string | null;
-            /** @description The error; null if the test passed. */
-            problem?: string | null;
-            /** @description The suggested remedy. */
-            remedy?: string | null;
-        };
-        /** @description A storage location to test. */
-        PlaceTrialInput: {
-            /** @description The location. */
-            location: components["schemas"]["StorageLocation"];
-            /** @description The password of the share, or the S3 secret key. */
-            secret?: string;
-            /** @description Whether to write, read back and delete a small test file. */
-            writes?: boolean;
         };
         /** @description An action that the cluster is about to take automatically. */
         PlannedAction: {
@@ -14346,15 +13258,6 @@ export interface components {
             names: string[];
             /** @description The host name of the node. */
             node: string;
-        };
-        /** @description A source to preview. */
-        PreviewInput: components["schemas"]["SourceInput"] & {
-            /**
-             * Format: uuid
-             * @description The stored source whose password and mapping are used if none are given.
-             */
-            id?: string | null;
-            mapping?: components["schemas"]["MappingInput"] | null;
         };
         /** @description An error response that says what failed and what to do. It never contains a secret. */
         Problem: {
@@ -14391,22 +13294,6 @@ export interface components {
             password?: string | null;
             unchecked: components["schemas"]["UncheckedPart"][];
         };
-        /** @description The account password and, if required, a second-factor code. */
-        Proof: {
-            /** @description Code of the second factor, or a recovery code. */
-            code?: string;
-            /**
-             * Format: password
-             * @description The password. It may be empty for ten minutes after a sign-in with a passkey or at the
-             *     identity provider.
-             */
-            password: string;
-        };
-        /**
-         * @description The TLS mode of the connection.
-         * @enum {string}
-         */
-        Protection: "starttls" | "tls" | "none";
         /** @description The networks, services and users to which a proxy grant is restricted. */
         ProxyInput: {
             /**
@@ -14625,6 +13512,17 @@ export interface components {
              */
             id: string;
         };
+        /** @description The account password and, if required, a second-factor code. */
+        ReauthenticationInput: {
+            /** @description Code of the second factor, or a recovery code. */
+            code?: string;
+            /**
+             * Format: password
+             * @description The password. It may be empty for ten minutes after a sign-in with a passkey or at the
+             *     identity provider.
+             */
+            password: string;
+        };
         /** @description The period that one node's record covers. */
         RecordingPeriod: {
             /** @description The host name of the node. */
@@ -14635,10 +13533,107 @@ export interface components {
              */
             since: number;
         };
+        /** @description The folders that have recoverable items, sorted by name. */
+        RecoverableFolderList: {
+            /**
+             * Format: int32
+             * @description The retention period in days; 0 if deleted items are not kept.
+             */
+            days: number;
+            /** @description The folders. */
+            items: components["schemas"]["RecoverableFolderView"][];
+        };
+        /** @description The recoverable items of one folder. */
+        RecoverableFolderView: {
+            /**
+             * Format: int64
+             * @description The total size of the items.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description When the latest item was deleted.
+             */
+            deleted: number;
+            /** @description The folder. */
+            folder: components["schemas"]["OriginalFolderView"];
+            /**
+             * Format: int64
+             * @description The number of items.
+             */
+            items: number;
+        };
+        /** @description A page of recoverable items, most recently deleted first. */
+        RecoverableItemList: {
+            /**
+             * Format: int32
+             * @description The retention period in days; 0 if deleted items are not kept.
+             */
+            days: number;
+            /** @description The items. A search can return a short or empty page and still have more results. */
+            items: components["schemas"]["RecoverableItemView"][];
+            /** @description The value to pass as `after` if there may be more items. */
+            next?: string | null;
+        };
+        /** @description A recoverable item. */
+        RecoverableItemView: {
+            /**
+             * Format: int64
+             * @description When the item was deleted.
+             */
+            deleted: number;
+            /** @description The actor who deleted the item: an address, or the name of an automatic task. */
+            deleted_by: string;
+            /** @description The folder from which the item was deleted. */
+            folder: components["schemas"]["OriginalFolderView"];
+            /** @description The value to pass in `items` in a recovery. */
+            id: string;
+            /** @description The Message-ID, for a message. */
+            message_id: string;
+            /**
+             * Format: int64
+             * @description When the message was received, or the object was last stored.
+             */
+            received: number;
+            /** @description Whether a newer version has replaced the item. */
+            replaced: boolean;
+            /** @description The sender, for a message. */
+            sender: string;
+            /**
+             * Format: int32
+             * @description The size in bytes.
+             */
+            size: number;
+            /** @description Subject of a message, title of an event, name of a contact. */
+            subject: string;
+            /**
+             * Format: int64
+             * @description When the item expires.
+             */
+            until: number;
+        };
         /** @description Recovery codes, shown once. */
         RecoveryCodes: {
             /** @description The codes. Each can be used once instead of a second-factor code. */
             recovery_codes: string[];
+        };
+        /** @description The result of recovering or erasing items. */
+        RecoveryResultView: {
+            /** @description Up to 20 of the folders that now contain the items. */
+            folders: string[];
+            /**
+             * Format: int64
+             * @description The number of events or contacts that were not recovered because their folder has another
+             *     version. Use `to` to recover them into a different folder.
+             */
+            in_the_way: number;
+            /**
+             * Format: int64
+             * @description The number of items recovered or erased.
+             */
+            items: number;
+            /** @description Whether items remain. If so, repeat the request. */
+            more: boolean;
         };
         /** @description A relay host to be set. */
         RelayInput: {
@@ -14715,6 +13710,11 @@ export interface components {
             /** @description The external recipient address to test with. No mail is sent to it. */
             recipient: string;
         };
+        /**
+         * @description The TLS mode of the connection.
+         * @enum {string}
+         */
+        RelayTlsMode: "starttls" | "tls" | "none";
         /** @description A relay host, without its password. */
         RelayView: {
             /** @description The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used. */
@@ -14776,6 +13776,13 @@ export interface components {
          * @enum {string}
          */
         ReplyToMode: "sender" | "list" | "sender_and_list" | "address";
+        /** @description One step in the resolution of an address. */
+        ResolutionStepView: {
+            /** @description The address that was looked up. */
+            address: string;
+            /** @description The result of the lookup. */
+            found: string;
+        };
         /** @description Where mail for an address goes, and why. */
         ResolutionView: {
             /** @description Whether mail for the address would be accepted. */
@@ -14902,45 +13909,24 @@ export interface components {
              */
             window_days: number;
         };
-        /** @description A restore job. */
-        Restore: {
-            /**
-             * Format: int64
-             * @description When the restore was requested.
-             */
-            asked: number;
-            /**
-             * Format: int64
-             * @description The time of the restore point, in milliseconds since the Unix epoch.
-             */
-            at: number;
-            /**
-             * Format: uuid
-             * @description The id of the restore.
-             */
-            id: string;
-            /** @description The request. */
-            order: components["schemas"]["RestoreRequest"];
-            preview?: components["schemas"]["RestoreReport"] | null;
-            report?: components["schemas"]["RestoreReport"] | null;
-            /** @description The current state. */
-            state: components["schemas"]["RestoreState"];
-            /** @description A description of the request. */
-            what: string;
-        };
-        /** @description The change that a restore would make to one item. */
-        RestoreChange: {
-            /** @description The action. */
-            deed: components["schemas"]["RestoreAction"];
-            /** @description The affected item. */
-            item: components["schemas"]["SavedItemView"];
-        };
+        /**
+         * @description What a restore does with an item.
+         * @enum {string}
+         */
+        RestoreAction: "add" | "change" | "remove";
         /** @description A page of the changes that a restore would make in one folder. */
-        RestoreChanges: {
+        RestoreChangePage: {
             /** @description The changes on this page. */
             items: components["schemas"]["RestoreChangeView"][];
             /** @description The total number of changes. */
             total: number;
+        };
+        /** @description The change that a restore would make to one item. */
+        RestoreChangeView: {
+            /** @description The action. */
+            deed: components["schemas"]["RestoreAction"];
+            /** @description The affected item. */
+            item: components["schemas"]["SavedItemView"];
         };
         /** @description The numbers of messages, events and contacts, by outcome. */
         RestoreCounts: {
@@ -14980,73 +13966,16 @@ export interface components {
              */
             same: number;
         };
-        /**
-         * @description What a restore does with an item.
-         * @enum {string}
-         */
-        RestoreDeed: "add" | "change" | "remove";
-        /** @description The changes that a restore would make in one folder. */
-        RestoreLine: {
-            /** @description The address of the destination mailbox. */
-            address: string;
-            /** @description The numbers of affected items. */
-            counts: components["schemas"]["RestoreCounts"];
-            /** @description The type of items in the folder. */
-            kind: components["schemas"]["SavedFolderKind"];
-            /**
-             * Format: uuid
-             * @description The mailbox in the restore point.
-             */
-            mailbox: string;
-            /** @description The display name of the folder. */
-            name: string;
-            /** @description The path of the folder in the destination mailbox. */
-            path: string;
-        };
         /** @description A list of restores. */
         RestoreList: {
             /** @description The restores, newest first. */
             items: components["schemas"]["RestoreView"][];
         };
-        /** @description What to restore, and where. */
-        RestoreOrder: {
-            /**
-             * @description Restore all mailboxes of this domain, named as it was at the time of the backup. Specify
-             *     either this or `mailbox`.
-             */
-            domain?: string | null;
-            /** @description Restore only the folder with this path and its subfolders. */
-            folder?: string | null;
-            /** @description Restore only the items with these numbers from that folder. */
-            items?: number[];
-            /**
-             * Format: uuid
-             * @description Restore this mailbox.
-             */
-            mailbox?: string | null;
-            /**
-             * Format: uuid
-             * @description The backup plan that the restore point belongs to.
-             */
-            plan: string;
-            /**
-             * Format: int64
-             * @description The id of the restore point.
-             */
-            point: number;
-            /**
-             * Format: uuid
-             * @description Restore into the mailbox of this account instead of the original mailbox.
-             */
-            to?: string | null;
-            /**
-             * @description The name of the new folder that the `beside` mode restores into. The default is `Restored
-             *     <date>`.
-             */
-            under?: string | null;
-            /** @description The restore mode, which determines how existing items are treated. */
-            way?: components["schemas"]["RestoreMode"];
-        };
+        /**
+         * @description The restore mode, which determines how existing items are treated.
+         * @enum {string}
+         */
+        RestoreMode: "beside" | "missing" | "replace";
         /** @description Summary of a restore point. */
         RestorePoint: {
             /**
@@ -15085,6 +14014,24 @@ export interface components {
             /** @description The restore points, newest first. */
             items: components["schemas"]["RestorePoint"][];
         };
+        /** @description The changes that a restore would make in one folder. */
+        RestorePreviewFolder: {
+            /** @description The address of the destination mailbox. */
+            address: string;
+            /** @description The numbers of affected items. */
+            counts: components["schemas"]["RestoreCounts"];
+            /** @description The type of items in the folder. */
+            kind: components["schemas"]["SavedFolderKind"];
+            /**
+             * Format: uuid
+             * @description The mailbox in the restore point.
+             */
+            mailbox: string;
+            /** @description The display name of the folder. */
+            name: string;
+            /** @description The path of the folder in the destination mailbox. */
+            path: string;
+        };
         /** @description The changes that a restore would make or has made. */
         RestoreReport: {
             /** @description The totals. */
@@ -15121,47 +14068,299 @@ export interface components {
             /** @description Why the restore is currently stalled. It is retried automatically. */
             waiting?: string | null;
         };
+        /** @description What to restore, and where. */
+        RestoreRequest: {
+            /**
+             * @description Restore all mailboxes of this domain, named as it was at the time of the backup. Specify
+             *     either this or `mailbox`.
+             */
+            domain?: string | null;
+            /** @description Restore only the folder with this path and its subfolders. */
+            folder?: string | null;
+            /** @description Restore only the items with these numbers from that folder. */
+            items?: number[];
+            /**
+             * Format: uuid
+             * @description Restore this mailbox.
+             */
+            mailbox?: string | null;
+            /**
+             * Format: uuid
+             * @description The backup plan that the restore point belongs to.
+             */
+            plan: string;
+            /**
+             * Format: int64
+             * @description The id of the restore point.
+             */
+            point: number;
+            /**
+             * Format: uuid
+             * @description Restore into the mailbox of this account instead of the original mailbox.
+             */
+            to?: string | null;
+            /**
+             * @description The name of the new folder that the `beside` mode restores into. The default is `Restored
+             *     <date>`.
+             */
+            under?: string | null;
+            /** @description The restore mode, which determines how existing items are treated. */
+            way?: components["schemas"]["RestoreMode"];
+        };
         /**
          * @description The state of a restore.
          * @enum {string}
          */
         RestoreState: "previewing" | "ready" | "running" | "done" | "incomplete" | "failed" | "cancelled";
+        /** @description The result of a restore test. */
+        RestoreTestReport: {
+            /**
+             * Format: int64
+             * @description When the test started, in milliseconds since the Unix epoch.
+             */
+            began: number;
+            /**
+             * Format: int64
+             * @description Their total size in bytes.
+             */
+            bytes: number;
+            /** @description The files that are missing or damaged (the first 20). */
+            damaged: string[];
+            /** @description The data that was not restored correctly (the first 20 entries). */
+            differences: string[];
+            /**
+             * Format: int64
+             * @description When the test ended.
+             */
+            ended: number;
+            /** @description Why the test did not finish. */
+            error?: string | null;
+            /**
+             * Format: int64
+             * @description The number of mailboxes restored.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description The number of messages restored with matching flags and hashes.
+             */
+            messages: number;
+            /** @description Whether all data was restored as it was saved and every file is intact. */
+            passed: boolean;
+            point?: components["schemas"]["RestorePoint"] | null;
+        };
+        /** @description A restore job. */
+        RestoreView: {
+            /**
+             * Format: int64
+             * @description When the restore was requested.
+             */
+            asked: number;
+            /**
+             * Format: int64
+             * @description The time of the restore point, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /**
+             * Format: uuid
+             * @description The id of the restore.
+             */
+            id: string;
+            /** @description The request. */
+            order: components["schemas"]["RestoreRequest"];
+            preview?: components["schemas"]["RestoreReport"] | null;
+            report?: components["schemas"]["RestoreReport"] | null;
+            /** @description The current state. */
+            state: components["schemas"]["RestoreState"];
+            /** @description A description of the request. */
+            what: string;
+        };
+        /** @description A mail folder. */
+        RetainedFolder: {
+            /**
+             * Format: int64
+             * @description Their total size in bytes.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description The folder id.
+             */
+            id: number;
+            /**
+             * Format: int32
+             * @description The number of messages.
+             */
+            messages: number;
+            /** @description The full name of the folder. */
+            name: string;
+        };
+        /** @description A page of retained mailboxes, most recently removed first. */
+        RetainedMailboxPage: {
+            /** @description The mailboxes on this page. */
+            items: components["schemas"]["RetainedMailboxView"][];
+            /** @description The total number of retained mailboxes. */
+            total: number;
+        };
+        /** @description The retained mailbox of a removed user. */
+        RetainedMailboxView: {
+            /**
+             * Format: int64
+             * @description The total size of the items.
+             */
+            bytes?: number | null;
+            /** @description The full name. */
+            display_name: string;
+            /**
+             * Format: uuid
+             * @description The domain, if it is known.
+             */
+            domain?: string | null;
+            /** @description Whether a hold prevents the mailbox from being erased or transferred. */
+            held: boolean;
+            /**
+             * Format: uuid
+             * @description The ID of the removed user.
+             */
+            id: string;
+            /**
+             * @description The address of the removed user. If `removed` is null, the address is inferred from the
+             *     messages; if that fails, the field holds the ID.
+             */
+            mail: string;
+            /**
+             * Format: int64
+             * @description The number of items; null while the store is not responding.
+             */
+            messages?: number | null;
+            /** @description The name within the domain; empty if it is not known. */
+            name: string;
+            /**
+             * Format: int64
+             * @description When the user was removed, in milliseconds since the Unix epoch; missing for an orphaned
+             *     mailbox, which was found in a store without an account.
+             */
+            removed?: number | null;
+            successor?: components["schemas"]["MailboxTransferView"] | null;
+        };
+        /** @description A message with its text. */
+        RetainedMessage: components["schemas"]["RetainedMessageSummary"] & {
+            /** @description The names of the attachments. */
+            attachments: string[];
+            /** @description The body as plain text, truncated if it is long. */
+            text: string;
+        };
+        /** @description A page of the messages in a folder, newest first. */
+        RetainedMessagePage: {
+            /** @description The messages on this page, at most 50. */
+            items: components["schemas"]["RetainedMessageSummary"][];
+            /**
+             * Format: int64
+             * @description The total number of matching messages.
+             */
+            total: number;
+        };
+        /** @description A message in a list. */
+        RetainedMessageSummary: {
+            /**
+             * Format: int32
+             * @description The size in bytes.
+             */
+            bytes: number;
+            /** @description The sender. */
+            from: string;
+            /**
+             * Format: int64
+             * @description When the message was received, in milliseconds since the Unix epoch.
+             */
+            received: number;
+            /** @description The subject. */
+            subject: string;
+            /** @description The recipients. */
+            to: string;
+            /**
+             * Format: int32
+             * @description The UID of the message in its folder.
+             */
+            uid: number;
+        };
         /**
-         * @description The restore mode, which determines how existing items are treated.
-         * @enum {string}
+         * @description Retention periods in days. An omitted value is inherited from the level above, and 0 disables
+         *     the rule.
          */
-        RestoreWay: "beside" | "missing" | "replace";
+        RetentionRules: {
+            /**
+             * Format: int32
+             * @description The retention period for all mail folders without their own rule. The minimum is 30.
+             * @default null
+             */
+            all: number | null;
+            /**
+             * Format: int32
+             * @description How long deleted items remain recoverable. The maximum is 365 and the default is 30. It
+             *     cannot be set for individual users.
+             * @default null
+             */
+            bin: number | null;
+            /**
+             * @description Retention periods for individual folders, by full name, such as `Lists/News`.
+             * @default {}
+             */
+            folders: {
+                [key: string]: number;
+            };
+            /**
+             * Format: int32
+             * @description The retention period for Junk and its subfolders.
+             * @default null
+             */
+            junk: number | null;
+            /**
+             * Format: int32
+             * @description The retention period for Sent and its subfolders.
+             * @default null
+             */
+            sent: number | null;
+            /**
+             * Format: int32
+             * @description The retention period for Trash and its subfolders.
+             * @default null
+             */
+            trash: number | null;
+        };
+        /** @description A retention policy. */
+        RetentionView: {
+            /** @description The inherited values, which apply where nothing is set at this level. */
+            inherited: components["schemas"]["RetentionRules"];
+            preview?: components["schemas"]["ExpiryPreview"] | null;
+            /** @description The values set at this level. */
+            set: components["schemas"]["RetentionRules"];
+        };
         /** @description The release that the node is now starting. */
-        Reverted: {
+        RollbackResult: {
             /** @description The version of the release. */
             version: string;
         };
-        /**
-         * @description The administrative rights of an account.
-         * @enum {string}
-         */
-        RightsName: "none" | "own_domain" | "help_desk" | "read_only" | "full";
-        /** @description The result of changing the machine account's password. */
-        RotatedView: {
-            /**
-             * Format: int32
-             * @description The new key version.
-             */
-            after: number;
-            /**
-             * Format: int32
-             * @description The previous key version.
-             */
-            before: number;
+        /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
+        RollingUpdate: {
+            /** @description The nodes that run the new release and have confirmed it. */
+            done: number[];
             /**
              * Format: int64
-             * @description The time until which tickets for the previous key are accepted, in milliseconds since the
-             *     Unix epoch.
+             * @description The coordinating node, which is updated last.
              */
-            overlap_until: number;
+            leader: number;
+            /** @description The current activity, or the reason why the rolling update was stopped. */
+            note: string;
+            /** @description The state of the rolling update. */
+            state: components["schemas"]["RollingUpdateState"];
+            /** @description The version. */
+            version: string;
+            /** @description The remaining nodes. The first one is being updated. */
+            waiting: number[];
         };
         /** @description The nodes to update. */
-        RoundInput: {
+        RollingUpdateInput: {
             /** @description The node IDs; empty for all appliances. */
             nodes?: number[];
         };
@@ -15169,7 +14368,7 @@ export interface components {
          * @description The state of a rolling update.
          * @enum {string}
          */
-        RoundState: "running" | "done" | "stopped";
+        RollingUpdateState: "running" | "done" | "stopped";
         /**
          * @description The kind of account in a row.
          * @enum {string}
@@ -15202,8 +14401,13 @@ export interface components {
             /** @description The name of the rule. It is absent for journaling, and for a domain administrator. */
             rule?: string | null;
         };
+        /**
+         * @description The type of items in a folder.
+         * @enum {string}
+         */
+        SavedFolderKind: "mail" | "calendar" | "tasks" | "contacts" | "notes";
         /** @description A folder, calendar or address book in a restore point. */
-        SavedFolder: {
+        SavedFolderView: {
             /**
              * Format: int64
              * @description Their total size in bytes.
@@ -15221,18 +14425,13 @@ export interface components {
             /** @description The path that identifies the folder in requests. */
             path: string;
         };
-        /**
-         * @description The type of items in a folder.
-         * @enum {string}
-         */
-        SavedFolderKind: "mail" | "calendar" | "tasks" | "contacts" | "notes";
         /** @description The folders of a mailbox in a restore point. */
         SavedFolders: {
             /** @description The folders, with mail folders first. */
             items: components["schemas"]["SavedFolderView"][];
         };
         /** @description An item with its folder. */
-        SavedHit: {
+        SavedItemHit: {
             /** @description The display name of the folder. */
             folder: string;
             /** @description The item. */
@@ -15240,8 +14439,15 @@ export interface components {
             /** @description The path of the folder. */
             path: string;
         };
+        /** @description A page of items, grouped by folder, newest first. */
+        SavedItemPage: {
+            /** @description The items on this page. */
+            items: components["schemas"]["SavedItemHit"][];
+            /** @description The total number of matching items. */
+            total: number;
+        };
         /** @description A message, event or contact. */
-        SavedItem: {
+        SavedItemView: {
             /** @description The sender of a message. */
             from: string;
             /**
@@ -15262,15 +14468,22 @@ export interface components {
             /** @description The subject of a message, title of an event or name of a contact. */
             subject: string;
         };
-        /** @description A page of items, grouped by folder, newest first. */
-        SavedItems: {
-            /** @description The items on this page. */
-            items: components["schemas"]["SavedItemHit"][];
-            /** @description The total number of matching items. */
+        /** @description A page of the mailboxes in a restore point. */
+        SavedMailboxPage: {
+            /**
+             * Format: int64
+             * @description The time of the restore point, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /** @description All domains that have mailboxes in the restore point. */
+            domains: string[];
+            /** @description The mailboxes on this page. */
+            items: components["schemas"]["SavedMailboxView"][];
+            /** @description The total number of matching mailboxes. */
             total: number;
         };
         /** @description A mailbox in a restore point. */
-        SavedMailbox: {
+        SavedMailboxView: {
             /** @description The address at the time of the backup, or the name if there was no address. */
             address: string;
             /**
@@ -15295,19 +14508,32 @@ export interface components {
             /** @description Whether the mailbox has been deleted. It can then be restored only into another mailbox. */
             removed: boolean;
         };
-        /** @description A page of the mailboxes in a restore point. */
-        SavedMailboxes: {
+        /** @description The definition of a time range. */
+        ScheduleInput: {
+            /** @description A description for administrators. */
+            description?: string;
             /**
-             * Format: int64
-             * @description The time of the restore point, in milliseconds since the Unix epoch.
+             * @description Comma-separated intervals, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`
+             *     or `2026-12-24 - 2027-01-01`. If both date intervals and weekly intervals are given, a time
+             *     must fall within one of each kind.
              */
-            at: number;
-            /** @description All domains that have mailboxes in the restore point. */
-            domains: string[];
-            /** @description The mailboxes on this page. */
-            items: components["schemas"]["SavedMailboxView"][];
-            /** @description The total number of matching mailboxes. */
-            total: number;
+            times: string;
+        };
+        /** @description All time ranges. */
+        ScheduleList: {
+            /** @description The time ranges, sorted by name. */
+            items: components["schemas"]["ScheduleView"][];
+        };
+        /** @description A named time range. */
+        ScheduleView: {
+            /** @description A description for administrators. */
+            description: string;
+            /** @description The name of the time range. */
+            name: string;
+            /** @description The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`. */
+            times: string;
+            /** @description The settings that refer to this time range. */
+            used_by: string[];
         };
         /** @description The scheduled messages to cancel. */
         ScheduledCancellation: {
@@ -15396,7 +14622,7 @@ export interface components {
             user: string;
         };
         /** @description The options for securing an account. */
-        SecureInput: {
+        SecureAccountInput: {
             /**
              * @description Whether the account is disabled too. The default is true only for a synchronised user, whose
              *     password cannot be reset here.
@@ -15427,11 +14653,6 @@ export interface components {
              */
             block: string[];
         };
-        /**
-         * @description The senders who may send mail to a group.
-         * @enum {string}
-         */
-        Senders: "anyone" | "inside" | "members" | "some" | "directory";
         /** @description A change of the hold or the sending window. An absent field keeps its value. */
         SendingPatch: {
             /** @description Whether all mail for other servers is on hold. */
@@ -15448,6 +14669,13 @@ export interface components {
             /** @description The schedule during which mail for external domains is sent; empty for always. */
             schedule: string;
         };
+        /** @description A request to create service keys. */
+        ServiceKeysInput: components["schemas"]["AdministratorInput"] & {
+            /** @description Host names by which clients reach the cluster, in addition to the nodes' own names. */
+            names?: string[];
+            /** @description Whether existing keys are replaced. Tickets for the previous keys are then rejected. */
+            replace?: boolean;
+        };
         /** @description The services of the responding node and of the other nodes. */
         ServiceList: {
             /** @description The host name of the node. */
@@ -15462,6 +14690,14 @@ export interface components {
             };
             /** @description The nodes that did not respond. */
             silent?: string[];
+        };
+        /** @description A request to register service principal names. */
+        ServicePrincipalNamesInput: components["schemas"]["AdministratorInput"] & {
+            /**
+             * @description Host names by which clients reach the cluster, in addition to the nodes' own names. If
+             *     omitted, they are unchanged.
+             */
+            names?: string[] | null;
         };
         /** @description The setting of a service for all nodes. */
         ServiceSetting: {
@@ -15508,8 +14744,6 @@ export interface components {
         };
         /** @description A setting. */
         SettingView: {
-            /** @description The setting's standard name, if it differs from `name`. Requests accept either. */
-            alias?: string | null;
             /** @description The allowed values of a choice; empty for other kinds. */
             choices: string[];
             /** @description The default value. */
@@ -15537,7 +14771,7 @@ export interface components {
             value: unknown;
         };
         /** @description The set-up status. This API runs only after the set-up is complete. */
-        SetupDone: {
+        SetupStatusView: {
             /** @description The URL of the sign-in page. */
             address: string;
             /** @description Always `done`. */
@@ -15560,6 +14794,28 @@ export interface components {
             /** @description The user or group. */
             who: components["schemas"]["ColleagueView"];
         };
+        /** @description A calendar or address book that another account has shared. */
+        SharedCalendarView: {
+            /** @description The access level. */
+            access: components["schemas"]["AccessLevel"];
+            /** @description The CalDAV or CardDAV URL. */
+            address: string;
+            /** @description The collection ID, which is unique per owner. */
+            id: string;
+            /** @description The kind of objects in the collection. */
+            kind: components["schemas"]["CalendarKind"];
+            /** @description The display name. */
+            name: string;
+            /**
+             * Format: int32
+             * @description Number of events, tasks, notes or contacts in it.
+             */
+            objects: number;
+            /** @description The owner. */
+            owner: components["schemas"]["ColleagueView"];
+            /** @description Whether the collection is shown in clients. */
+            subscribed: boolean;
+        };
         /** @description A shared mailbox to create. */
         SharedMailboxInput: components["schemas"]["AccountInput"] & {
             /** @description The users and groups who can open the mailbox and send as it, by address, name or ID. */
@@ -15579,24 +14835,6 @@ export interface components {
             /** @description The members that come from the external directory. */
             members_of_directory: components["schemas"]["ColleagueView"][];
         };
-        /** @description A certificate that a controller presents. */
-        ShownCertificate: {
-            /** @description Whether it is a CA certificate. */
-            authority: boolean;
-            /** @description SHA-256, in hexadecimal with colons. */
-            fingerprint: string;
-            /** @description The issuer. */
-            issuer: string;
-            /**
-             * Format: int64
-             * @description The expiry time, in milliseconds since the Unix epoch.
-             */
-            not_after: number;
-            /** @description The certificate in PEM format, to be passed as `ca`. */
-            pem: string;
-            /** @description The subject. */
-            subject: string;
-        };
         /** @description The successful sign-ins from one IP address to one service. */
         SignInSummary: {
             address: string;
@@ -15614,37 +14852,6 @@ export interface components {
             mechanism: string;
             /** @description The service, such as `imap` or `HTTP`. */
             service: string;
-        };
-        /** @description A sign-in request. */
-        SignOn: {
-            /**
-             * @description A second-factor code or a recovery code. If one is required but missing, the error code is
-             *     `second_factor`.
-             */
-            code?: string;
-            /** @description Login name, address, or `DOMAIN\name`. */
-            name: string;
-            /**
-             * Format: password
-             * @description A new password to set while signing in. It is required after the error `password_expired`.
-             */
-            new_password?: string;
-            /**
-             * Format: password
-             * @description Password.
-             */
-            password: string;
-            /**
-             * @description Whether this is a public computer. If true, the session ends when the browser closes or
-             *     after 15 minutes of inactivity. If false, it survives a browser restart. If omitted, it ends
-             *     when the browser closes.
-             */
-            public?: boolean | null;
-            /**
-             * @description Whether the session lasts for `http.persistent_session_days`. It has no effect if that
-             *     setting is 0, or on a public computer.
-             */
-            stay_signed_in?: boolean;
         };
         /** @description The certificate that a CA issued for the pending request. */
         SignedCertificateInput: {
@@ -15683,6 +14890,11 @@ export interface components {
             /** @description The request to submit to the CA, in PEM format. */
             pem: string;
         };
+        /**
+         * @description Why an account has its site.
+         * @enum {string}
+         */
+        SiteAssignmentReason: "account" | "rule" | "default" | "mailbox";
         /** @description The mailboxes to move to the sites of their accounts. Exactly one field must be given. */
         SiteMovesInput: {
             /** @description The IDs of users and rooms. */
@@ -15697,11 +14909,6 @@ export interface components {
             /** @description The mailboxes that were not queued. Their state gives the reason. */
             skipped: components["schemas"]["MailboxPlacementView"][];
         };
-        /**
-         * @description Why an account has its site.
-         * @enum {string}
-         */
-        SiteReasonName: "account" | "rule" | "default" | "mailbox";
         /**
          * @description What a site rule tests.
          * @enum {string}
@@ -15745,29 +14952,12 @@ export interface components {
             /** @description The domain name. */
             name: string;
         };
-        /** @description A user's mail rules. */
-        SortingView: {
-            /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
-            away_ends_at?: string;
-            /**
-             * @description The HTML version of the out-of-office reply; empty if there is none. It is not part of
-             *     `rules`, so that a client which changes only the text does not store it again.
-             */
-            away_html?: string;
-            /**
-             * @description The start of the out-of-office reply in RFC 3339 format; empty if there is none. It is not
-             *     part of `rules`, so that it does not override a day that a client changes.
-             */
-            away_starts_at?: string;
-            /**
-             * @description The name of the active script if the web UI did not generate it or it was edited by hand;
-             *     otherwise empty.
-             */
-            by_hand: string;
-            /** @description The rules and the out-of-office reply; empty if a hand-written script is active. */
-            rules: components["schemas"]["UserRules"];
-            /** @description The text of that script. */
-            text: string;
+        /** @description An entry that was not imported. */
+        SkippedImportEntry: {
+            /** @description The subject or the contact's name; may be empty. */
+            what: string;
+            /** @description The reason why the entry was rejected. */
+            why: string;
         };
         /** @description A directory entry and how it would be mapped. */
         SourceEntryPreview: {
@@ -15861,6 +15051,11 @@ export interface components {
             /** @description The number of such accounts beyond those listed. */
             unlisted_accounts: number;
         };
+        /**
+         * @description How the password changes of a source's users are sent to the directory.
+         * @enum {string}
+         */
+        SourcePasswordChangeMethod: "auto" | "ldap" | "kerberos" | "never";
         /** @description The accounts that a source would provide. */
         SourcePreview: {
             /** @description The name and address conflicts that a synchronisation would cause. */
@@ -15902,6 +15097,15 @@ export interface components {
             /** @description The reason why the account would be disabled; empty if it would be enabled. */
             state: string;
         };
+        /** @description A source to preview. */
+        SourcePreviewInput: components["schemas"]["SourceInput"] & {
+            /**
+             * Format: uuid
+             * @description The stored source whose password and mapping are used if none are given.
+             */
+            id?: string | null;
+            mapping?: components["schemas"]["MappingInput"] | null;
+        };
         /** @description A difference between a source and its accounts. */
         SourceProblem: {
             /** @description What differs, and why. */
@@ -15925,6 +15129,28 @@ export interface components {
              */
             withheld: number;
         };
+        /** @description Accounts to select or deselect. */
+        SourceSelectionInput: {
+            /** @description The entries, each given by login name, address, name, key or distinguished name. */
+            entries: string[];
+            /** @description Whether to deselect the accounts instead of selecting them. */
+            remove?: boolean;
+        };
+        /**
+         * @description Which entries are mapped.
+         * @enum {string}
+         */
+        SourceSelectionMode: "all" | "chosen";
+        /**
+         * @description The protection of the connection to a source.
+         * @enum {string}
+         */
+        SourceTlsMode: "ldaps" | "start_tls" | "kerberos";
+        /**
+         * @description The kind of directory.
+         * @enum {string}
+         */
+        SourceType: "active_directory" | "open_directory" | "ldap" | "scim";
         /** @description A source. Its password is never returned. */
         SourceView: {
             /** @description The number of accounts from this source. */
@@ -16036,6 +15262,11 @@ export interface components {
              */
             score: number;
         };
+        /** @description The correct classification of a message. */
+        SpamTrainingInput: {
+            /** @description True for spam that was missed, false for legitimate mail that was classified as spam. */
+            spam: boolean;
+        };
         /** @description The state of a domain's Bayes classifier. */
         SpamTrainingState: {
             /** @description Whether the classifier has enough training to contribute to the spam score. */
@@ -16066,83 +15297,11 @@ export interface components {
              */
             spam: number;
         };
-        /** @description The initial data of the web UI. */
-        Start: {
-            /**
-             * @description The appearance settings and enabled features of the user's domain or, before sign-in, of the
-             *     domain that the requested host name belongs to. Unauthenticated clients get only what the
-             *     sign-in page shows.
-             */
-            appearance: unknown;
-            /** @description Whether webmail should try single sign-on automatically from this client's network. */
-            automatic_sign_on: boolean;
-            /** @description The name of the identity provider, if users can sign in with OpenID Connect. */
-            identity_provider?: string | null;
-            /** @description The host name at which passkeys work. */
-            passkey_host: string;
-            /** @description The user's webmail preferences. */
-            preferences: unknown;
-            /** @description The server version; empty for unauthenticated clients. */
-            release: string;
-            session?: components["schemas"]["CurrentUser"] | null;
-            /**
-             * Format: int64
-             * @description The days for which a user can stay signed in; null if that is not offered.
-             */
-            stay_signed_in_days?: number | null;
-            /** @description Whether single sign-on is available to this client. */
-            tickets: boolean;
-        };
-        /** @description The status of the node. */
-        Status: {
-            /**
-             * Format: int64
-             * @description When the TLS certificate that this node presents to clients expires.
-             */
-            certificate_expires?: number | null;
-            /** @description The go-live checklist. The server is ready for production when every item is done. */
-            checklist?: components["schemas"]["ChecklistItem"][];
-            /** @description The numbers of accounts, domains, sources and queued messages. */
-            counts: components["schemas"]["ObjectCounts"];
-            /**
-             * Format: int64
-             * @description The free bytes on the data disk; null if the value cannot be read.
-             */
-            disk_free?: number | null;
-            /** @description Raft groups of this node. */
-            groups: components["schemas"]["RaftGroup"][];
-            /** @description Host name. */
-            host: string;
-            /**
-             * Format: int64
-             * @description When the newest complete backup started, whether a backup job or a download; null if there
-             *     is none.
-             */
-            last_backup?: number | null;
-            /**
-             * Format: int64
-             * @description The node's current time, in milliseconds since the Unix epoch.
-             */
-            now: number;
-            /**
-             * Format: int64
-             * @description When the oldest queued message was accepted; null if no message was found.
-             */
-            oldest_queued?: number | null;
-            /** @description The problems that need attention, most severe first. */
-            problems: components["schemas"]["StatusProblem"][];
-            /** @description Whether a store did not respond, so that its queued messages are not included. */
-            queue_incomplete?: boolean;
-            /** @description Whether all services are available. */
-            ready: boolean;
-            /**
-             * Format: int64
-             * @description When the node started.
-             */
-            started: number;
-            /** @description The server version. */
-            version: string;
-        };
+        /**
+         * @description When mail is forwarded to the other server of a split domain.
+         * @enum {string}
+         */
+        SplitDomainForwardingMode: "immediate" | "schedule" | "etrn";
         /** @description A problem that needs attention. */
         StatusProblem: {
             /** @description Whether the problem is critical, that is, something is failing now. */
@@ -16166,12 +15325,108 @@ export interface components {
              */
             subject?: string;
         };
-        /** @description One step in the resolution of an address. */
-        StepView: {
-            /** @description The address that was looked up. */
-            address: string;
-            /** @description The result of the lookup. */
-            found: string;
+        /**
+         * @description The location of remote storage. It contains no secret: the share password or S3 secret key is
+         *     stored separately.
+         */
+        StorageLocation: {
+            /** @enum {string} */
+            kind: "folder";
+            /**
+             * @description The mount point of the disk or share that holds the directory. The storage is
+             *     unavailable while nothing is mounted there.
+             */
+            mount?: string | null;
+            /** @description The absolute path. */
+            path: string;
+        } | {
+            /** @description The host name or IP address of the server. */
+            host: string;
+            /** @enum {string} */
+            kind: "smb";
+            /** @description A directory within the share. */
+            path?: string;
+            /**
+             * Format: int32
+             * @description The port, if it is not 445.
+             */
+            port?: number | null;
+            /** @description The name of the share. */
+            share: string;
+            /** @description The user, as `name`, `DOMAIN\name` or `name@domain`. */
+            user: string;
+        } | {
+            /** @description The exported path. */
+            export: string;
+            /**
+             * Format: int32
+             * @description The group id for file access. The default is 65534.
+             */
+            gid?: number | null;
+            /** @description The host name or IP address of the server. */
+            host: string;
+            /** @enum {string} */
+            kind: "nfs";
+            /**
+             * Format: int32
+             * @description The port of the mount service. By default, the server's port mapper is queried.
+             */
+            mount_port?: number | null;
+            /** @description A directory within the export. */
+            path?: string;
+            /**
+             * Format: int32
+             * @description The NFS port. By default, the server's port mapper is queried.
+             */
+            port?: number | null;
+            /**
+             * Format: int32
+             * @description The user id for file access. The default is 65534 (nobody).
+             */
+            uid?: number | null;
+        } | {
+            /** @description The access key id. */
+            access_key: string;
+            /** @description The name of an existing bucket. */
+            bucket: string;
+            /** @description The endpoint as `https://host[:port]`, without the bucket. */
+            endpoint: string;
+            /**
+             * @description The SHA-256 fingerprint of the certificate to trust, if it is not issued by a trusted
+             *     CA.
+             */
+            fingerprint?: string | null;
+            /**
+             * @description Whether to use virtual-hosted-style URLs (`bucket.host`) instead of path-style URLs
+             *     (`host/bucket`).
+             */
+            host_style?: boolean;
+            /** @enum {string} */
+            kind: "s3";
+            /** @description A folder (key prefix) within the bucket. */
+            path?: string;
+            /** @description The region. The default is `us-east-1`. */
+            region?: string;
+        };
+        /** @description A storage location to test. */
+        StorageTestInput: {
+            /** @description The location. */
+            location: components["schemas"]["StorageLocation"];
+            /** @description The password of the share, or the S3 secret key. */
+            secret?: string;
+            /** @description Whether to write, read back and delete a small test file. */
+            writes?: boolean;
+        };
+        /** @description The result of a storage test. */
+        StorageTestResult: {
+            /** @description The number of files and directories at the location. */
+            entries: number;
+            /** @description The SHA-256 fingerprint of an untrusted certificate. */
+            fingerprint?: string | null;
+            /** @description The error; null if the test passed. */
+            problem?: string | null;
+            /** @description The suggested remedy. */
+            remedy?: string | null;
         };
         /** @description The subscription state to set. */
         SubscriptionInput: {
@@ -16183,26 +15438,6 @@ export interface components {
          * @enum {string}
          */
         SubscriptionPolicy: "open" | "moderated" | "closed";
-        /** @description The transfer of a removed user's mailbox to another user. */
-        SuccessorView: {
-            /** @description The destination folder in the target's mailbox. */
-            folder: string;
-            /**
-             * Format: uuid
-             * @description The ID of the target user.
-             */
-            id: string;
-            /**
-             * Format: int64
-             * @description The number of messages at the start of the transfer. The usage of the source mailbox shows
-             *     how many remain.
-             */
-            messages: number;
-            /** @description The address of the target user. */
-            name: string;
-            /** @description The reason why the transfer is stalled; empty if it is progressing. */
-            problem: string;
-        };
         /** @description A name or address that the directory lists for an account, but that the account does not have. */
         SyncConflictView: {
             /**
@@ -16219,23 +15454,10 @@ export interface components {
         TableText: {
             /** @description The charset that was used. */
             charset: string;
-            /**
-             * @description If several charsets are equally likely, this list has a sample for each, so that the
-             *     administrator can choose.
-             */
+            /** @description Whether the charset was guessed. If so, check the names that are not ASCII in the preview. */
             guessed: boolean;
             /** @description The decoded text, for `POST /users/import`. */
             text: string;
-        };
-        /** @description A final delivery target. */
-        TargetView: {
-            /** @description The primary address of the mailbox, or the external address. */
-            address: string;
-            /**
-             * Format: uuid
-             * @description The user ID, for a local mailbox.
-             */
-            user?: string | null;
         };
         /** @description The initial settings of new users. */
         Template: {
@@ -16309,28 +15531,6 @@ export interface components {
             /** Format: uuid */
             id: string;
         };
-        /** @description The definition of a time range. */
-        TimesInput: {
-            /** @description A description for administrators. */
-            description?: string;
-            /**
-             * @description Comma-separated intervals, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`
-             *     or `2026-12-24 - 2027-01-01`. If both date intervals and weekly intervals are given, a time
-             *     must fall within one of each kind.
-             */
-            times: string;
-        };
-        /** @description A named time range. */
-        TimesView: {
-            /** @description A description for administrators. */
-            description: string;
-            /** @description The name of the time range. */
-            name: string;
-            /** @description The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`. */
-            times: string;
-            /** @description The settings that refer to this time range. */
-            used_by: string[];
-        };
         /** @description A certificate for all nodes. */
         TlsInput: {
             /** @description The certificate and its intermediate certificates, in PEM format. */
@@ -16351,11 +15551,6 @@ export interface components {
          * @enum {string}
          */
         TlsKeyType: "rsa2048" | "rsa4096" | "ecdsa";
-        /**
-         * @description The protection of the connection to a source.
-         * @enum {string}
-         */
-        TlsName: "ldaps" | "start_tls" | "kerberos";
         /** @description The TLS requirement for the mail of a partner domain. */
         TlsPolicyInput: {
             /** @description The CA certificates in PEM format that the level `verify` trusts instead of the public CAs. */
@@ -16428,59 +15623,26 @@ export interface components {
             /** @description The nodes whose messages are missing, because they did not respond or have no readable log. */
             silent: string[];
         };
-        /**
-         * @description An action in the mailbox audit log.
-         * @enum {string}
-         */
-        TrailAction: "moved" | "deleted" | "replaced" | "recovered" | "folder_moved" | "folder_deleted" | "erased";
-        /** @description An entry in the mailbox audit log. */
-        TrailLine: {
-            /** @description The action. */
-            action: components["schemas"]["MailboxAuditAction"];
-            /** @description The client's IP address. */
-            address: string;
-            /**
-             * Format: int64
-             * @description The time of the action.
-             */
-            at: number;
-            /** @description The source folder. */
-            from: string;
-            /**
-             * Format: int64
-             * @description The number of items; 1 for a message.
-             */
-            items: number;
-            /** @description The Message-ID, for a message. */
-            message_id: string;
-            /** @description The name by which the client application identified itself, if any. */
-            program: string;
-            /**
-             * @description The protocol that was used: `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty if the server
-             *     itself acted.
-             */
-            protocol: string;
-            /** @description The sender, for a message. */
-            sender: string;
-            /** @description The subject, for a message. */
-            subject: string;
-            /** @description The destination folder. */
-            to?: string | null;
-            /** @description The actor: an address, or the name of an automatic task. */
-            who: string;
+        /** @description A code of the second factor. */
+        TotpCodeInput: {
+            /** @description The code. */
+            code: string;
         };
-        /** @description Mailbox audit log entries of the last 30 days, newest first. */
-        TrailList: {
-            /** @description The entries. */
-            items: components["schemas"]["MailboxAuditEntryView"][];
+        /** @description The target of a mailbox transfer. */
+        TransferTargetInput: {
             /**
-             * Format: int64
-             * @description The value to pass as `after` if there are more entries.
+             * Format: uuid
+             * @description The user who receives the mailbox.
              */
-            next?: number | null;
+            mail_to: string;
+        };
+        /** @description The CAs to trust. */
+        TrustedCaInput: {
+            /** @description One or more certificates in PEM format. */
+            certificate: string;
         };
         /** @description A CA that is trusted to issue client certificates. */
-        TrustedAuthorityView: {
+        TrustedCaView: {
             /**
              * Format: int64
              * @description When the CA certificate expires, in milliseconds since the Unix epoch.
@@ -16557,6 +15719,11 @@ export interface components {
          * @enum {string}
          */
         UncheckedPart: "mailbox" | "queue";
+        /** @description The user or IP address to unlock. */
+        UnlockInput: {
+            /** @description A user name or an IP address. */
+            name: string;
+        };
         /** @description The sites of which no node responds. They may still be working. */
         UnreachableSites: {
             /**
@@ -16568,6 +15735,23 @@ export interface components {
             names: string[];
             /** @description Their nodes. */
             nodes: number[];
+        };
+        /** @description A local address that belongs to no account. */
+        UnresolvedTarget: {
+            /** @description The address. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The retained mailbox of the user who had the address.
+             */
+            kept_mailbox?: string | null;
+            /**
+             * Format: int64
+             * @description When that user was removed, in milliseconds since the Unix epoch.
+             */
+            removed?: number | null;
+            /** @description An explanation of why the address does not exist. */
+            why: string;
         };
         /** @description A disk that an appliance does not use. */
         UnusedDisk: {
@@ -16608,23 +15792,10 @@ export interface components {
              */
             window_problem: string;
         };
-        /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
-        UpdateRound: {
-            /** @description The nodes that run the new release and have confirmed it. */
-            done: number[];
-            /**
-             * Format: int64
-             * @description The coordinating node, which is updated last.
-             */
-            leader: number;
-            /** @description The current activity, or the reason why the rolling update was stopped. */
-            note: string;
-            /** @description The state of the rolling update. */
-            state: components["schemas"]["RollingUpdateState"];
-            /** @description The version. */
-            version: string;
-            /** @description The remaining nodes. The first one is being updated. */
-            waiting: number[];
+        /** @description The location of an update. */
+        UpdateDownloadInput: {
+            /** @description The URL of the update. Updates are signed, so `http` is sufficient. */
+            url: string;
         };
         /** @description Where the nodes check for releases, and when appliances install them. */
         UpdateSettings: {
@@ -16870,6 +16041,54 @@ export interface components {
              */
             name: string;
         };
+        /** @description An action that a rule applies to a message. */
+        UserRuleAction: {
+            /** @enum {string} */
+            do: "move";
+            /** @description Moves the message to this folder, which is created if necessary. */
+            with: string;
+        } | {
+            /** @enum {string} */
+            do: "copy";
+            /** @description Copies the message to this folder. */
+            with: string;
+        } | {
+            /** @enum {string} */
+            do: "read";
+        } | {
+            /** @enum {string} */
+            do: "flag";
+        } | {
+            /** @enum {string} */
+            do: "forward";
+            /** @description Forwards a copy of the message to this address. */
+            with: string;
+        } | {
+            /** @enum {string} */
+            do: "delete";
+        };
+        /** @description A condition that a message must meet. */
+        UserRuleCondition: {
+            /**
+             * @description The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
+             *     `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
+             *     `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
+             *     `encrypted`, `unchecked` or `page`), `attachment-name` (a file name), `attachment-type` (a
+             *     MIME type) and `group` (the address of a local group or user).
+             * @default
+             */
+            field: string;
+            /**
+             * @description How the field is compared.
+             * @default contains
+             */
+            how: components["schemas"]["MatchType"];
+            /**
+             * @description The value with which the field is compared.
+             * @default
+             */
+            text: string;
+        };
         /** @description A user's mail rules and out-of-office reply. */
         UserRules: {
             /**
@@ -16890,6 +16109,30 @@ export interface components {
              * @default []
              */
             rules: components["schemas"]["UserRule"][];
+        };
+        /** @description A user's mail rules. */
+        UserRulesView: {
+            /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
+            away_ends_at?: string;
+            /**
+             * @description The HTML version of the out-of-office reply; empty if there is none. It is not part of
+             *     `rules`, so that a client which changes only the text does not store it again.
+             */
+            away_html?: string;
+            /**
+             * @description The start of the out-of-office reply in RFC 3339 format; empty if there is none. It is not
+             *     part of `rules`, so that it does not override a day that a client changes.
+             */
+            away_starts_at?: string;
+            /**
+             * @description The name of the active script if the web UI did not generate it or it was edited by hand;
+             *     otherwise empty.
+             */
+            by_hand: string;
+            /** @description The rules and the out-of-office reply; empty if a hand-written script is active. */
+            rules: components["schemas"]["UserRules"];
+            /** @description The text of that script. */
+            text: string;
         };
         /** @description Users as a table. */
         UserTable: {
@@ -17044,70 +16287,8 @@ export interface components {
              */
             since: number;
         };
-        /** @description The signed-in caller. */
-        WhoAmI: {
-            /** @description The caller's IP address as the node sees it; null for the local command line. */
-            address?: string | null;
-            /**
-             * @description Whether the account has administrative or archive search rights that do not apply, because
-             *     the user has stayed signed in for longer than `http.session_seconds`.
-             */
-            admin_rights_expired: boolean;
-            /** @description Whether the password can be changed here, wherever it is stored. */
-            can_change_password: boolean;
-            /** @description The host name that users enter in their clients: the client host name, or else `host`. */
-            client_host: string;
-            /** @description The display name. */
-            display_name: string;
-            /**
-             * Format: uuid
-             * @description The account's domain.
-             */
-            domain?: string | null;
-            /** @description Host name of this node. */
-            host: string;
-            /**
-             * Format: uuid
-             * @description The account ID; null for the local command line.
-             */
-            id?: string | null;
-            /**
-             * Format: int64
-             * @description The idle timeout of the session in seconds, if it has one.
-             */
-            idle_seconds?: number | null;
-            /** @description Whether the password is stored locally and can be changed here. */
-            local_password: boolean;
-            /** @description The primary address. */
-            mail: string;
-            /** @description The authentication mechanism. */
-            mechanism: string;
-            /** @description Login name. */
-            name: string;
-            /**
-             * @description Whether the account has administrative or archive search rights that do not apply, because
-             *     the setting `admin.networks` does not include the caller's IP address.
-             */
-            outside_admin_networks: boolean;
-            /** @description Whether this is a public computer, on which nothing is stored in the browser. */
-            public: boolean;
-            /** @description The public URL without a trailing slash; null unless it or the client host name is set. */
-            public_url?: string | null;
-            /** @description The caller's administrative rights. */
-            rights: components["schemas"]["AdminRole"];
-            /** @description Whether the caller may search the archive. */
-            searches_archive: boolean;
-            /**
-             * Format: int64
-             * @description The time by which the user must set up two-factor authentication, in milliseconds since the
-             *     Unix epoch; null if that is not necessary.
-             */
-            two_factor_due?: number | null;
-            /** @description The server version. */
-            version: string;
-        };
         /** @description Whether settings can currently be changed on this node. */
-        Writable: {
+        WriteAvailability: {
             /** @description The reason why settings are read-only, as a sentence fragment; empty if they are writable. */
             reason: string;
             /** @description Whether settings are writable. */
@@ -18896,36 +18077,6 @@ export interface operations {
             };
         };
     };
-    rehearse_backup_plan: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["BackupPlan"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     run_restore_test: {
         parameters: {
             query?: never;
@@ -19106,62 +18257,6 @@ export interface operations {
             };
         };
     };
-    last_clean_out: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ExpiryRun"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    begin_clean_out: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ExpiryRun"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     client_certificates: {
         parameters: {
             query?: never;
@@ -19178,67 +18273,6 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["ClientCertificates"];
                 };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    trust_authority: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["TrustedCaInput"];
-            };
-        };
-        responses: {
-            /** @description Trusted */
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    distrust_authority: {
-        parameters: {
-            query: {
-                /** @description The SHA-256 fingerprint, as shown in the list. */
-                fingerprint: string;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description No longer trusted */
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -20223,38 +19257,6 @@ export interface operations {
             };
         };
     };
-    look_at_directory: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["DirectoryLocation"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["DirectoryProbeView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     preview_directory_join: {
         parameters: {
             query?: never;
@@ -20827,70 +19829,6 @@ export interface operations {
             };
         };
     };
-    get_elsewhere: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RelayView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    set_elsewhere: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["RelayInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RelayView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     export_domain: {
         parameters: {
             query?: {
@@ -20913,73 +19851,6 @@ export interface operations {
                 };
                 content: {
                     "application/zip": number[];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    get_domain_keeping: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    put_domain_keeping: {
-        parameters: {
-            query?: {
-                /** @description Saves nothing, and reports what the policy would delete now. */
-                dry_run?: boolean;
-            };
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["RetentionRules"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22401,366 +21272,6 @@ export interface operations {
             };
         };
     };
-    get_keeping: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    put_keeping: {
-        parameters: {
-            query?: {
-                /** @description Saves nothing, and reports what the policy would delete now. */
-                dry_run?: boolean;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["RetentionRules"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    list_kept: {
-        parameters: {
-            query?: {
-                /** @description Matches items that contain this text. */
-                search?: string;
-                /** @description The number of items to skip. */
-                offset?: number;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetainedMailboxPage"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    get_kept: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetainedMailboxView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    erase_kept: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Deleted */
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    kept_folders: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetainedFolder"][];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    kept_messages: {
-        parameters: {
-            query?: {
-                /** @description Matches items that contain this text. */
-                search?: string;
-                /** @description The number of items to skip. */
-                offset?: number;
-            };
-            header?: never;
-            path: {
-                id: string;
-                folder: number;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetainedMessagePage"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    kept_message: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-                folder: number;
-                uid: number;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetainedMessage"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    kept_file: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-                folder: number;
-                uid: number;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description The message */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/octet-stream": unknown;
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    give_kept: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["TransferTargetInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["MailboxTransferView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    revive_kept: {
-        parameters: {
-            query?: {
-                /**
-                 * @description Whether the former addresses, local groups and contact details are restored. The default is
-                 *     true if the name and the domain stay the same.
-                 */
-                same_person?: boolean;
-            };
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["UserInput"];
-            };
-        };
-        responses: {
-            201: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["UserView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     list_keytab: {
         parameters: {
             query?: never;
@@ -23984,40 +22495,6 @@ export interface operations {
             };
         };
     };
-    correct_message: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["SpamTrainingInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["MisclassificationResult"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     list_migrations: {
         parameters: {
             query?: never;
@@ -25176,190 +23653,6 @@ export interface operations {
                 };
                 content: {
                     "text/csv": string;
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    list_pickups: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["EtrnServerView"][];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    create_pickup: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["EtrnServerInput"];
-            };
-        };
-        responses: {
-            201: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["EtrnServerView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    update_pickup: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["EtrnServerInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["EtrnServerView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    remove_pickup: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    ask_pickup: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RelayTest"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    try_place: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["StorageTestInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["StorageTestResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27507,110 +25800,6 @@ export interface operations {
             };
         };
     };
-    own_bin: {
-        parameters: {
-            query?: {
-                /**
-                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
-                 *     ignoring case.
-                 */
-                search?: string;
-                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
-                folder?: string;
-                /** @description Matches items deleted at or after this time. */
-                since?: number;
-                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
-                replaced?: boolean;
-                /** @description The `next` value of the previous page. */
-                after?: string;
-                /** @description The maximum number of items, up to 1000. */
-                limit?: number;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoverableItemList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    own_bin_folders: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoverableFolderList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    own_bin_recover: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["ItemSelectionInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoveryResultView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     own_calendars: {
         parameters: {
             query?: never;
@@ -27769,6 +25958,11 @@ export interface operations {
             query?: {
                 /** @description Returns the result that the import would have, and stores nothing. */
                 dry_run?: boolean;
+                /**
+                 * @description The charset by its web name, such as `windows-1252` or `macintosh`. It is guessed if
+                 *     omitted. A byte order mark takes precedence.
+                 */
+                charset?: string;
             };
             header?: never;
             path: {
@@ -28217,67 +26411,6 @@ export interface operations {
             };
         };
     };
-    name_own_deputy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["DelegateInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ColleagueView"][];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    dismiss_own_deputy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                who: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Removed */
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     list_own_devices: {
         parameters: {
             query?: never;
@@ -28653,34 +26786,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["InternetCalendarView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    own_keeping: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionRules"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -30021,43 +28126,6 @@ export interface operations {
             };
         };
     };
-    own_trail: {
-        parameters: {
-            query?: {
-                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
-                search?: string;
-                /** @description Matches entries at or after this time. */
-                since?: number;
-                /** @description The `next` value of the previous page. */
-                after?: number;
-                /** @description The maximum number of entries, up to 1000. */
-                limit?: number;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["MailboxAuditList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     list_settings: {
         parameters: {
             query?: never;
@@ -31186,96 +29254,6 @@ export interface operations {
             };
         };
     };
-    list_times: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ScheduleList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    put_times: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                name: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["ScheduleInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ScheduleView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    remove_times: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                name: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     get_tls: {
         parameters: {
             query?: never;
@@ -31442,34 +29420,6 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    get_tls_authority: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/x-pem-file": string;
-                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -32279,8 +30229,8 @@ export interface operations {
         parameters: {
             query?: {
                 /**
-                 * @description The charset by its web name, such as `windows-1252` or `macintosh`, or `ibm850`. It is
-                 *     detected if omitted.
+                 * @description The charset by its web name, such as `windows-1252` or `macintosh`. It is guessed if
+                 *     omitted. A byte order mark takes precedence.
                  */
                 charset?: string;
                 /** @description The users' domain, which is a hint at their language. The default is the primary domain. */
@@ -32691,150 +30641,6 @@ export interface operations {
             };
         };
     };
-    user_bin: {
-        parameters: {
-            query?: {
-                /**
-                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
-                 *     ignoring case.
-                 */
-                search?: string;
-                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
-                folder?: string;
-                /** @description Matches items deleted at or after this time. */
-                since?: number;
-                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
-                replaced?: boolean;
-                /** @description The `next` value of the previous page. */
-                after?: string;
-                /** @description The maximum number of items, up to 1000. */
-                limit?: number;
-            };
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoverableItemList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    user_bin_erase: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["ItemSelectionInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoveryResultView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    user_bin_folders: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoverableFolderList"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    user_bin_recover: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["ItemSelectionInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecoveryResultView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     user_calendars: {
         parameters: {
             query?: never;
@@ -33000,6 +30806,11 @@ export interface operations {
             query?: {
                 /** @description Returns the result that the import would have, and stores nothing. */
                 dry_run?: boolean;
+                /**
+                 * @description The charset by its web name, such as `windows-1252` or `macintosh`. It is guessed if
+                 *     omitted. A byte order mark takes precedence.
+                 */
+                charset?: string;
             };
             header?: never;
             path: {
@@ -33258,70 +31069,6 @@ export interface operations {
         };
     };
     remove_user_delegate: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-                who: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Removed */
-            204: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    name_user_deputy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["DelegateInput"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ColleagueView"][];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    dismiss_user_deputy: {
         parameters: {
             query?: never;
             header?: never;
@@ -33818,73 +31565,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["InternetCalendarView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    get_user_keeping: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
-                };
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    put_user_keeping: {
-        parameters: {
-            query?: {
-                /** @description Saves nothing, and reports what the policy would delete now. */
-                dry_run?: boolean;
-            };
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["RetentionRules"];
-            };
-        };
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RetentionView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -34779,45 +32459,6 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
-            };
-            /** @description The request failed. The problem document gives the cause and the remedy. */
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    user_trail: {
-        parameters: {
-            query?: {
-                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
-                search?: string;
-                /** @description Matches entries at or after this time. */
-                since?: number;
-                /** @description The `next` value of the previous page. */
-                after?: number;
-                /** @description The maximum number of entries, up to 1000. */
-                limit?: number;
-            };
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["MailboxAuditList"];
-                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
