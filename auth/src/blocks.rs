@@ -18,7 +18,7 @@ use std::{
 
 use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, AccountState, Actor, Change, ChangeError, SourcePassword};
+use posthouse_directory::{AccountId, Actor, Change, ChangeError, SourcePassword, SourceState};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -66,7 +66,7 @@ impl Block {
         match &self.kind {
             _ if self.lifted_by.is_some() => None,
             BlockKind::Disable { reason } => Some(reason),
-            BlockKind::DisabledInSource { .. } => Some(AccountState::DISABLED_IN_SOURCE),
+            BlockKind::DisabledInSource { .. } => Some(SourceState::Disabled.reason()),
             BlockKind::SignOut { .. } | BlockKind::NewPassword { .. } => None,
         }
     }

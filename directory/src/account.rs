@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountStateView, Person};
+use crate::{AccountStateView, Person, SourceState};
 
 /// The id of an account of any kind. An id is never reused. A user's mailbox has the same id as the
 /// user.
@@ -65,8 +65,8 @@ pub enum AccountOrigin {
 pub enum AccountState {
     #[default]
     Enabled,
-    /// The account cannot log in, but mail is still delivered. The string is the reason, such as
-    /// `disabled by administrator`, `disabled in the directory` or `no longer in the directory`.
+    /// The account cannot log in, but mail is still delivered. The string is the reason, as text
+    /// for people; code asks [`Self::source_state`].
     Disabled(String),
     /// A mailbox such as `info@`, which its members open with their own accounts.
     SharedMailbox,
@@ -77,16 +77,6 @@ pub enum AccountState {
 }
 
 impl AccountState {
-    /// The disable reason of a mapped account that is disabled in its source.
-    pub const DISABLED_IN_SOURCE: &str = "disabled in the directory";
-    /// The disable reason of a mapped account that has been removed from its source.
-    pub const REMOVED_FROM_SOURCE: &str = "no longer in the directory";
-    /// The disable reason of a mapped account that the administrator has not selected, or has
-    /// deselected.
-    pub const NOT_SELECTED: &str = "not chosen from the directory";
-    /// The disable reason of a mapped account whose source has been removed.
-    pub const SOURCE_REMOVED: &str = "the source was removed";
-
     /// Returns the borrowed form.
     pub fn view(&self) -> AccountStateView<'_> {
         match self {
@@ -103,13 +93,20 @@ impl AccountState {
         self.view().reason()
     }
 
+    /// See [`AccountStateView::source_state`].
+    pub fn source_state(&self) -> Option<SourceState> {
+        self.view().source_state()
+    }
+
     /// Returns whether the account was disabled by a local decision, rather than by its source or
     /// by one of the sync conflicts in `problems`.
     pub fn is_disabled_locally(&self, problems: &[String]) -> bool {
-        let by_source = [Self::DISABLED_IN_SOURCE, Self::REMOVED_FROM_SOURCE, Self::NOT_SELECTED];
+        use SourceState::{Disabled, NotSelected, Removed};
         match self {
-            Self::Disabled(cause) => {
-                !by_source.contains(&cause.as_str()) && !problems.contains(cause)
+            Self::Disabled(_) => {
+                let by_source =
+                    matches!(self.source_state(), Some(Disabled | Removed | NotSelected));
+                !by_source && !self.view().is_disabled_by_conflict(problems)
             }
             Self::PublicFolders => true,
             Self::Enabled | Self::SharedMailbox | Self::LinkedMailbox => false,

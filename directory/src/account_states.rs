@@ -1,7 +1,7 @@
 //! The two states of a mapped account: what its source reports, and what an administrator has set.
 //!
 //! [`Account::state`] is derived from both. Commands and account rows carry a source's state as a
-//! fixed disable reason, which only [`SourceState::decode`] and [`SourceState::encode`] interpret.
+//! fixed disable reason, which only `state_encoding` interprets.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,39 +32,6 @@ pub enum SourceState {
     Disconnected,
 }
 
-impl SourceState {
-    const REASONS: [(Self, &str); 5] = [
-        (Self::Disabled, AccountState::DISABLED_IN_SOURCE),
-        (Self::Removed, AccountState::REMOVED_FROM_SOURCE),
-        (Self::NotSelected, AccountState::NOT_SELECTED),
-        (Self::Unknown, "the state in the directory has not been read yet"),
-        (Self::Disconnected, AccountState::SOURCE_REMOVED),
-    ];
-
-    /// Returns the source's state that a stored state stands for, or `None` for any other reason.
-    pub fn decode(state: &AccountState) -> Option<Self> {
-        match state {
-            AccountState::Enabled => Some(Self::Enabled),
-            AccountState::SharedMailbox => Some(Self::Shared),
-            AccountState::LinkedMailbox => Some(Self::Linked),
-            AccountState::PublicFolders => None,
-            AccountState::Disabled(cause) => {
-                Self::REASONS.iter().find(|(_, reason)| reason == cause).map(|(state, _)| *state)
-            }
-        }
-    }
-
-    /// Returns the form in which a [`crate::SyncBatch`] carries this state.
-    pub fn encode(self) -> AccountState {
-        match (self, Self::REASONS.iter().find(|(state, _)| *state == self)) {
-            (_, Some((_, reason))) => AccountState::Disabled((*reason).to_owned()),
-            (Self::Shared, None) => AccountState::SharedMailbox,
-            (Self::Linked, None) => AccountState::LinkedMailbox,
-            (_, None) => AccountState::Enabled,
-        }
-    }
-}
-
 /// The state that an administrator has set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -93,13 +60,13 @@ impl AccountStates {
     /// which disable an account on behalf of neither side.
     pub fn decode(state: &AccountState, conflicts: &[String]) -> Self {
         let mut states = Self::default();
-        match (SourceState::decode(state), state) {
-            (None, AccountState::Disabled(cause)) if conflicts.contains(cause) => {}
-            (None | Some(SourceState::Unknown), _) => {
+        match state.source_state() {
+            None if state.view().is_disabled_by_conflict(conflicts) => {}
+            None | Some(SourceState::Unknown) => {
                 states.source = SourceState::Unknown;
                 states.set(state);
             }
-            (Some(source), _) => states.report(source),
+            Some(source) => states.report(source),
         }
         states
     }
@@ -111,13 +78,13 @@ impl AccountStates {
         }
         // Nothing vouches for the account any more, so it takes an administrator to enable it.
         if source == SourceState::Disconnected && self.local == LocalState::Enabled {
-            self.local = LocalState::Disabled(AccountState::SOURCE_REMOVED.to_owned());
+            self.local = LocalState::Disabled(source.reason().to_owned());
         }
     }
 
     /// Applies the state of [`crate::Change::SetState`], which cannot enable the source's side.
     pub(crate) fn set(&mut self, state: &AccountState) {
-        match (state.view().stored_reason(), SourceState::decode(state)) {
+        match (state.view().stored_reason(), state.source_state()) {
             (None, _) => self.local = LocalState::Enabled,
             (Some(_), Some(source)) => self.report(source),
             (Some(reason), None) => self.local = LocalState::Disabled(reason.into_owned()),
@@ -150,5 +117,16 @@ impl Directory {
         let decode =
             || self.read(|index| AccountStates::decode(&state, index.collision_problems(id)));
         Some(self.get(id).ok().flatten().unwrap_or_else(decode))
+    }
+
+    /// Returns whether `state` would pass for a report of the account's source, or for one of its
+    /// sync conflicts. An administrator must not store such a state, because a sync would undo it.
+    pub fn is_reserved_for_sync(&self, account: &Account, state: &AccountState) -> bool {
+        let view = state.view();
+        account.origin != AccountOrigin::Local
+            && (view.source_state().is_some()
+                || self.read(|index| {
+                    view.is_disabled_by_conflict(index.collision_problems(account.id))
+                }))
     }
 }

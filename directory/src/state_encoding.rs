@@ -1,17 +1,23 @@
 //! The encoding of an [`AccountState`] in rows, commands and backups.
 //!
-//! The stored form is either "enabled" or "disabled" with a reason, and a mailbox without a login is
-//! stored as disabled with a fixed sentence. Only this module knows these sentences.
+//! The stored form is either "enabled" or "disabled" with a reason. A mailbox without a login and
+//! the state that a source reports are stored as fixed sentences, and a sync conflict as its text.
+//! Only this module knows these sentences and compares reasons.
 
 use std::borrow::Cow;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{AccountState, AccountStateView};
+use crate::{AccountState, AccountStateView, SourceState};
 
 const SHARED: &str = "a shared mailbox: nobody signs on as it";
 const LINKED: &str = "its owner signs on with an account of another domain";
 const PUBLIC: &str = "the public folders of its domain: nobody signs on as it";
+const DISABLED: &str = "disabled in the directory";
+const REMOVED: &str = "no longer in the directory";
+const NOT_SELECTED: &str = "not chosen from the directory";
+const UNKNOWN: &str = "the state in the directory has not been read yet";
+const DISCONNECTED: &str = "the source was removed";
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "AccountState")]
@@ -20,7 +26,62 @@ enum StoredState<Reason> {
     Disabled(Reason),
 }
 
+impl SourceState {
+    /// Returns why an account in this state cannot log in. It is empty for [`Self::Enabled`].
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Enabled => "",
+            Self::Disabled => DISABLED,
+            Self::Removed => REMOVED,
+            Self::NotSelected => NOT_SELECTED,
+            Self::Shared => SHARED,
+            Self::Linked => LINKED,
+            Self::Unknown => UNKNOWN,
+            Self::Disconnected => DISCONNECTED,
+        }
+    }
+
+    /// Returns the form in which a [`crate::SyncBatch`] carries this state.
+    pub fn encode(self) -> AccountState {
+        match self {
+            Self::Enabled => AccountState::Enabled,
+            _ => AccountStateView::from_stored_reason(self.reason()).into(),
+        }
+    }
+
+    /// Returns the state that a reason in [`crate::SyncBatch::disables`] stands for.
+    pub fn from_reason(reason: &str) -> Option<Self> {
+        AccountStateView::from_stored_reason(reason).source_state()
+    }
+}
+
 impl<'a> AccountStateView<'a> {
+    /// Returns the source's state that a mapped account's state stands for, or `None` if an
+    /// administrator or a sync conflict has disabled the account.
+    pub fn source_state(self) -> Option<SourceState> {
+        match self {
+            Self::Enabled => Some(SourceState::Enabled),
+            Self::SharedMailbox => Some(SourceState::Shared),
+            Self::LinkedMailbox => Some(SourceState::Linked),
+            Self::Disabled(DISABLED) => Some(SourceState::Disabled),
+            Self::Disabled(REMOVED) => Some(SourceState::Removed),
+            Self::Disabled(NOT_SELECTED) => Some(SourceState::NotSelected),
+            Self::Disabled(UNKNOWN) => Some(SourceState::Unknown),
+            Self::Disabled(DISCONNECTED) => Some(SourceState::Disconnected),
+            Self::Disabled(_) | Self::PublicFolders => None,
+        }
+    }
+
+    /// Returns whether a mapped account was removed from its source or is no longer selected.
+    pub fn has_left_source(self) -> bool {
+        matches!(self.source_state(), Some(SourceState::Removed | SourceState::NotSelected))
+    }
+
+    /// Returns whether one of the account's sync `conflicts` has disabled it.
+    pub(crate) fn is_disabled_by_conflict(self, conflicts: &[String]) -> bool {
+        matches!(self, Self::Disabled(reason) if conflicts.iter().any(|one| one == reason))
+    }
+
     /// Returns the state that a stored reason stands for.
     pub(crate) fn from_stored_reason(reason: &'a str) -> Self {
         match reason {
@@ -81,7 +142,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for AccountStateView<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AccountStates, SourceState};
+    use crate::AccountStates;
 
     fn disabled(reason: &str) -> AccountState {
         AccountState::Disabled(reason.to_owned())
@@ -100,6 +161,7 @@ mod tests {
             (SourceState::Disabled.encode(), "disabled in the directory"),
             (SourceState::Removed.encode(), "no longer in the directory"),
             (SourceState::NotSelected.encode(), "not chosen from the directory"),
+            (SourceState::Unknown.encode(), "the state in the directory has not been read yet"),
             (SourceState::Disconnected.encode(), "the source was removed"),
             (disabled("left"), "left"),
         ] {
@@ -113,6 +175,23 @@ mod tests {
         }
         assert_eq!(postcard::to_allocvec(&AccountState::Enabled).unwrap(), [0]);
         assert_eq!(postcard::from_bytes::<AccountState>(&[0]).unwrap(), AccountState::Enabled);
+    }
+
+    #[test]
+    fn every_source_state_is_read_back() {
+        for state in [
+            SourceState::Enabled,
+            SourceState::Disabled,
+            SourceState::Removed,
+            SourceState::NotSelected,
+            SourceState::Shared,
+            SourceState::Linked,
+            SourceState::Unknown,
+            SourceState::Disconnected,
+        ] {
+            assert_eq!(state.encode().source_state(), Some(state));
+        }
+        assert_eq!(disabled("left").source_state(), None);
     }
 
     #[test]

@@ -61,7 +61,7 @@ async fn administrator_cannot_lift_the_block_of_a_source() {
     let reported = auth.new_block(anna, BlockKind::DisabledInSource { changed: None }, admin());
     auth.blocks().merge(vec![disable(&auth, anna), reported]).await.unwrap();
     assert!(auth.blocks().lift(anna, &admin()).await.unwrap());
-    assert_eq!(fake.local_blocks.lock()[&anna], AccountState::DISABLED_IN_SOURCE);
+    assert_eq!(fake.local_blocks.lock()[&anna], SourceState::Disabled.reason());
 }
 
 #[tokio::test]

@@ -15,8 +15,8 @@ use std::{
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountState,
-    AccountStateView, AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet,
-    ResourceInfo, SourceAccess, SourceAttributes, SourceId, SourcePassword, StoreId, User,
+    AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet, ResourceInfo,
+    SourceAccess, SourceAttributes, SourceId, SourcePassword, SourceState, StoreId, User,
 };
 
 pub use mail::MailChange;
@@ -36,12 +36,6 @@ use crate::{
 };
 use entry::EntryPlanner;
 
-/// See [`AccountState::DISABLED_IN_SOURCE`].
-pub const DISABLED_IN_SOURCE: &str = AccountState::DISABLED_IN_SOURCE;
-/// See [`AccountState::REMOVED_FROM_SOURCE`].
-pub const DELETED_IN_SOURCE: &str = AccountState::REMOVED_FROM_SOURCE;
-/// See [`AccountState::NOT_SELECTED`].
-pub const NOT_SELECTED: &str = AccountState::NOT_SELECTED;
 /// How long one domain controller may lag behind another. Replication between sites takes three
 /// hours by default.
 pub const MAX_REPLICATION_LAG: Duration = Duration::from_hours(4);
@@ -238,7 +232,8 @@ pub fn plan_sync(
     }
     let to_disable = planner.finish();
     plan_removals(config, previous, read, (existing.as_ref(), &rekeyed), &entries, &mut plan);
-    plan.disables.extend(to_disable.into_iter().map(|id| (id, DISABLED_IN_SOURCE.to_owned())));
+    let reason = SourceState::Disabled.reason();
+    plan.disables.extend(to_disable.into_iter().map(|id| (id, reason.to_owned())));
     if !read.is_full {
         plan.competitors =
             precedence::unread_competitors(config, previous, (&read.entries, &entries), &plan);
@@ -273,7 +268,7 @@ impl PlanConfig {
         // A removed entry can reappear with its old change time, so it counts as stale only if the
         // removal may not have replicated yet. Re-enabling an entry always updates its change time,
         // so for a disabled account that time can be trusted after any recent failover.
-        let was_removed = matches!(&before.state, AccountState::Disabled(cause) if [DELETED_IN_SOURCE, NOT_SELECTED].contains(&&**cause));
+        let was_removed = before.state.view().has_left_source();
         let may_lag = match was_removed {
             true => self.may_be_unreplicated(before.changed),
             false => {
@@ -533,7 +528,7 @@ fn first_login<'a>(account: &AccountView<'a>) -> Option<&'a str> {
 
 /// Returns whether the account was deleted from the source or is no longer selected.
 pub(crate) fn is_removed(account: &AccountView<'_>) -> bool {
-    matches!(account.state, AccountStateView::Disabled(DELETED_IN_SOURCE | NOT_SELECTED))
+    account.state.has_left_source()
 }
 
 /// The owner of each login name in the domain. It prevents users from claiming another user's name
@@ -728,7 +723,7 @@ fn source_state(entry: &MappedEntry) -> AccountState {
     match &entry.kind {
         MappedKind::User(user) if user.disabled || user.is_state_unreadable => {
             match entry.mail.mailbox {
-                MailboxType::User => AccountState::Disabled(DISABLED_IN_SOURCE.to_owned()),
+                MailboxType::User => SourceState::Disabled.encode(),
                 MailboxType::Shared => AccountState::SharedMailbox,
                 MailboxType::Linked => AccountState::LinkedMailbox,
             }

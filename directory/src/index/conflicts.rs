@@ -2,8 +2,8 @@
 
 use super::Index;
 use crate::{
-    AccountId, AccountKindView, AccountOriginView, AccountState, AccountStateView, AccountView,
-    Collision, DomainId, SourceId, name,
+    AccountId, AccountKindView, AccountOriginView, AccountState, AccountView, Collision, DomainId,
+    SourceId, SourceState, name,
 };
 
 const INVALID_NAME_REMEDY: &str = "In the directory, give the user an address in a hosted domain, \
@@ -67,8 +67,7 @@ impl Index {
     fn describe_collision(&self, collision: &Collision) -> Option<SyncConflict> {
         let account = self.view(collision.account)?;
         let AccountOriginView::Mapped { source, .. } = account.origin else { return None };
-        let is_blocked = matches!(account.state, AccountStateView::Disabled(cause)
-            if collision.problems.iter().any(|problem| problem == cause));
+        let is_blocked = account.state.is_disabled_by_conflict(&collision.problems);
         if !is_blocked && !AccountState::from(account.state).is_in_use() {
             return None;
         }
@@ -120,8 +119,10 @@ impl Index {
 
     /// Returns the user with this name if the user has been removed from the source.
     fn former_user_named(&self, domain: DomainId, name: &str) -> Option<AccountView<'_>> {
-        let removed = AccountStateView::Disabled(AccountState::REMOVED_FROM_SOURCE);
-        self.user_by_name(domain, name).filter(|user| user.state == removed)
+        let user = self.user_by_name(domain, name)?;
+        // The reason of a local user is free text.
+        let is_mapped = user.origin != AccountOriginView::Local;
+        (is_mapped && user.state.source_state() == Some(SourceState::Removed)).then_some(user)
     }
 }
 

@@ -9,7 +9,7 @@ use super::{
     rows,
 };
 use crate::{
-    AccountId, AccountState, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name,
+    AccountId, ChangeRefusedError, SettingChange, SourceId, SourceSpec, SourceState, audit, name,
     settings::stored,
 };
 
@@ -89,7 +89,7 @@ impl CommandContext<'_> {
         };
         let sql = "select id from account where source = ? order by id";
         for account in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
-            self.disable_mapped(id, account, AccountState::SOURCE_REMOVED.into())?;
+            self.disable_mapped(id, account, SourceState::Disconnected.reason().into())?;
         }
         self.db.execute("delete from source where id = ?", [id.0.as_bytes()])?;
         self.drop_documents(crate::DocumentSpace::is_keyed_by_source, id.0.as_bytes())?;

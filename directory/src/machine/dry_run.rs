@@ -109,7 +109,7 @@ impl SyncDryRun {
         for mut account in existing().filter(|account| contested.contains(account)) {
             // The conflict is decided again, and must not pass for an administrator's decision.
             let problems = self.problems.get(&account.id).map_or(&[][..], Vec::as_slice);
-            if matches!(&account.state, AccountState::Disabled(cause) if problems.contains(cause)) {
+            if account.state.view().is_disabled_by_conflict(problems) {
                 account.state = AccountState::Enabled;
             }
             let extra = self.extra_addresses.get(&account.id).map_or(&[][..], Vec::as_slice);

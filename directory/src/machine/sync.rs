@@ -161,7 +161,7 @@ impl CommandContext<'_> {
     ) -> CommandResult<AccountState> {
         if let Some(mut states) = self.states_of(before)? {
             // A photo update carries the stored account, whose state may be a local decision.
-            states.report(SourceState::decode(&incoming).unwrap_or(SourceState::Unknown));
+            states.report(incoming.source_state().unwrap_or(SourceState::Unknown));
             return self.save_states(before, &states);
         }
         Ok(match self.has_rule(Rule::LocalOverrides)? {
@@ -545,9 +545,8 @@ pub(crate) fn load_degraded(db: &rusqlite::Connection) -> CommandResult<Vec<Degr
 /// Returns the state of an account after a sync, without `Feature::AccountStates`. The source
 /// data may predate a local decision to disable or re-enable the user, which is then kept.
 fn merge_state(before: &AccountState, incoming: AccountState, problems: &[String]) -> AccountState {
-    let without_problem = |state: AccountState| match state {
-        AccountState::Disabled(cause) if problems.contains(&cause) => AccountState::Enabled,
-        state => state,
+    let without_problem = |state: AccountState| {
+        if state.view().is_disabled_by_conflict(problems) { AccountState::Enabled } else { state }
     };
     let (before, incoming) = (without_problem(before.clone()), without_problem(incoming));
     let is_local_decision = before.is_disabled_locally(&[]) || incoming.is_disabled_locally(&[]);

@@ -1,12 +1,10 @@
 //! Plans the changes to the account of each entry that a sync has read.
 
-use posthouse_directory::{
-    Account, AccountId, AccountState, SourceAccess, SourceAttributes, SourceState,
-};
+use posthouse_directory::{Account, AccountId, SourceAccess, SourceAttributes, SourceState};
 
 use super::{
-    AccountBuilder, DELETED_IN_SOURCE, KnownAccounts, MailChange, NOT_SELECTED, SyncPlan,
-    is_unchanged, mail::MailResolver, precedence::AddressPrecedence,
+    AccountBuilder, KnownAccounts, MailChange, SyncPlan, is_unchanged, mail::MailResolver,
+    precedence::AddressPrecedence,
 };
 use crate::mapped::{EntryHeader, MappedEntry, MappedKind};
 
@@ -159,9 +157,7 @@ impl<'a> EntryPlanner<'a> {
 /// would let one missing permission lock everybody out. A removed user who reappears is disabled,
 /// like a new one.
 fn keeps_last_known_state(entry: &MappedEntry, before: &Account) -> bool {
-    let was_removed = matches!(&before.state, AccountState::Disabled(cause)
-        if [DELETED_IN_SOURCE, NOT_SELECTED].contains(&cause.as_str()));
-    !was_removed
+    !before.state.view().has_left_source()
         && matches!(&entry.kind, MappedKind::User(user) if user.is_state_unreadable && !user.disabled)
 }
 

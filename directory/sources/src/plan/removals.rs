@@ -12,8 +12,8 @@ use posthouse_directory::{
 };
 
 use super::{
-    DELETED_IN_SOURCE, DISABLED_IN_SOURCE, EntryRef, KnownAccounts, MailChange, NOT_SELECTED,
-    PlanConfig, ReadResult, SyncPlan, WithheldRemovals, first_login, is_removed, source_key,
+    EntryRef, KnownAccounts, MailChange, PlanConfig, ReadResult, SyncPlan, WithheldRemovals,
+    first_login, is_removed, source_key,
 };
 use crate::entries::ListedEntry;
 
@@ -80,11 +80,11 @@ pub(super) fn plan_removals(
     plan.unseen = existing.map(|_| missing.recent.iter().filter_map(key).collect());
     let (removed, kept) = planner.apply_threshold(missing, plan);
     for account in removed.into_iter().map(AccountEntry::view) {
-        let cause = match source_key(&account).is_some_and(exists) {
-            true => NOT_SELECTED,
-            false => DELETED_IN_SOURCE,
+        let state = match source_key(&account).is_some_and(exists) {
+            true => SourceState::NotSelected,
+            false => SourceState::Removed,
         };
-        plan.disables.push((account.id, cause.to_owned()));
+        plan.disables.push((account.id, state.reason().to_owned()));
     }
     kept.into_iter().for_each(|entry| planner.follow_user(&entry.view(), plan));
 }
@@ -195,7 +195,7 @@ impl<'a> RemovalPlanner<'a> {
         let is_known = self.source_state(account) == SourceState::Disabled
             || expires.is_some_and(|expires| expires <= self.config.now);
         if self.is_shut_out(account) && !is_known {
-            plan.disables.push((account.id, DISABLED_IN_SOURCE.to_owned()));
+            plan.disables.push((account.id, SourceState::Disabled.reason().to_owned()));
         }
     }
 
@@ -219,7 +219,10 @@ pub(super) fn groups_with_removed_members(
     previous: &KnownAccounts,
     plan: &SyncPlan,
 ) -> Vec<ListedEntry> {
-    let removed = plan.disables.iter().filter(|(_, cause)| cause == DELETED_IN_SOURCE);
+    let removed = plan
+        .disables
+        .iter()
+        .filter(|(_, reason)| SourceState::from_reason(reason) == Some(SourceState::Removed));
     let removed: HashSet<AccountId> = removed.map(|(id, _)| *id).collect();
     if removed.is_empty() {
         return Vec::new();

@@ -6,6 +6,9 @@ use crate::mapped::{AddressKind, MailAttributes};
 
 mod access;
 
+const DISABLED_IN_SOURCE: &str = SourceState::Disabled.reason();
+const DELETED_IN_SOURCE: &str = SourceState::Removed.reason();
+const NOT_SELECTED: &str = SourceState::NotSelected.reason();
 const DAY: u64 = 86_400_000;
 const NOW: Timestamp = Timestamp(100 * DAY);
 

@@ -36,9 +36,7 @@ fn run(kind: SourceKind, level: u32, steps: &[Step], resource: Option<&str>) -> 
     for step in steps {
         fixture.ok(match step {
             Step::Reports(state) => sync(vec![bob(state.encode())], Vec::new()),
-            Step::Removes => {
-                sync(Vec::new(), vec![(id(20), AccountState::REMOVED_FROM_SOURCE.into())])
-            }
+            Step::Removes => sync(Vec::new(), vec![(id(20), SourceState::Removed.reason().into())]),
             Step::Disable => Change::SetState { account: id(20), state: left() },
             Step::Enable => Change::SetState { account: id(20), state: AccountState::Enabled },
             Step::EnableByEdit => Change::PutAccount(Box::new(bob(AccountState::Enabled))),

@@ -1,7 +1,8 @@
 //! Tests the conflict reports, and logins with names that are not valid in an address.
 
 use crate::{
-    Account, AccountKind, AccountState, Change, DocumentSpace, SyncBatch, SyncConflict,
+    Account, AccountKind, AccountState, Change, DocumentSpace, SourceState, SyncBatch,
+    SyncConflict,
     testing::{DOMAIN, OTHER, SOURCE, TestDirectory, id, mapped, source, user},
 };
 
@@ -12,7 +13,7 @@ fn fixture() -> TestDirectory {
 }
 
 fn sync(fixture: &mut TestDirectory, upserts: Vec<Account>, removed: &[u128]) {
-    let cause = AccountState::REMOVED_FROM_SOURCE;
+    let cause = SourceState::Removed.reason();
     let disables = removed.iter().map(|number| (id(*number), cause.to_owned())).collect();
     let batch = SyncBatch { source: SOURCE, upserts, disables, watermark: None, problem: None };
     fixture.ok(Change::Sync(Box::new(batch)));
@@ -44,10 +45,20 @@ fn recreated_user_is_reported_until_the_former_account_is_deleted() {
 }
 
 #[test]
+fn local_user_never_passes_for_a_removed_one() {
+    let mut fixture = fixture();
+    fixture.put(Account { state: SourceState::Removed.encode(), ..user(10, "leaver", &[]) });
+    sync(&mut fixture, vec![entry(21, "leaver", &[])], &[]);
+    let [conflict] = &conflicts(&fixture)[..] else { panic!("{:?}", conflicts(&fixture)) };
+    assert!(conflict.remedy.contains("other account"), "{conflict:?}");
+    assert_eq!(fixture.shared.index.read().login_conflict(id(10)), None);
+}
+
+#[test]
 fn only_current_conflicts_of_accounts_in_use_are_listed() {
     let mut fixture = fixture();
     fixture.put(user(10, "info", &[]));
-    let disabled = AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.to_owned());
+    let disabled = SourceState::Disabled.encode();
     let entries = vec![
         entry(20, "anna", &["info@example.test"]),
         entry(21, "иван", &[]),

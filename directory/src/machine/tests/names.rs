@@ -3,7 +3,7 @@
 
 use crate::{
     Account, AccountState, Change, DeliveryTarget, Forward, ForwardTo, LeaverMail, LeaverPolicy,
-    QueuedRecipientFlags, SourceAttributes, SyncBatch,
+    QueuedRecipientFlags, SourceAttributes, SourceState, SyncBatch,
     testing::{DOMAIN, NOW, SOURCE, TestDirectory, account, group, id, mapped, source, user},
 };
 
@@ -197,7 +197,7 @@ fn shared_mailbox_receives_mail_and_is_listed() {
     for (number, state, in_use) in [
         (20, AccountState::SharedMailbox, true),
         (21, AccountState::LinkedMailbox, true),
-        (22, AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into()), false),
+        (22, SourceState::Disabled.encode(), false),
     ] {
         let name = format!("u{number}");
         let account = mapped(user(number, &name, &[]), number as u8);
@@ -239,7 +239,7 @@ fn successor_takes_over_address_of_deleted_user() {
     fixture.ok(Change::Sync(Box::new(SyncBatch {
         source: SOURCE,
         upserts: vec![mapped(user(21, "petra", &["desk"]), 2)],
-        disables: vec![(id(20), AccountState::REMOVED_FROM_SOURCE.into())],
+        disables: vec![(id(20), SourceState::Removed.reason().into())],
         watermark: None,
         problem: None,
     })));
@@ -254,7 +254,7 @@ fn duplicate_source_address_stays_with_first_active_user() {
     let petra = || mapped(user(21, "petra", &["desk"]), 2);
     assert_eq!(fixture.ok(sync(vec![petra()])).collisions.len(), 1);
     assert_eq!(fixture.targets("desk@example.test"), ["hans"]);
-    let disabled_in_source = AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into());
+    let disabled_in_source = SourceState::Disabled.encode();
     fixture.ok(sync(vec![Account {
         state: disabled_in_source,
         ..mapped(user(20, "hans", &["desk"]), 1)
@@ -310,10 +310,7 @@ fn level_rises_despite_claims_that_predate_domains() {
 #[test]
 fn leaver_neither_reclaims_addresses_nor_blocks_names() {
     let mut fixture = fixture(8);
-    let left = |account| Account {
-        state: AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into()),
-        ..account
-    };
+    let left = |account| Account { state: SourceState::Disabled.encode(), ..account };
     let wagner = || left(mapped(user(20, "wagner", &["sales"]), 1));
     fixture.ok(sync(vec![wagner(), mapped(user(21, "anna", &["anna.a"]), 2)]));
     // An administrator reassigns the address while the source still lists it for the leaver.

@@ -1,7 +1,7 @@
 //! Tests that a sync never fails as a whole, and that local accounts win conflicts.
 
 use crate::{
-    AccountKind, AccountState, Change, ChangeRefusedError, Rights, SyncBatch,
+    AccountKind, AccountState, Change, ChangeRefusedError, Rights, SourceState, SyncBatch,
     testing::{SOURCE, TestDirectory, admin, group, id, mapped, source, user},
 };
 
@@ -153,14 +153,14 @@ fn account_removed_from_source_is_disabled_not_deleted() {
 #[test]
 fn local_state_overrides_source_state() {
     let left = || AccountState::Disabled("left".into());
-    let disabled_in_source = || AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into());
+    let disabled_in_source = || SourceState::Disabled.encode();
     let sync_state = |state: AccountState| {
         let mut bob = mapped(user(20, "bob", &["info", "b"]), 1);
         bob.state = state;
         sync(vec![bob])
     };
     let gone = || {
-        let disables = vec![(id(20), AccountState::REMOVED_FROM_SOURCE.into())];
+        let disables = vec![(id(20), SourceState::Removed.reason().into())];
         Change::Sync(Box::new(SyncBatch { disables, ..batch(Vec::new()) }))
     };
     let set_locally = |state| Change::SetState { account: id(20), state };
@@ -192,11 +192,7 @@ fn local_state_overrides_source_state() {
         // Below level 5, the behaviour must match that of older releases, which may still be in the
         // cluster.
         (4, vec![set_locally(left()), free()], AccountState::Enabled),
-        (
-            4,
-            vec![set_locally(left()), gone()],
-            AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.into()),
-        ),
+        (4, vec![set_locally(left()), gone()], SourceState::Removed.encode()),
     ] {
         let mut fixture = fixture_at_level(level);
         fixture.put(user(10, "anna", &["info"]));

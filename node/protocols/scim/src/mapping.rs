@@ -1,7 +1,8 @@
 //! Converts the attributes of a resource to a mapped account.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, GroupInfo, Person, User, name,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, GroupInfo, Person, SourceState,
+    User, name,
 };
 use serde_json::Value;
 
@@ -90,7 +91,7 @@ impl Tenant<'_> {
             name: name::local(local).or_else(from_address).unwrap_or_else(|| local.to_owned()),
             addresses,
             state: match attributes["active"] == false {
-                true => AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.to_owned()),
+                true => SourceState::Disabled.encode(),
                 false => AccountState::Enabled,
             },
             kind: AccountKind::User(User {

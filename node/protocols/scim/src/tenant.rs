@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, Directory, Document,
-    DocumentSpace, SiteSubject, SourceSpec, StoreId, SyncBatch, name::fold, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Change, Directory, Document, DocumentSpace,
+    SiteSubject, SourceSpec, SourceState, StoreId, SyncBatch, name::fold, new_id,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -162,10 +162,10 @@ impl Tenant<'_> {
             self.check(Some(&before), &mut group)?;
             upserts.push(group);
         }
-        let cause = AccountState::REMOVED_FROM_SOURCE.to_owned();
+        let cause = SourceState::Removed.reason().to_owned();
         // A sync preserves the state of a locally disabled account, and no later sync would correct
         // it, so the state is also set explicitly.
-        let state = Change::SetState { account: id, state: AccountState::Disabled(cause.clone()) };
+        let state = Change::SetState { account: id, state: SourceState::Removed.encode() };
         let remove = Change::All(vec![state, Change::remove::<StoredResource>(id)]);
         Ok(self.transaction(upserts, vec![(id, cause)], remove))
     }

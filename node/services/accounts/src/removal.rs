@@ -3,6 +3,7 @@
 use posthouse_api_types::{MailboxTransferView, RemovalView};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, Directory, MailboxTransfer,
+    SourceState,
 };
 use posthouse_retention::retained;
 use posthouse_store::{CallError, MailboxId, Quota, Refusal, Usage};
@@ -132,8 +133,7 @@ pub async fn remove_user(
 /// Returns whether the account would be recreated by the next change in its external directory.
 pub fn exists_in_source(directory: &Directory, account: &Account) -> bool {
     let AccountOrigin::Mapped { source, .. } = &account.origin else { return false };
-    let is_gone =
-        account.state == AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.to_owned());
+    let is_gone = account.state.source_state() == Some(SourceState::Removed);
     // A removal that has already started must be able to continue.
     let ongoing = directory.contains::<MailboxTransfer>(account.id);
     !is_gone && !ongoing && directory.sources().iter().any(|known| known.id == *source)

@@ -66,7 +66,7 @@ impl UserChange {
     fn apply(&self, context: &AdminContext, before: &Account) -> Result<Account, AccountError> {
         let mut account = before.clone();
         if let Some(enabled) = self.enabled {
-            account.state = user_state::state(before, enabled, &self.because)?;
+            account.state = user_state::state(context, before, enabled, &self.because)?;
         }
         account.published = self.published.unwrap_or(account.published);
         if let Some(description) = &self.description {

@@ -4,7 +4,7 @@ use posthouse_api_types::{AccountStateInput, InvalidField, MustChange, NewPasswo
 use posthouse_auth::BlockKind;
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
-    Rights, SourceState,
+    Rights,
 };
 use posthouse_filter::rules::sending_lock;
 use uuid::Uuid;
@@ -30,6 +30,7 @@ pub fn external_password_error() -> AccountError {
 
 /// Validates an administrator's request to enable or disable an account and returns the new state.
 pub(crate) fn state(
+    context: &AdminContext,
     account: &Account,
     enabled: bool,
     because: &str,
@@ -51,9 +52,7 @@ pub(crate) fn state(
     let because = validate::line("because", because)?;
     let is_empty = because.is_empty();
     let disabled = AccountState::Disabled(because);
-    // These reasons stand for a report of the directory, which the next sync would replace.
-    let is_reserved =
-        account.origin != AccountOrigin::Local && SourceState::decode(&disabled).is_some();
+    let is_reserved = context.directory.is_reserved_for_sync(account, &disabled);
     Ok(match (enabled, is_empty || is_reserved) {
         (true, _) => AccountState::Enabled,
         (false, true) => AccountState::Disabled("disabled by an administrator".to_owned()),
@@ -109,7 +108,7 @@ pub async fn set_state(
         removal::check_not_being_removed(context, account.id)?;
         directory_state::check_can_enable(context, &account)?;
     }
-    match state(&account, input.enabled, &input.because)?.reason() {
+    match state(context, &account, input.enabled, &input.because)?.reason() {
         None => enable(context, account.id).await,
         Some(reason) => disable(context, account.id, reason.to_owned()).await,
     }

@@ -173,7 +173,7 @@ pub async fn plan(
         ..User::default()
     };
     let mut account = account::build(context, None, &input.account, AccountKind::User(user))?;
-    account.state = user_state::state(&account, input.enabled.unwrap_or(true), "")?;
+    account.state = user_state::state(context, &account, input.enabled.unwrap_or(true), "")?;
     restrictions::set_expiry(context, &mut account, input.expires)?;
     let addresses = context.directory.validate_new_account(&account)?;
     let limits = mail_limits(&input);

@@ -10,10 +10,10 @@ use posthouse_cluster::{Environment, LEVEL, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
     Domain, DomainId, NodeInfo, SiteAttribute, SiteCondition, SiteReason, SiteRule, SiteRules,
-    SourceId, SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, new_id,
+    SourceId, SourceKind, SourceSpec, SourceState, SourceTls, StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{
-    SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, Watermark, plan, preview,
+    SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, Watermark, preview,
 };
 use posthouse_tests::lab::{self, AdLab, AdminOp};
 use serde_json::json;
@@ -213,7 +213,7 @@ fn name(name: &str) -> String {
 }
 
 fn removed_state() -> AccountState {
-    AccountState::Disabled(plan::DELETED_IN_SOURCE.into())
+    SourceState::Removed.encode()
 }
 
 #[test]
@@ -253,10 +253,7 @@ fn all_domain_accounts_are_mapped() {
             let targets = fixture.directory.resolve(address).targets;
             assert_eq!(targets, [DeliveryTarget::Mailbox(fixture.user(login)?.id)], "{address}");
         }
-        assert_eq!(
-            fixture.user("disabled")?.state,
-            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
-        );
+        assert_eq!(fixture.user("disabled")?.state, SourceState::Disabled.encode());
         assert!(fixture.user("expired")?.user().and_then(|u| u.expires).is_some());
         assert!(fixture.user("alice")?.user().is_some_and(|u| u.expires.is_none()));
         assert!(fixture.user("krbtgt").is_err() && fixture.user("dc1$").is_err());
@@ -324,10 +321,7 @@ fn user_and_group_changes_sync_incrementally() {
         assert!(format!("{:?}", moved.origin).contains("OU=Vienna"), "{:?}", moved.origin);
 
         fixture.admin(&[AdminOp::Disable { name: name("dave") }]).await?;
-        assert_eq!(
-            fixture.user("dave")?.state,
-            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
-        );
+        assert_eq!(fixture.user("dave")?.state, SourceState::Disabled.encode());
         fixture.admin(&[AdminOp::Enable { name: name("dave") }]).await?;
         assert_eq!(fixture.user("dave")?.state, AccountState::Enabled);
 
@@ -590,10 +584,7 @@ fn controller_outage_disables_no_account_and_sync_catches_up() {
         let status = fixture.sync().await?;
         assert!(!status.full && status.changed == 1, "{status:?}");
         assert_eq!(fixture.spec().problem, "");
-        assert_eq!(
-            fixture.user("carol")?.state,
-            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
-        );
+        assert_eq!(fixture.user("carol")?.state, SourceState::Disabled.encode());
         Ok(())
     });
 }

@@ -10,12 +10,12 @@ use posthouse_auth::{AuthError, AuthOptions, Authenticator, PasswordChangeError,
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
-    DocumentSpace, Domain, DomainId, ResourceKind, SourceId, SourceKind, SourceSpec, SourceTls,
-    StoreId, StoreInfo, new_id,
+    DocumentSpace, Domain, DomainId, ResourceKind, SourceId, SourceKind, SourceSpec, SourceState,
+    SourceTls, StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{
     PasswordChange, SelectionMode, SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions,
-    plan, preview, preview_entry,
+    preview, preview_entry,
 };
 use posthouse_tests::{
     auth_fixture::origin,
@@ -172,7 +172,7 @@ fn all_accounts_of_both_directories_are_mapped() {
         let photo = fixture.directory.photo(anna.id).await?.context("photo")?;
         ensure!(photo.starts_with(&[0xff, 0xd8]), "no JPEG");
         assert_eq!(fixture.user("anna.berg@od.example.test")?.id, anna.id, "a second short name");
-        expect_disabled(&fixture, "gone@od.example.test", plan::DISABLED_IN_SOURCE)?;
+        expect_disabled(&fixture, "gone@od.example.test", SourceState::Disabled.reason())?;
         ensure!(fixture.user("root@od.example.test").is_err(), "root is mapped");
 
         // The group lists members by login name and by GUID, and nests groups in both ways.
@@ -215,7 +215,7 @@ fn all_accounts_of_both_directories_are_mapped() {
             fixture.directory.user_by_principal("john.doe@CORP.EXAMPLE.TEST").unwrap().id,
             john.id
         );
-        expect_disabled(&fixture, "locked@corp.example.test", plan::DISABLED_IN_SOURCE)?;
+        expect_disabled(&fixture, "locked@corp.example.test", SourceState::Disabled.reason())?;
         for (group, members) in [
             ("sales", &["john", "zoe"][..]),
             ("unique", &["anna"]),
@@ -295,7 +295,7 @@ fn changes_sync_by_timestamp_and_deletions_by_key_listing() {
         fixture.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
         let status = fixture.sync(fixture.corp).await?;
         ensure!(status.full, "{status:?}");
-        expect_disabled(&fixture, "anna@corp.example.test", plan::DELETED_IN_SOURCE)?;
+        expect_disabled(&fixture, "anna@corp.example.test", SourceState::Removed.reason())?;
         Ok(())
     });
 }
@@ -394,7 +394,7 @@ fn attribute_mapping_is_previewed_and_then_applied() {
         let status = fixture.sync(fixture.corp).await?;
         ensure!(status.full && status.problem.is_empty(), "{status:?}");
         assert_eq!(fixture.enabled(fixture.corp), ["inner", "john", "sales", "zoe"]);
-        expect_disabled(&fixture, "anna@corp.example.test", plan::NOT_SELECTED)?;
+        expect_disabled(&fixture, "anna@corp.example.test", SourceState::NotSelected.reason())?;
         options.chosen.push(key("anna"));
         fixture.options(fixture.corp, &options).await?;
         fixture.sync(fixture.corp).await?;

@@ -7,10 +7,10 @@ use anyhow::{Context, Result, ensure};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory,
-    DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, StoreId,
-    StoreInfo, User, new_id,
+    DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceState, SourceTls,
+    StoreId, StoreInfo, User, new_id,
 };
-use posthouse_sources::{SourceOptions, SourceStatus, Syncer, SyncerOptions, plan, preview_entry};
+use posthouse_sources::{SourceOptions, SourceStatus, Syncer, SyncerOptions, preview_entry};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, LdapBehaviour, PASSWORD, READER};
 
 const USER_COUNT: u128 = 60;
@@ -226,7 +226,7 @@ async fn deleted_user_is_disabled_and_mass_removal_needs_confirmation() -> Resul
     fixture.fake.with(|state| _ = state.entries.pop());
     fixture.full_sync().await?;
     let left = fixture.directory.account(gone).context("the account stays")?;
-    assert_eq!(left.state, AccountState::Disabled(plan::DELETED_IN_SOURCE.into()));
+    assert_eq!(left.state, SourceState::Removed.encode());
     assert_eq!(fixture.owner("u60@example.test"), Some(gone), "mail still arrives");
 
     fixture.fake.with(|state| state.entries.truncate(40));
@@ -342,7 +342,7 @@ async fn reassigned_names_and_keys_do_not_transfer_the_mailbox() -> Result<()> {
 
     assert_eq!(fixture.owner("u2@example.test"), Some(two), "the mailbox stays with the old key");
     let old = fixture.directory.account(two).context("u2")?;
-    assert_eq!(old.state, AccountState::Disabled(plan::DELETED_IN_SOURCE.into()));
+    assert_eq!(old.state, SourceState::Removed.encode());
     ensure!(fixture.collision("u2").is_some(), "the new one is not told");
 
     assert_eq!(fixture.owner("user.4@example.test"), Some(four));

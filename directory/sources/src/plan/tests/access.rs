@@ -1,7 +1,5 @@
 //! Tests that a user whom the directory shuts out loses access, whatever else the plan withholds.
 
-use posthouse_directory::SourceState;
-
 use super::*;
 use crate::entry_access::EntryAccess;
 

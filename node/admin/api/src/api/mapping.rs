@@ -11,8 +11,7 @@ use posthouse_api_types::{
     SourceEntryPreview, SourceSelectionInput,
 };
 use posthouse_directory::{
-    AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
-    SourceSpec,
+    AccountEntry, AccountOriginView, Change, DocumentSpace, SourceKind, SourceSpec, SourceState,
 };
 use posthouse_sources::{
     SelectionMode, SourceOptions,
@@ -170,11 +169,7 @@ fn known_key(context: &HttpContext, spec: &SourceSpec, entry: &str) -> Option<St
     let accounts = context.directory.accounts_of(spec.id);
     accounts.iter().map(AccountEntry::view).find_map(|account| match account.origin {
         AccountOriginView::Mapped { key, dn, .. }
-            if dn == entry
-                && account.state
-                    != AccountStateView::Disabled(
-                        posthouse_directory::AccountState::REMOVED_FROM_SOURCE,
-                    ) =>
+            if dn == entry && account.state.source_state() != Some(SourceState::Removed) =>
         {
             Some(format_key(spec.kind, key))
         }

@@ -654,7 +654,7 @@ async fn mailbox_transfer_requires_a_valid_target() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removing_a_mapped_user_only_disables_the_account() {
-    use posthouse_directory::{AccountOrigin, AccountState, SourceId, SourceKind, SourceSpec};
+    use posthouse_directory::{AccountOrigin, SourceId, SourceKind, SourceSpec, SourceState};
     let (node, mut admin) = started().await;
     let source = SourceId(uuid::Uuid::from_u128(7));
     let spec = SourceSpec {
@@ -676,7 +676,7 @@ async fn removing_a_mapped_user_only_disables_the_account() {
     let shown = expect(admin.get(&path).await, 200);
     assert_eq!((&shown["enabled"], &shown["removable"]), (&json!(false), &json!(false)));
 
-    let state = AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.into());
+    let state = SourceState::Removed.encode();
     node.change(Change::SetState { account: id, state }).await;
     let enable = |more: Value| Some(json!({"enabled": true, "description": more}));
     for (method, path, body) in [

@@ -1,8 +1,8 @@
 //! Tests changes to a joined source, and the reports of sync conflicts.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, DocumentSpace, SourceId,
-    SourceSpec, SyncBatch, User, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Change, DocumentSpace, SourceId, SourceSpec,
+    SourceState, SyncBatch, User, new_id,
 };
 use serde_json::{Value, json};
 
@@ -68,7 +68,7 @@ pub(crate) async fn sync_leaver(
         changed: now,
         ..Account::new(id, node.domain, "leaver", AccountKind::User(User::default()))
     };
-    let removal = former.map(|former| (former, AccountState::REMOVED_FROM_SOURCE.to_owned()));
+    let removal = former.map(|former| (former, SourceState::Removed.reason().to_owned()));
     let (upserts, disables) = (vec![account], removal.into_iter().collect());
     let batch = SyncBatch { source, upserts, disables, watermark: None, problem: None };
     node.change(Change::Sync(Box::new(batch))).await;
@@ -102,5 +102,26 @@ async fn recreated_user_is_reported_with_the_remedy() {
             let report: Value = response.json();
             assert_eq!(report[*field].to_string().contains(REMEDY), !is_resolved, "{report}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reason_for_disabling_never_passes_for_a_result_of_the_sync() {
+    let node = TestNode::start().await;
+    let source = add_source(&node).await.0.id;
+    let first = sync_leaver(&node, source, None).await;
+    let namesake = sync_leaver(&node, source, None).await;
+    let directory = &node.context.directory;
+    let reason_of = |id: AccountId| {
+        let account = directory.account(id).unwrap();
+        account.state.reason().unwrap().to_owned()
+    };
+    let conflict = reason_of(namesake);
+    for (id, because) in [(namesake, conflict.as_str()), (first, SourceState::Removed.reason())] {
+        let path = format!("/api/v1/users/{}", id.0);
+        let body = json!({"enabled": false, "because": because});
+        let response = node.command_line().send("PATCH", &path, Some(body)).await;
+        assert_eq!(response.status, 200, "{because}: {}", response.text());
+        assert_eq!(reason_of(id), "disabled by an administrator", "{because}");
     }
 }

@@ -1,6 +1,6 @@
 //! Tests the life cycle of users.
 
-use posthouse_directory::{AccountState, Change, DomainId, new_id};
+use posthouse_directory::{AccountState, Change, DomainId, SourceState, new_id};
 use serde_json::{Value, json};
 
 use crate::support::{ENTERPRISE, Fixture, MAIL_GROUP, account_id};
@@ -75,7 +75,7 @@ async fn both_patch_dialects_have_the_same_effect() {
         assert_eq!(fixture.account(&id).state, AccountState::Enabled);
         assert_eq!(client.patch("Users", &id, operations).await, 200);
         let account = fixture.account(&id);
-        assert_eq!(account.state, AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.into()));
+        assert_eq!(account.state, SourceState::Disabled.encode());
         assert_eq!((&*account.addresses[0], &*account.display_name), ("new@example.test", ""));
         let person = &account.user().unwrap().person;
         let fields = [&person.given_name, &person.surname, &person.mobile, &person.department];
@@ -109,7 +109,7 @@ async fn deleted_user_keeps_the_mailbox_and_a_namesake_does_not_inherit_it() {
     assert_eq!(fixture.account(&id).state, locked);
 
     assert_eq!(client.delete("Users", &id).await, 204);
-    let removed = AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.into());
+    let removed = SourceState::Removed.encode();
     assert_eq!(fixture.account(&id).state, removed);
     assert_eq!(client.patch("Users", &id, enable).await, 404);
     assert_eq!(client.get("Users").await["totalResults"], 0);

@@ -15,7 +15,7 @@ use posthouse_cluster::{
 };
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
-    Directory,
+    Directory, SourceState,
 };
 use posthouse_jobs::{Job, NodeState, fail_run};
 
@@ -145,7 +145,7 @@ pub fn describe_block(directory: &Directory, block: &Block) -> String {
     let action = match &block.kind {
         BlockKind::Disable { reason } => format!("blocked {name} ({reason})"),
         BlockKind::DisabledInSource { .. } => {
-            format!("blocked {name} ({})", AccountState::DISABLED_IN_SOURCE)
+            format!("blocked {name} ({})", SourceState::Disabled.reason())
         }
         BlockKind::SignOut { .. } => format!("signed out {name}"),
         BlockKind::NewPassword { .. } => {
