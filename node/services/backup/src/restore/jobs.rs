@@ -243,6 +243,7 @@ impl JobStore<'_> {
     }
 }
 
+/// The name differs from that of a full restore, whose audit entry cannot vouch for the clock.
 pub(super) fn system_actor() -> Actor {
-    Actor::System("restore".into())
+    Actor::System("item restore".into())
 }
