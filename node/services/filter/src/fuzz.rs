@@ -188,7 +188,7 @@ pub fn scanner_response(data: &[u8]) -> usize {
     let is_parsed = |scanner: &ScannerAddress| {
         let stream = Box::new(tokio::io::join(Cursor::new(data.to_vec()), tokio::io::sink()));
         let query = async {
-            if scanner.protocol.is_virus_scanner() {
+            if !matches!(scanner.protocol, ScannerProtocol::Rspamd | ScannerProtocol::Spamd) {
                 return scan::query_scanner(scanner, stream, &request).await.is_ok();
             }
             let score = match scanner.protocol {

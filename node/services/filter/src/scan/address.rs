@@ -29,11 +29,6 @@ impl ScannerProtocol {
         ("rspamd", Self::Rspamd, 11333),
         ("spamd", Self::Spamd, 783),
     ];
-
-    /// Returns whether the protocol is used for virus scanning, as opposed to spam scoring.
-    pub const fn is_virus_scanner(self) -> bool {
-        matches!(self, Self::Clamd | Self::Icap | Self::Milter)
-    }
 }
 
 /// The address of a virus scanner or spam filter.
