@@ -54,6 +54,20 @@ async fn preview_names_lines_ignored_columns_and_missing_targets() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn preview_and_import_refuse_control_characters_alike() {
+    let (_node, mut admin) = started().await;
+    for column in ["FullName", "Description", "GivenName", "PostalAddress", "Password"] {
+        for control in ['\u{1b}', '\u{81}'] {
+            let text = format!("Name,{column}\neva,Long value{control}77x\n");
+            let preview = import(&mut admin, &text, &[]).await;
+            assert_eq!(rows(&preview), "2 eva bad", "{preview}");
+            assert!(preview.to_string().contains("control characters"), "{preview}");
+            assert_eq!(import(&mut admin, &text, &[2]).await["rows"], preview["rows"]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn targets_may_have_display_names() {
     let (node, mut admin) = started().await;
     for (name, targets, count) in [
