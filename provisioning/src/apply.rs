@@ -211,6 +211,7 @@ impl<'a> DomainBuilder<'a> {
             replicas: vec![self.parts.node],
             ..StoreInfo::default()
         }));
+        self.changes.extend(self.parts.directory.initial_settings());
         if answers.block_lists {
             self.set(key::FILTER_DNSBLS, "zen.spamhaus.org");
             self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");

@@ -4,7 +4,7 @@ use posthouse_cluster::{LEVEL, MIN_LEVEL, MachineError, Node};
 
 use super::Directory;
 use crate::{
-    Actor, Change, ChangeError, ChangeRefusedError, Feature, NodeInfo, settings,
+    Actor, Change, ChangeError, ChangeRefusedError, Feature, NodeInfo, SettingChange, settings,
     shared_index::SharedIndex,
 };
 
@@ -63,6 +63,22 @@ impl Directory {
     /// Returns the JSON value that a reset gives a setting.
     pub fn setting_default(&self, spec: &settings::SettingSpec) -> &'static str {
         self.read(|index| settings::stored::default_at(spec, index.configuration.level))
+    }
+
+    /// Returns the changes that give a new installation the listed defaults while it is held at the
+    /// previous level. Without them it has the former defaults, and keeps them when the level rises.
+    pub fn initial_settings(&self) -> Vec<Change> {
+        if self.supports(Feature::SettingDefaults) {
+            return Vec::new();
+        }
+        let mut changes = Vec::new();
+        for spec in settings::SETTINGS {
+            if settings::stored::former_default(spec.name).is_some() {
+                let (name, value) = (spec.name.to_owned(), Some(spec.default.to_owned()));
+                changes.push(Change::Set(SettingChange { name, value }));
+            }
+        }
+        changes
     }
 
     fn members(&self) -> impl Iterator<Item = NodeInfo> {

@@ -5,7 +5,7 @@ use axum::{
     http::{Request, Response, StatusCode, header},
 };
 use posthouse_auth::{AuthOptions, Authenticator};
-use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_cluster::{Environment, GroupId, LEVEL, MIN_LEVEL, Node, NodeId, NodeOptions};
 use posthouse_directory::{Directory, DirectoryOptions};
 use posthouse_store::{Store, StoreOptions, Stores};
 use serde_json::{Value, json};
@@ -25,10 +25,14 @@ struct TestNode {
 
 impl TestNode {
     async fn new() -> Self {
+        Self::at_level(LEVEL).await
+    }
+
+    async fn at_level(level: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         let env = Environment::real();
-        let options = NodeOptions::standalone(NodeId(1), path("log"));
+        let options = NodeOptions { level, ..NodeOptions::standalone(NodeId(1), path("log")) };
         let node = Node::open(env.clone(), options).await.unwrap();
         let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
@@ -216,6 +220,26 @@ async fn applying_to_a_node_that_is_set_up_is_refused() {
     let again = crate::apply(&answers, &node.parts).await;
     assert!(matches!(again, Err(crate::ApplyError::AlreadySetUp)), "{again:?}");
     assert_eq!(node.parts.directory.domains().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_installation_has_the_listed_defaults_at_every_level() {
+    use posthouse_directory::{key, spec};
+    for level in [MIN_LEVEL, LEVEL] {
+        let node = TestNode::at_level(level).await;
+        let cookie = node.login().await;
+        assert_eq!(node.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
+        assert_eq!(node.parts.directory.level(), level);
+        for name in [
+            key::DNS_RESOLVER,
+            key::FULL_ACCESS_MANAGES,
+            key::KERBEROS_AUTOMATIC_NETWORKS,
+            key::WEB_PERSISTENT_SESSION,
+        ] {
+            let value = node.parts.directory.setting(name);
+            assert_eq!(value.as_deref(), Some(spec(name).unwrap().default), "{name} at {level}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
