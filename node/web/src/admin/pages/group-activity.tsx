@@ -107,10 +107,9 @@ function Coverage({
     <>
       {silent.length > 0 && (
         <Alert color="yellow" variant="light">
-          {t(
-            "The report lacks the mail of these nodes, which did not respond: {hosts}",
-            { hosts: silent.join(", ") },
-          )}
+          {t("The report lacks the mail of these nodes, which did not respond: {hosts}", {
+            hosts: silent.join(", "),
+          })}
         </Alert>
       )}
       {isTooShort && (

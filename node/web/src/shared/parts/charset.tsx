@@ -55,7 +55,13 @@ export function CharsetChoice({ charset, onChange }: ChoiceProps): ReactElement 
 }
 
 /** Names a guessed encoding, with those of `names` that depend on it. */
-export function CharsetGuess({ charset, names }: { charset: string; names: string[] }): ReactElement {
+export function CharsetGuess({
+  charset,
+  names,
+}: {
+  charset: string;
+  names: string[];
+}): ReactElement {
   const affected = new Set(names.filter((name) => /\P{ASCII}/u.test(name)));
   const title = t("The character encoding was guessed: {charset}. Check the spelling.", {
     charset: CHARSETS[charset] ?? charset,
