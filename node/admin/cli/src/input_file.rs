@@ -113,7 +113,12 @@ pub(super) fn confirm_guess(
 ) -> Result<()> {
     let Some(guess) = guess else { return Ok(()) };
     eprintln!("{guess}. To choose another, add an option such as --charset macintosh.");
-    if !dry_run && prompt::is_interactive(session.json) && !prompt::ask("Is the text correct?")? {
+    if dry_run {
+        return Ok(());
+    }
+    if !prompt::is_interactive(session.json) {
+        eprintln!("If the text is wrong, delete what this command creates before you repeat it.");
+    } else if !prompt::ask("Is the text correct?")? {
         bail!("nothing was changed: run the command again with --charset");
     }
     Ok(())

@@ -134,6 +134,7 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
             generate_passwords: arguments.passwords.is_some(),
             make_groups: Some(arguments.make_groups),
             update_existing: Some(arguments.update_existing),
+            guessed: Some(table.guessed),
         };
         let planned = preview(session, &input).await?;
         let names = planned.iter().flat_map(|row| [&row.name, &row.display_name]);

@@ -41,6 +41,10 @@ pub struct ImportInput {
     /// exists, such as one from Active Directory. Nothing else is changed, and no user is enabled.
     #[serde(default)]
     pub update_existing: Option<bool>,
+    /// Whether the text was decoded with a guessed charset. A password that is not ASCII is then
+    /// refused, because no preview shows it.
+    #[serde(default)]
+    pub guessed: Option<bool>,
 }
 
 /// The kind of account in a row.

@@ -300,8 +300,16 @@ impl<'a> UserImporter<'a> {
         Ok(RowName { domain, name: normalised, label })
     }
 
-    /// Validates the addresses and groups of a row, so that an error can name its column.
+    /// Validates the password, addresses and groups of a row, so that an error can name its column.
     fn check(&mut self, user: &UserRow, resolved: &RowName) -> Result<(), String> {
+        let depends_on_charset = user.password.as_ref().is_some_and(|text| !text.is_ascii());
+        if depends_on_charset && self.input.guessed == Some(true) {
+            return Err(format!(
+                "{}: the password depends on the character encoding, which was guessed: choose \
+                 the encoding (--charset), or save the file as UTF-8",
+                self.title("password")
+            ));
+        }
         for address in &user.addresses {
             self.check_address(user, address)?;
         }

@@ -68,6 +68,26 @@ async fn preview_and_import_refuse_control_characters_alike() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn password_never_rests_on_a_guessed_charset() {
+    let (_node, mut admin) = started().await;
+    let text = "Name,FullName,Password\neva,Eva,Grüne Wiese 2027\njo,Jürgen,Green meadow 2027\n";
+    for (guessed, make, expected) in [
+        (true, vec![], ["bad", "new"]),
+        (false, vec![], ["new", "new"]),
+        (true, vec![2, 3], ["bad", "made"]),
+    ] {
+        let body = json!({"text": text, "make": make, "guessed": guessed});
+        let report = admin.send("POST", "/api/v1/users/import", Some(body)).await.json();
+        assert_eq!(
+            [0, 1].map(|row| report["rows"][row]["state"].as_str().unwrap()),
+            expected,
+            "{report}"
+        );
+        assert_eq!(report.to_string().contains("which was guessed"), guessed, "{report}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn targets_may_have_display_names() {
     let (node, mut admin) = started().await;
     for (name, targets, count) in [

@@ -48,7 +48,8 @@ export function CharsetChoice({ charset, onChange }: ChoiceProps): ReactElement 
       allowDeselect={false}
       maw={420}
       value={charset}
-      onChange={(value) => value && onChange(value)}
+      // Selecting the guessed encoding confirms it.
+      onOptionSubmit={onChange}
       data={[...names].map((value) => ({ value, label: CHARSETS[value] ?? value }))}
     />
   );

@@ -17,6 +17,7 @@ export interface Table {
   template: string | null;
   make_groups: boolean;
   update_existing: boolean;
+  guessed: boolean;
 }
 
 const SIZE = 50;

@@ -124,7 +124,7 @@ function Chosen({ file, guessed, onBegin }: { file: { name: string; text: string
   const [begun, setBegun] = useState(false);
   const [groups, setGroups] = useState(false);
   const [update, setUpdate] = useState(false);
-  const table: Table = { text: file.text, domain, template, make_groups: groups, update_existing: update };
+  const table: Table = { text: file.text, domain, template, make_groups: groups, update_existing: update, guessed: !!guessed };
   const checked = useQuery({
     queryKey: ["import", file.at, domain, template, groups, update],
     queryFn: () => api("post", "/users/import", { body: { ...table, make: [] } }),
