@@ -36,6 +36,10 @@ const MIN_PASSPHRASE_CHARS: usize = 12;
 
 /// Returns the reason why a passphrase is unacceptable for a new backup, if any.
 pub fn passphrase_problem(passphrase: &str) -> Option<String> {
+    if passphrase.contains('\0') {
+        // Nobody could type it again.
+        return Some("the backup passphrase is not text: save its file as UTF-8".to_owned());
+    }
     (passphrase.chars().count() < MIN_PASSPHRASE_CHARS).then(|| {
         format!(
             "the backup passphrase must have at least {MIN_PASSPHRASE_CHARS} characters, \

@@ -308,6 +308,7 @@ async fn invalid_backups_report_specific_errors() {
     let mut ended = good[..second].to_vec();
     ended[piece] |= 0x80;
     assert_eq!(verify(ended, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
+    assert!(passphrase_problem("U\0T\0F\0-\x001\x006\0").is_some());
     assert!(
         passphrase_problem("eleven char").is_some() && passphrase_problem(PASSPHRASE).is_none()
     );
