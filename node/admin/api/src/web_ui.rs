@@ -37,7 +37,8 @@ async fn fallback(
     request: Parts,
 ) -> Response {
     if request.uri.path().starts_with(API_PREFIX) {
-        return Problem::not_found("operation").into_response();
+        let remedy = "See the OpenAPI document. The change log lists renamed paths.";
+        return Problem::not_found("operation").remedy(remedy).into_response();
     }
     let page = async {
         match &context {

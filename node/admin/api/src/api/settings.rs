@@ -89,7 +89,11 @@ async fn set_setting(
     PathParams(name): PathParams<String>,
     Input(mut input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
-    let spec = posthouse_directory::spec(&name).ok_or_else(|| Problem::not_found("setting"))?;
+    let spec = posthouse_directory::spec(&name).ok_or_else(|| {
+        Problem::not_found("setting").remedy(
+            "See posthouse setting list. The change log lists renamed and removed settings.",
+        )
+    })?;
     if let (SettingType::Hosts { .. }, Value::String(list)) = (&spec.kind, &mut input.value) {
         *list = without_trailing_dots(list);
     }
