@@ -10476,6 +10476,11 @@ export interface components {
              */
             generate_passwords?: boolean;
             /**
+             * @description Whether the text was decoded with a guessed charset. A password that is not ASCII is then
+             *     refused, because no preview shows it.
+             */
+            guessed?: boolean | null;
+            /**
              * @description The numbers of the rows to import, at most 100 per request. If the list is empty, the table
              *     is only validated.
              */
