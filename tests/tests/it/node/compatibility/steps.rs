@@ -78,8 +78,11 @@ fn evaluate(server: &Server, anna: &Client<'_>, expression: &str) -> Result<Stri
 
 /// Runs a script in the scratch directory with the node's clock, and returns its output.
 fn shell(server: &Server, script: &str) -> Result<String> {
+    // A subshell that exits deletes libfaketime's shared memory. A program of the same pipeline that
+    // is opening it then dies with the semaphore held, and the others wait for ever.
+    let script = format!("unset FAKETIME_SHARED; {script}");
     let mut command = Command::new("env");
-    command.args(&server.machine.command_prefix).args(["bash", "-eo", "pipefail", "-c", script]);
+    command.args(&server.machine.command_prefix).args(["bash", "-eo", "pipefail", "-c", &script]);
     let output = command.current_dir(server.node.scratch()).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(String::from_utf8(output.stdout)?.trim().into())
