@@ -148,11 +148,12 @@ async fn import(
     let calendar = calendar_path(session, which).await?;
     let path = |dry_run: bool| format!("{calendar}/import?dry_run={dry_run}{query}");
     // Importing the file again would not correct a wrong guess, so it is checked in a preview.
-    let needs_preview = dry_run || posthouse_text::decode(&content, charset, "").is_guessed;
+    let decoded = posthouse_text::decode(&content, charset, "");
+    let needs_preview = dry_run || decoded.is_guessed;
     let mut report =
         session.upload_as::<CalendarImport>(&path(needs_preview), content.clone()).await?;
     let guess = report.body.guess.take().map(|it| Guess { charset: it.charset, names: it.names });
-    confirm_guess(session, guess, dry_run)?;
+    confirm_guess(session, guess, &decoded.text, dry_run)?;
     if needs_preview && !dry_run {
         report = session.upload_as::<CalendarImport>(&path(false), content).await?;
     }

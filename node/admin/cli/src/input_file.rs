@@ -72,12 +72,12 @@ pub(super) fn read_text(
     let decoded = posthouse_text::decode(&bytes, charset, "");
     let guess = decoded.guess();
     let text = decoded.into_text().with_context(|| cannot_read(file))?;
-    confirm_guess(session, guess, false)?;
+    confirm_guess(session, guess, &text, false)?;
     Ok(text)
 }
 
-/// Reads a table. It can contain passwords, so the caller takes the names for [`table_guess`] from
-/// its preview.
+/// Reads a table. It can contain passwords, so the caller takes the names for [`confirm_table`]
+/// from its preview.
 pub(super) async fn read_table(
     session: &CliSession,
     file: &Path,
@@ -98,17 +98,29 @@ pub(super) async fn read_table(
     Ok(session.upload_as::<TableText>(&format!("users/import/text{query}"), bytes).await?.body)
 }
 
-pub(super) fn table_guess<'a>(
+/// Has the guessed charset of a table confirmed. `names` are its cells that may be shown.
+pub(super) fn confirm_table<'a>(
+    session: &CliSession,
     table: &TableText,
     names: impl Iterator<Item = &'a String>,
-) -> Option<Guess> {
-    table.guessed.then(|| Guess::new(&table.charset, names.map(String::as_str)))
+    dry_run: bool,
+) -> Result<()> {
+    let guess = table.guessed.then(|| Guess::new(&table.charset, names.map(String::as_str)));
+    confirm_guess(session, guess, &table.text, dry_run)
 }
 
-/// Names a guessed charset before anything is stored. At a terminal, the administrator confirms it.
+/// Returns whether a guess can be stored unseen. A file of a Mac or of DOS is often guessed as
+/// Windows-1252 too, but its accented letters then read as other characters than these.
+fn is_western(guess: &Guess, text: &str) -> bool {
+    guess.charset == "windows-1252" && text.chars().all(|c| c.is_ascii() || matches!(c, 'À'..='ÿ'))
+}
+
+/// Names the guessed charset of `text` before anything is stored. At a terminal, the administrator
+/// confirms it.
 pub(super) fn confirm_guess(
     session: &CliSession,
     guess: Option<Guess>,
+    text: &str,
     dry_run: bool,
 ) -> Result<()> {
     let Some(guess) = guess else { return Ok(()) };
@@ -116,10 +128,13 @@ pub(super) fn confirm_guess(
     if dry_run {
         return Ok(());
     }
-    if !prompt::is_interactive(session.json) {
-        eprintln!("If the text is wrong, delete what this command creates before you repeat it.");
-    } else if !prompt::ask("Is the text correct?")? {
-        bail!("nothing was changed: run the command again with --charset");
+    let is_accepted = match prompt::is_interactive(session.json) {
+        true => prompt::ask("Is the text correct?")?,
+        false => is_western(&guess, text),
+    };
+    if !is_accepted {
+        let guessed = guess.charset;
+        bail!("nothing was changed: add --charset {guessed} or the file's real encoding");
     }
     Ok(())
 }

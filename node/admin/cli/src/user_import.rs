@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::{
     CliSession,
-    input_file::{CharsetArgument, confirm_guess, read_table, read_toml_file, table_guess},
+    input_file::{CharsetArgument, confirm_table, read_table, read_toml_file},
     output::{TableColumn, sanitized},
     templates::require_template_id,
 };
@@ -138,7 +138,7 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
         };
         let planned = preview(session, &input).await?;
         let names = planned.iter().flat_map(|row| [&row.name, &row.display_name]);
-        confirm_guess(session, table_guess(&table, names), arguments.dry_run)?;
+        confirm_table(session, &table, names, arguments.dry_run)?;
         if passwords.is_none() {
             passwords = arguments.passwords.as_deref().map(create_passwords_file).transpose()?;
         }

@@ -112,6 +112,18 @@ fn every_kind_of_file_is_read_or_refused_with_the_remedy() -> Result<()> {
         }
     }
     let mac = b"Name;FullName\rmac;J\x9frgen M\x9fller\r";
+    let dos = b"Name;FullName\r\nmac;J\x81rgen M\x81ller\r\n";
+    let card = b"BEGIN:VCARD\r\nVERSION:3.0\r\nUID:mac\r\nFN:Ren\x8ee\r\nEND:VCARD\r\n";
+    let wrongly_guessed: [(_, &[u8]); 3] = [
+        ("user import FILE", mac),
+        ("user import FILE", dos),
+        ("calendar import anna Contacts FILE", card),
+    ];
+    for (command, content) in wrongly_guessed {
+        let (succeeded, output) = run(&node, command, content)?;
+        ensure!(!succeeded && output.contains("nothing was changed: add --charset"), "{output}");
+    }
+    ensure!(!run(&node, "user show mac", b"")?.0, "the user was created");
     let (_, output) = run(&node, "user import FILE --charset macintosh", mac)?;
     ensure!(output.contains(NAME) && !output.contains("guessed"), "{output}");
     let (succeeded, output) = run(&node, "user import FILE --charset ibm850", mac)?;

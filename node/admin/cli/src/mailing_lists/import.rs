@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     CliSession,
-    input_file::{confirm_guess, table_guess},
+    input_file::confirm_table,
     output::{TableColumn, sanitized},
 };
 
@@ -54,5 +54,5 @@ pub(super) async fn preview(
         bail!("nothing was imported: correct the invalid lines, or use --skip-invalid");
     }
     let names = preview.rows.iter().flat_map(|row| [&row.address, &row.name]);
-    confirm_guess(session, table_guess(table, names), dry_run)
+    confirm_table(session, table, names, dry_run)
 }

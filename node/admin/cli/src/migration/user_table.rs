@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::{
     CliSession,
-    input_file::{confirm_guess, read_table, table_guess},
+    input_file::{confirm_table, read_table},
     output::TableColumn,
 };
 
@@ -48,7 +48,7 @@ pub(super) async fn import(
         }
     }
     let names = preview.rows.iter().flat_map(|row| [&row.address, &row.login]);
-    confirm_guess(session, table_guess(&decoded, names), dry_run)?;
+    confirm_table(session, &decoded, names, dry_run)?;
     if preview.rows.iter().any(|row| !row.problem.is_empty()) {
         bail!("no users were added: correct the invalid lines");
     }
