@@ -28,13 +28,15 @@ impl Group {
     /// Records the commit position in a request from the current leader.
     pub(super) fn track_commit(&self, committed: LogId) {
         let now = self.inner.env.clock.monotonic();
+        // A leader receives no announcements, so the first one may come long after the start.
+        let had_quorum = self.inner.quorum_seen.lock().is_some();
         let mut tracker = self.inner.commits.lock();
         tracker.announced = Some(now);
         tracker.awaited = match tracker.awaited {
             // A replica that has just started may have been down for any length of time.
-            None => Some((committed, now)),
-            Some((entry, _)) if self.has_applied(entry) => Some((committed, now + MAX_APPLY_DELAY)),
-            unapplied => unapplied,
+            None if !had_quorum => Some((committed, now)),
+            unapplied @ Some((entry, _)) if !self.has_applied(entry) => unapplied,
+            _ => Some((committed, now + MAX_APPLY_DELAY)),
         };
     }
 

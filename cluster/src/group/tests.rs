@@ -199,6 +199,19 @@ async fn failover_loses_no_acknowledged_command() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn former_leader_is_not_stale_while_it_catches_up() {
+    let (switch, members) = start_voters(3).await;
+    switch.fail(1, Some(Failure::Silent));
+    leader(&members[1..]).await.group.propose(command("one")).await.unwrap();
+    switch.fail(1, None);
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while members[0].content() != [b"one"] {
+        assert!(!members[0].group.is_stale() && Instant::now() < deadline);
+        tokio::time::sleep(MIN_LATENCY).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn leadership_transfers_on_request() {
     let (_switch, members) = start_voters(3).await;
     members[0].group.submit(command("x")).await.unwrap();
