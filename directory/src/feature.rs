@@ -23,6 +23,8 @@ pub enum Feature {
     NtlmMailBinding,
     /// [`crate::PersonDetails`], and the country code of the address book.
     PersonDetails,
+    /// The URLs of Internet calendars are encrypted.
+    SealedCalendarUrls,
     /// The defaults of settings are those of a new installation.
     SettingDefaults,
     /// The counts of the first Bayes model are deleted.
@@ -33,6 +35,8 @@ pub enum Feature {
     SyncAddressRules,
     /// The [`crate::SyncOmissions`] of a source.
     SyncOmissions,
+    /// The setting `tls.trusted_cas`.
+    TrustedCas,
     /// [`crate::SourceAttributes::without_mailbox`].
     UsersWithoutMailbox,
     /// Secrets that are encrypted with a later vault key.

@@ -160,6 +160,7 @@ pub(crate) fn required_feature(change: &SettingChange) -> Option<Feature> {
     match change.name.as_str() {
         key::COUNTRY_CODE => Some(Feature::PersonDetails),
         key::NTLM_MAIL_REQUIRE_BINDING => Some(Feature::NtlmMailBinding),
+        key::TLS_TRUSTED_CAS => Some(Feature::TrustedCas),
         _ => None,
     }
 }
@@ -435,17 +436,17 @@ settings! {
     /// How an appliance resolves Internet names for mail: with its `builtin` validating resolver,
     /// with the DNS servers of the `network`, or `auto`, which uses the network's servers while the
     /// built-in resolver fails. `unvalidated` is `network` without DANE. Other installations
-    /// ignore this setting.
+    /// always use the network's servers.
     DNS_RESOLVER = "dns.resolver", SettingType::Choice { of: &["auto", "builtin", "network", "unvalidated"] }, "\"auto\"";
     /// Zones that an appliance resolves with the network's DNS servers and without DNSSEC, in
     /// addition to local domains, directory domains and private zones such as `local`.
     DNS_INTERNAL_ZONES = "dns.internal_zones", SettingType::Hosts { max: 4096 }, "\"\"";
-    /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
-    /// `tcp://host:port`. If empty, no logs are sent.
+    /// Syslog server that receives the logs, as `tls://host:port`, `tcp://host:port` or, for UDP,
+    /// `host:port`. The port is optional. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"";
     /// Days after which each node deletes its log entries. With 0, they are kept until the log
     /// reaches `log.max_bytes`.
-    LOG_RETENTION_DAYS = "log.retention_days", integer(0, 3650), "0";
+    LOG_RETENTION_DAYS = "log.retention_days", integer(0, 3650), "90";
     /// Maximum size of a node's log files, in bytes. The security log has a separate limit of the
     /// same size. When a log is full, its oldest entries are deleted, whatever their age.
     LOG_MAX_BYTES = "log.max_bytes", integer(16 << 20, 1 << 30), "67108864";
@@ -548,6 +549,9 @@ settings! {
     /// of them. They are included as subject alternative names in the certificates that the nodes
     /// generate.
     TLS_NAMES = "tls.names", SettingType::Hosts { max: 4096 }, "\"\"";
+    /// Certificates of your own CAs, in PEM format, that your clients trust. In addition to the
+    /// public CAs, they verify the TLS certificates of this server and of the syslog server.
+    TLS_TRUSTED_CAS = "tls.trusted_cas", SettingType::Text { max: 65536 }, "\"\"";
     /// Obtain and renew the TLS certificate for clients from Let's Encrypt or another CA with ACME
     /// (RFC 8555). Setting this to `true` accepts the CA's terms of service. The CA connects to
     /// the nodes to validate each name.

@@ -1,15 +1,22 @@
 //! Where stored settings differ from the table: keys, deleted settings and former defaults.
 
 use super::{SETTINGS, SettingSpec, SettingType, key};
-use crate::{AuditEntry, Feature};
+use crate::{AuditEntry, Feature, audit::may_be_secret};
 
 /// The defaults until [`Feature::SettingDefaults`]. An existing installation then stores them, so
-/// that an update grants no right, lengthens no session and does not change how names resolve.
-pub(crate) const FORMER_DEFAULTS: [(&str, &str); 4] = [
-    (key::DNS_RESOLVER, "\"unvalidated\""),
+/// that an update grants no right and lengthens no session.
+pub(crate) const FORMER_DEFAULTS: [(&str, &str); 3] = [
     (key::FULL_ACCESS_MANAGES, "false"),
     (key::KERBEROS_AUTOMATIC_NETWORKS, "\"0.0.0.0/0, ::/0\""),
     (key::WEB_PERSISTENT_SESSION, "0"),
+];
+
+/// The unsafe defaults until [`Feature::SettingDefaults`], which no installation keeps.
+pub(crate) const REPLACED_DEFAULTS: &[(&str, &str)] = &[
+    // Mail was sent without DANE.
+    (key::DNS_RESOLVER, "\"unvalidated\""),
+    // Logs with addresses had no age limit.
+    (key::LOG_RETENTION_DAYS, "0"),
 ];
 
 /// The deleted settings, all of which were flags. They have no effect, but the state machine
@@ -18,7 +25,8 @@ const DELETED: [&str; 3] =
     ["auth.kerberos.require_tls", "calendar.delegate_reminders", "smtp.restrict_through_aliases"];
 
 pub(crate) fn former_default(name: &str) -> Option<&'static str> {
-    FORMER_DEFAULTS.iter().find(|(changed, _)| *changed == name).map(|(_, value)| *value)
+    let mut all = FORMER_DEFAULTS.iter().chain(REPLACED_DEFAULTS);
+    all.find(|(changed, _)| *changed == name).map(|(_, value)| *value)
 }
 
 /// Returns the default on which all nodes agree at a cluster level.
@@ -45,6 +53,7 @@ pub(crate) fn name_of(stored_key: &str) -> &str {
 /// Translates a stored audit entry about a setting into today's terms. Entries are written with
 /// the stored key, because the replicas of all releases must write the same ones.
 pub(crate) fn decode_audit_entry(entry: &mut AuditEntry) {
+    withhold_secret(&mut entry.text);
     let mut words = entry.text.split(' ');
     if let (Some("set" | "reset"), Some(stored_key)) = (words.next(), words.next()) {
         entry.text = entry.text.replace(stored_key, name_of(stored_key));
@@ -56,6 +65,15 @@ pub(crate) fn decode_audit_entry(entry: &mut AuditEntry) {
     entry.details.revert.take_if(|revert| super::spec(&revert.name).is_none());
     if let Some(revert) = entry.details.revert.as_mut().filter(|revert| revert.value.is_none()) {
         revert.value = former_default(&revert.name).map(str::to_owned);
+    }
+}
+
+/// Removes a value that may be secret, which earlier releases wrote into the text of an entry.
+fn withhold_secret(text: &mut String) {
+    let change = text.strip_prefix("set ").and_then(|rest| rest.split_once(" to "));
+    let Some((stored_key, value)) = change else { return };
+    if super::spec(name_of(stored_key)).is_some_and(|spec| may_be_secret(spec, value)) {
+        *text = format!("set {stored_key}");
     }
 }
 

@@ -6,7 +6,10 @@ use super::read_audit;
 use crate::{
     AuditEntry, Change, SETTINGS, SettingChange, key,
     machine::rows,
-    settings::{self, stored::FORMER_DEFAULTS},
+    settings::{
+        self,
+        stored::{FORMER_DEFAULTS, REPLACED_DEFAULTS, decode_audit_entry},
+    },
     testing::{DOMAIN, TestDirectory, domain},
 };
 
@@ -68,6 +71,32 @@ fn update_keeps_former_defaults_and_new_installation_has_none() {
         assert_eq!(value(&new, name).unwrap(), default);
         set(&mut updated, name, None);
         assert_eq!(value(&updated, name).unwrap(), default);
+    }
+}
+
+#[test]
+fn update_replaces_unsafe_defaults() {
+    for &(name, former) in REPLACED_DEFAULTS {
+        let mut directory = installed_at(MIN_LEVEL);
+        assert_eq!(value(&directory, name).unwrap(), former);
+        directory.ok(Change::SetLevel(LEVEL));
+        let default = settings::spec(name).unwrap().default;
+        assert_ne!(default, former);
+        assert_eq!(value(&directory, name).unwrap(), default);
+    }
+}
+
+#[test]
+fn secrets_in_old_audit_entries_are_withheld() {
+    let template = set(&mut installed_at(LEVEL), key::SYSLOG, Some("\"logs.test\""));
+    for (stored, shown) in [
+        (r#"set filter.address_lists to "key.zen.dq.example.net""#, "set filter.dnsbl"),
+        (r#"set filter.scanners to "icap://me:secret@av.test/""#, "set filter.scanners"),
+        (r#"set log.syslog to "logs.test""#, r#"set log.syslog to "logs.test""#),
+    ] {
+        let mut entry = AuditEntry { text: stored.to_owned(), ..template.clone() };
+        decode_audit_entry(&mut entry);
+        assert_eq!(entry.text, shown);
     }
 }
 

@@ -256,6 +256,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/certificate", title: t("Host names and ACME options"), settings: {
     "tls.names": [t("Additional host names"), t("Enter other names by which clients reach the nodes. They are included in the certificates that the nodes generate.")],
+    "tls.trusted_cas": [t("CAs that your clients trust"), t("Paste the certificates of your own CAs in PEM format. They verify the certificates of this server and of the syslog server.")],
     "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the client host name, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
     "tls.acme.challenge": [t("ACME challenge"), t("Select HTTP-01 if port 443 is not reachable from the Internet, or if a proxy terminates TLS.")],
     "tls.acme.contact": [t("ACME contact address"), ""],
@@ -267,7 +268,7 @@ export const SECTIONS: Section[] = [
     "log.retention_days": [t("Delete log entries after"), t("With 0, entries are kept until the log is full.")],
     "log.max_bytes": [t("Maximum log size per node"), t("The security log has a separate limit of the same size. When a log is full, its oldest entries are deleted.")],
   } },
-  { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter host or host:port for UDP (RFC 5424), or tcp://host:port. If empty, no logs are sent.")] } },
+  { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter tls://host:port, tcp://host:port or, for UDP, host:port. If empty, no logs are sent.")] } },
 ];
 
 /** Fields that quick find offers like settings, although their page stores them in another way. The key is the id of the field. */
