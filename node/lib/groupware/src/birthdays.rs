@@ -86,7 +86,7 @@ pub fn events(card: &Card<'_>, titles: &EventTitles, now: i64) -> Vec<Vec<u8>> {
             format!("SUMMARY:{}{year}", escape_text(&title.replace("{name}", &name))),
             "TRANSP:TRANSPARENT".to_owned(),
         ];
-        lines.extend(is_private(root).then(|| "CLASS:PRIVATE".to_owned()));
+        lines.extend(card.is_private().then(|| "CLASS:PRIVATE".to_owned()));
         lines.extend(["END:VEVENT", "END:VCALENDAR"].map(str::to_owned));
         Some(fold_lines(&lines).into_bytes())
     };
@@ -124,11 +124,4 @@ fn display_name(card: &Card<'_>) -> String {
     ];
     let name = candidates.into_iter().flatten().map(str::trim).find(|name| !name.is_empty());
     name.unwrap_or_default().chars().take(MAX_NAME_CHARS).collect()
-}
-
-/// vCard 4 has no CLASS, so a converted card carries it as X-CLASS.
-fn is_private(card: Component<'_>) -> bool {
-    ["CLASS", "X-CLASS"]
-        .iter()
-        .any(|name| card.has_value(name, "PRIVATE") || card.has_value(name, "CONFIDENTIAL"))
 }

@@ -34,6 +34,7 @@ pub use forward::{ForwardError, forward_message};
 pub use merge::{after_removal, cancel_sequence};
 pub use outlook::{is_client_scheduled, with_server_scheduling};
 pub use partstat::{ParticipationStatus, with_partstat};
+pub use personal::with_privacy_of;
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
 pub use refresh::refresh_attendees;
 pub use renew::{RenewedRequest, renew_declined_request};

@@ -17,7 +17,7 @@
 //! | Events for the dates of contacts | [`birthdays`] |
 //! | Concurrent edits | [`three_way`] |
 //! | Internet calendars | [`feed`] |
-//! | Shared calendars | [`sharing`] |
+//! | Shared and published calendars | [`sharing`] |
 //! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
 
@@ -47,6 +47,7 @@ pub mod js;
 mod legacy_encoding;
 mod matching;
 mod metadata;
+mod permitted;
 mod recurrence;
 mod revision;
 mod rrule;
@@ -80,7 +81,7 @@ pub use metadata::{extract_metadata, object_kind};
 pub use recurrence::Instance;
 pub use revision::{Revision, latest_revision};
 pub use time_zone::{TimeZone, TimeZones, Transition};
-pub use vcard::{Card, parse_cards};
+pub use vcard::{Card, is_private_card, parse_cards};
 pub use vcard_file::split_cards;
 pub use vcard_version::{VCardVersion, upgrade_vcard_21};
 

@@ -7,6 +7,7 @@ use crate::{
     content_line::Component,
     date_time::DAY,
     recurrence::RecurrenceSet,
+    sharing::is_private,
     time_zone::TimeZones,
 };
 
@@ -36,9 +37,6 @@ pub fn extract_metadata(
         }
         _ => item.has_value("STATUS", "CANCELLED"),
     };
-    let is_private = |item: Component<'_>| {
-        ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| item.has_value("CLASS", class))
-    };
     let series = RecurrenceSet::new(calendar, zones);
     let (first, last) = match series.bounds() {
         Some((first, last)) => (first.saturating_sub(DAY), last.saturating_add(DAY)),
@@ -50,7 +48,7 @@ pub fn extract_metadata(
             items().all(|item| item.has_value("TRANSP", "TRANSPARENT")),
             ObjectMetadata::TRANSPARENT,
         )
-        | flag(items().any(is_private), ObjectMetadata::PRIVATE)
+        | flag(is_private(calendar), ObjectMetadata::PRIVATE)
         | flag(items().any(|item| item.property("ATTENDEE").is_some()), ObjectMetadata::MEETING)
         | flag(items().any(has_alarm), ObjectMetadata::ALARM)
         | flag(items().all(is_over), ObjectMetadata::CLOSED);

@@ -1,40 +1,45 @@
-//! Redacts objects in shared calendars, and preserves the owner's alarms when other users edit
-//! them.
+//! Redacts objects for users other than their owner, and preserves the owner's alarms when those
+//! users edit them.
 
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use crate::{
     calendar::Calendar,
-    calendar_user::find_attendee,
+    calendar_user::{display_name, email_address, find_attendee},
     content_line::{Component, EditProperties, Property, escape_text},
     date_time::TimeReader,
+    itip::ItipMethod,
+    permitted::{DESCRIPTION, TIMES, TITLE_AND_PLACE, retain_for_attendees, retain_properties},
     recurrence::RecurrenceSet,
     time_zone::TimeZones,
 };
 
-/// The properties that reveal when a private event takes place, and nothing else about it.
-const DISCLOSED_PROPERTIES: [&str; 20] = [
-    "VERSION",
-    "PRODID",
-    "UID",
-    "DTSTAMP",
-    "DTSTART",
-    "DTEND",
-    "DUE",
-    "DURATION",
-    "RRULE",
-    "RDATE",
-    "EXDATE",
-    "EXRULE",
-    "RECURRENCE-ID",
-    "SEQUENCE",
-    "STATUS",
-    "TRANSP",
-    "CLASS",
-    "LAST-MODIFIED",
-    "X-MICROSOFT-CDO-BUSYSTATUS",
-    "X-MICROSOFT-CDO-ALLDAYEVENT",
-];
+/// What somebody who may not read a calendar sees of its events. A private event always shows only
+/// its times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Excerpt {
+    Times,
+    /// The times and the organizer, whose name also serves as the title.
+    Organizer,
+    /// The times, the title and the place.
+    Titles,
+    /// Like [`Self::Titles`], with the description.
+    Descriptions,
+}
+
+impl Excerpt {
+    pub fn has_titles(self) -> bool {
+        matches!(self, Self::Titles | Self::Descriptions)
+    }
+
+    fn properties(self) -> &'static [&'static [&'static str]] {
+        match self {
+            Self::Times | Self::Organizer => &[TIMES],
+            Self::Titles => &[TIMES, TITLE_AND_PLACE],
+            Self::Descriptions => &[TIMES, TITLE_AND_PLACE, DESCRIPTION],
+        }
+    }
+}
 
 /// Returns whether an object is private. One private instance makes the whole object private,
 /// because the other instances would reveal its content.
@@ -53,25 +58,56 @@ pub fn redact_private(calendar: &Calendar<'_>, placeholder: &str) -> Vec<u8> {
     if !is_private(calendar) {
         return calendar.to_bytes();
     }
-    redact(calendar, placeholder).to_bytes()
+    let tree = reduce(calendar, |part| {
+        retain_properties(part, &[TIMES]);
+        part.set_property("SUMMARY", &escape_text(placeholder));
+    });
+    tree.to_bytes()
 }
 
-/// Returns an object for a user who has only free/busy access. The UID is replaced with `uid`,
-/// because clients derive UIDs from names and titles.
-pub fn redact_to_busy(calendar: &Calendar<'_>, placeholder: &str, uid: &str) -> Vec<u8> {
-    let mut tree = redact(calendar, placeholder);
-    tree.replace_property("PRODID", &[], crate::PRODID);
-    tree.items.retain(|item| match item {
-        IcalItem::Component(part) => {
-            ["VEVENT", "VTIMEZONE"].iter().any(|is| Component(part).is(is))
-        }
-        _ => true,
-    });
-    for part in components_mut(&mut tree).filter(|part| Component(part).is("VEVENT")) {
+/// Returns an excerpt of an event, with `placeholder` in place of a title that it withholds. The
+/// UID is replaced with `uid`, because clients derive UIDs from names and titles.
+pub fn excerpt(calendar: &Calendar<'_>, excerpt: Excerpt, placeholder: &str, uid: &str) -> Vec<u8> {
+    let excerpt = if is_private(calendar) { Excerpt::Times } else { excerpt };
+    let organizer = calendar.items().find_map(|item| item.property("ORGANIZER"));
+    let organizer = organizer.filter(|_| excerpt == Excerpt::Organizer);
+    let organizer = organizer.and_then(|line| Some((display_name(line), email_address(line)?)));
+    let mut tree = reduce(calendar, |part| {
+        retain_properties(part, excerpt.properties());
         ["UID", "CLASS", "LAST-MODIFIED"].iter().for_each(|name| part.remove_property(name));
+        if let Some((name, address)) = &organizer {
+            part.set_property("SUMMARY", &escape_text(name));
+            let address = format!("mailto:{address}");
+            part.replace_property("ORGANIZER", &[("CN", name.as_str())], &address);
+        } else if !excerpt.has_titles() {
+            part.set_property("SUMMARY", &escape_text(placeholder));
+        }
         part.set_property("UID", &escape_text(uid));
-    }
+    });
+    tree.replace_property("PRODID", &[], crate::PRODID);
     tree.to_bytes()
+}
+
+/// Returns an object that its owner passes on by mail, with the properties of an invitation.
+pub fn for_recipients(calendar: &Calendar<'_>, method: Option<ItipMethod>) -> Vec<u8> {
+    let mut tree = reduce(calendar, retain_for_attendees);
+    method.into_iter().for_each(|method| tree.set_property("METHOD", method.name()));
+    tree.to_bytes()
+}
+
+/// Returns the time zones and the items of an object, each item as `redact` leaves it.
+fn reduce<'c>(calendar: &Calendar<'c>, redact: impl Fn(&mut IcalCst<'c>)) -> IcalCst<'c> {
+    let mut tree = calendar.editable().tree;
+    tree.items.retain_mut(|item| match item {
+        IcalItem::Prop(line) => ["VERSION", "PRODID"].iter().any(|name| Property(line).is(name)),
+        IcalItem::Component(part) if Component(part).is_item() => {
+            redact(part);
+            true
+        }
+        IcalItem::Component(part) => Component(part).is("VTIMEZONE"),
+        IcalItem::Opaque(_) => false,
+    });
+    tree
 }
 
 /// Marks as transparent the components that the user with `addresses` has declined.
@@ -86,26 +122,6 @@ pub fn free_if_declined<'c>(calendar: &Calendar<'c>, addresses: &[String]) -> Ca
         }
     }
     calendar
-}
-
-fn redact<'c>(calendar: &Calendar<'c>, placeholder: &str) -> IcalCst<'c> {
-    let mut tree = calendar.editable().tree;
-    retain_disclosed(&mut tree);
-    tree.remove_property("UID");
-    for part in components_mut(&mut tree).filter(|part| !Component(part).is("VTIMEZONE")) {
-        retain_disclosed(part);
-        part.items.retain(|item| matches!(item, IcalItem::Prop(_)));
-        part.set_property("SUMMARY", &escape_text(placeholder));
-    }
-    tree
-}
-
-fn retain_disclosed(part: &mut IcalCst<'_>) {
-    part.items.retain(|item| match item {
-        IcalItem::Prop(line) => DISCLOSED_PROPERTIES.iter().any(|name| Property(line).is(name)),
-        IcalItem::Component(_) => true,
-        IcalItem::Opaque(_) => false,
-    });
 }
 
 /// Removes the alarms, which only the owner should receive.
@@ -184,6 +200,31 @@ mod tests {
         let times = |calendar| free_busy::periods(calendar, &TimeZones::default(), span, &[]);
         assert_eq!(times(&seen), times(&calendar));
         assert_eq!(times(&seen).len(), 6);
+    }
+
+    #[test]
+    fn each_excerpt_has_only_its_own_properties() {
+        const MARKERS: [&str; 10] =
+            ["Secret", "Hall", "Agenda", "Anna", "anna@", "ben@", "Debtor", "plan", "Mine", "UID:1"];
+        let lines = "LOCATION:Hall\r\nDESCRIPTION:Agenda\r\nCATEGORIES:Debtor\r\nX-NOTE:Mine\r\n\
+             ORGANIZER;CN=Anna;X-NOTE=Mine:mailto:anna@x.test\r\nATTENDEE:mailto:ben@x.test\r\n\
+             ATTACH:https://x.test/plan\r\n";
+        for (kind, expected) in [
+            (Excerpt::Times, &[][..]),
+            (Excerpt::Organizer, &["Anna", "anna@"]),
+            (Excerpt::Titles, &["Secret", "Hall"]),
+            (Excerpt::Descriptions, &["Secret", "Hall", "Agenda"]),
+        ] {
+            for (class, expected) in [("PUBLIC", expected), ("PRIVATE", &[])] {
+                let stored = event(&format!("CLASS:{class}\r\n{lines}{ALARM}"));
+                let stored = Calendar::parse(stored.as_bytes()).unwrap();
+                let seen = String::from_utf8(excerpt(&stored, kind, "Busy", "x")).unwrap();
+                let found = Vec::from_iter(MARKERS.into_iter().filter(|one| seen.contains(one)));
+                assert_eq!(found, expected, "{kind:?} {seen}");
+                assert_eq!(seen.contains("SUMMARY:Busy"), expected.is_empty(), "{seen}");
+                assert!(seen.contains("DTSTART:20260602T100000Z") && !seen.contains("VALARM"));
+            }
+        }
     }
 
     #[test]

@@ -30,6 +30,11 @@ fn parse_limited(text: &[u8], limit_factor: usize) -> Result<Vec<Card<'_>>, Inva
     if cards.is_empty() { Err(InvalidObjectError::NotVCard) } else { Ok(cards) }
 }
 
+/// Returns whether stored data must be treated as a private card, as it must if it is unreadable.
+pub fn is_private_card(text: &[u8]) -> bool {
+    Card::parse(text).ok().is_none_or(|card| card.is_private())
+}
+
 impl<'a> Card<'a> {
     /// Parses data that contains exactly one card.
     pub fn parse(text: &'a [u8]) -> Result<Self, InvalidObjectError> {
@@ -72,7 +77,19 @@ impl<'a> Card<'a> {
         let kinds = ["KIND", "X-ADDRESSBOOKSERVER-KIND"];
         let is_group = kinds.iter().any(|name| self.root().has_value(name, "group"));
         let kind = if is_group { ObjectKind::Group } else { ObjectKind::Contact };
-        Ok(ObjectMetadata { ident, kind, first: i64::MIN, last: i64::MAX, flags: 0 })
+        let flags = if self.is_private() { ObjectMetadata::PRIVATE } else { 0 };
+        Ok(ObjectMetadata { ident, kind, first: i64::MIN, last: i64::MAX, flags })
+    }
+
+    /// Returns whether the card is hidden from other users of its address book.
+    pub fn is_private(&self) -> bool {
+        ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| self.has_class(class))
+    }
+
+    pub(crate) fn has_class(&self, class: &str) -> bool {
+        // vCard 4 has no CLASS, so a converted card carries it as X-CLASS.
+        let mut lines = self.root().properties().filter(|one| one.is("CLASS") || one.is("X-CLASS"));
+        lines.any(|line| line.value().trim().eq_ignore_ascii_case(class))
     }
 
     /// Serialises the card without leading blank lines.
@@ -110,6 +127,23 @@ mod tests {
         assert_eq!(Card::parse(b"FN:Anna\n").unwrap_err(), InvalidObjectError::NotVCard);
         let truncated = Card::parse(b"BEGIN:VCARD\nFN:Anna\n").unwrap_err();
         assert_eq!(truncated.precondition(), "valid-address-data");
+    }
+
+    #[test]
+    fn any_private_class_makes_a_card_private() {
+        for (lines, expected) in [
+            ("NOTE:CLASS:PRIVATE", false),
+            ("CLASS:PUBLIC", false),
+            ("class:Private", true),
+            ("X-CLASS:CONFIDENTIAL", true),
+            ("CLASS:PUBLIC\nitem1.CLASS:PRI\n VATE", true),
+        ] {
+            let text = TEAM.replace("END", &format!("{lines}\nEND"));
+            let flags = Card::parse(text.as_bytes()).unwrap().metadata().unwrap().flags;
+            assert_eq!(flags == ObjectMetadata::PRIVATE, expected, "{lines}");
+            assert_eq!(is_private_card(text.as_bytes()), expected, "{lines}");
+        }
+        assert!(is_private_card(b"BEGIN:VCARD\nFN:Anna\n"));
     }
 
     #[test]

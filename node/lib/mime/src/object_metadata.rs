@@ -40,7 +40,7 @@ impl ObjectMetadata {
     pub const RECURRING: u32 = 1;
     /// The object does not block time in free/busy queries.
     pub const TRANSPARENT: u32 = 2;
-    /// CLASS is PRIVATE or CONFIDENTIAL.
+    /// CLASS is PRIVATE or CONFIDENTIAL. A card that an earlier release has stored lacks this flag.
     pub const PRIVATE: u32 = 4;
     /// The object has attendees.
     pub const MEETING: u32 = 8;

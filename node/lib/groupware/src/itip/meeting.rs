@@ -13,6 +13,7 @@ use crate::{
     content_line::{Component, EditProperties, Property},
     date_time::TimeReader,
     recurrence::RecurrenceSet,
+    sharing::is_private,
     time_zone::TimeZones,
     timing::Timing,
 };
@@ -257,6 +258,7 @@ impl<'c> Meeting<'c> {
         self.items.iter().all(|item| has_same(item, other))
             && other.items.iter().all(|item| has_same(item, self))
             && super::attendees(self.calendar) == super::attendees(other.calendar)
+            && is_private(self.calendar) == is_private(other.calendar)
     }
 
     /// Returns whether all instances are in the past, in which case no messages are sent.

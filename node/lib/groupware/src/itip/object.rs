@@ -16,11 +16,12 @@ use crate::{
     calendar_user,
     content_line::{Component, EditProperties, Property, editable_copy, set_parameter},
     date_time::{DateTimeValue, TimeBase, TimeReader, format_date_time, format_utc},
+    permitted::retain_for_attendees,
     time_zone::TimeZones,
     timing::start_and_duration,
 };
 
-/// The parameters that are private to a client and its server, and are removed from outgoing
+/// The parameters that are private to a client and its server, and are removed from incoming
 /// messages.
 pub(super) const PRIVATE_PARAMETERS: [&str; 6] =
     ["SCHEDULE-AGENT", SCHEDULE_STATUS, FORCE_SEND, REPLY_STAMP, ADDED_MEMBER, RESPONSE_COMMENT];
@@ -105,16 +106,10 @@ fn normalise_lines(tree: &mut IcalCst<'_>) {
     }
 }
 
-/// Returns a component as attendees receive it, without the owner's alarms.
+/// Returns a component as attendees receive it.
 pub(super) fn request_component<'c>(part: &IcalCst<'c>, stamp: i64) -> IcalCst<'c> {
     let mut part = editable_copy(part);
-    part.items.retain(|item| match item {
-        IcalItem::Component(inner) => !Component(inner).is("VALARM"),
-        _ => true,
-    });
-    for line in participant_lines(&mut part) {
-        PRIVATE_PARAMETERS.iter().for_each(|name| set_parameter(line, name, ""));
-    }
+    retain_for_attendees(&mut part);
     part.replace_property("DTSTAMP", &[], &format_utc(stamp));
     // Without this property, Outlook treats an all-day event as a timed event from midnight to
     // midnight.

@@ -19,7 +19,8 @@ use super::{
 use crate::{
     calendar::{Calendar, MAX_SIZE},
     calendar_user,
-    content_line::{EditProperties, Property},
+    content_line::{EditProperties, Property, editable_copy},
+    sharing::is_private,
 };
 
 /// The maximum number of distinct messages for one change. Attendees who are invited to the same
@@ -126,6 +127,9 @@ fn build_messages(
         .collect();
     let notified = old.map(|old| super::notified_attendees(old.calendar));
     let notified: HashSet<String> = notified.into_iter().flatten().collect();
+    // One private component hides the whole meeting, so this concerns every attendee.
+    let becomes_private = old.is_some_and(|old| !is_private(old.calendar))
+        && new_meeting.is_some_and(|new| is_private(new.calendar));
     let all: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for attendee in all {
@@ -137,7 +141,7 @@ fn build_messages(
         let was = AttendeeView::new(old, before);
         let is = AttendeeView::new(new_meeting, after);
         let mut updates = compute_updates(&was, &is, owner.now);
-        if is_forced {
+        if is_forced || becomes_private {
             updates.retain(AttendeeUpdate::is_cancellation);
             updates.push(AttendeeUpdate::RequestAll(is.items.clone()));
         }
@@ -286,7 +290,8 @@ fn build_request(
     let series = new.master().and_then(part);
     let mut parts = Vec::new();
     for item in items {
-        let mut part = inherit_participants(request_component(part(item)?, owner.stamp()), series);
+        let part = inherit_participants(editable_copy(part(item)?), series);
+        let mut part = request_component(&part, owner.stamp());
         if item.recurrence_id.is_none() {
             // Overrides that do not include these attendees become EXDATEs.
             let others = new.items.iter().filter_map(|item| item.recurrence_id);

@@ -10,7 +10,7 @@ use super::{
     CalendarOwner, ParticipationStatus,
     meeting::{Meeting, MeetingItem},
     object::{FORCE_SEND, component_at, components_mut, participant_lines},
-    personal::keep_stricter_class,
+    personal::{keep_stricter_class, remove_personal},
     receive::dtstamp,
     state, with_partstat,
 };
@@ -67,6 +67,7 @@ pub fn correct(
         if uid != sent_uid {
             part.set_property("UID", &escape_text(&uid));
         }
+        remove_personal(part);
         // Android calls every meeting public.
         let governing = known.as_ref().and_then(|known| known.governing(item.recurrence_id));
         if let Some(governing) = governing.filter(|_| organised.is_some()) {

@@ -43,6 +43,11 @@ pub(super) fn is_attendee_setting(line: Property<'_>) -> bool {
     is_personal(line) || is_availability(line) || is_tentative_choice(line)
 }
 
+/// Removes the user's own settings from a component that their client has composed.
+pub(super) fn remove_personal(part: &mut IcalCst<'_>) {
+    part.items.retain(|item| !matches!(item, IcalItem::Prop(line) if is_personal(Property(line))));
+}
+
 /// Ranks the CLASS of a component. A higher value is stricter.
 fn strictness(part: Component<'_>) -> u8 {
     match part.text("CLASS").map(|class| class.trim().to_ascii_uppercase()).as_deref() {
@@ -204,6 +209,13 @@ pub(super) fn stays_declined(
 ) -> bool {
     item.partstat(owner.addresses).is_some_and(|status| status == "DECLINED")
         || (!stored.is_moved(item) && item.sequence <= sequence)
+}
+
+/// Returns an attendee's copy that is private if `source`, the organizer's copy, is.
+pub fn with_privacy_of(copy: &Calendar<'_>, source: &Calendar<'_>) -> Vec<u8> {
+    let mut changed = copy.editable();
+    keep_private(&mut changed.tree, source);
+    changed.to_bytes()
 }
 
 /// Keeps an update or an excerpt of a private object private, if it lacks the components that

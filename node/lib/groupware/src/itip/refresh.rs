@@ -7,16 +7,14 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use super::{
     CalendarOwner, IgnoreReason, ReceiveResult, is_server_scheduled,
     meeting::{Meeting, MeetingItem},
-    object::{
-        REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply,
-        push_override,
-    },
+    object::{ADDED_MEMBER, REPLY_STAMP, attendee_lines, component_at, copy_reply, push_override},
 };
 use crate::{
     attachment::omit_if_too_large,
     calendar::Calendar,
     calendar_user::{email_address, find_attendee, partstat},
-    content_line::{Component, Property, set_parameter},
+    content_line::{Component, Property},
+    permitted::{PARTICIPANT_PARAMETERS, retain_parameters},
 };
 
 /// Gives `stored`, the owner's copy of a meeting, the other attendees and their replies from the
@@ -123,9 +121,7 @@ fn replace_attendees(
         if let IcalItem::Prop(mut line) = item
             && is_other(Property(&line))
         {
-            for name in ["SCHEDULE-AGENT", SCHEDULE_STATUS, RESPONSE_COMMENT] {
-                set_parameter(&mut line, name, "");
-            }
+            retain_parameters(&mut line, &[PARTICIPANT_PARAMETERS, &[REPLY_STAMP, ADDED_MEMBER]]);
             part.push_line(line);
         }
     }

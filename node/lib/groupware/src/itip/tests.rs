@@ -1,6 +1,7 @@
 mod addresses;
 mod agreement;
 mod notes;
+mod privacy;
 mod updates;
 mod zones;
 

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::{
     PropertyError, ValueResult,
     card_properties::{MAP_PROPERTIES, NAME, join_components, read_components},
+    component::PRIVACY,
     convert::{
         EnumMapping, list, read_enum, read_jsprops, read_keywords, set_keys, set_non_empty,
         set_or_remove, text, to_set, write_enum, write_jsprops, write_keywords,
@@ -30,7 +31,7 @@ use crate::{
 #[rustfmt::skip]
 const MAPPED_PROPERTIES: &[&str] = &[
     "@type", "version", "id", "addressBookIds", "uid", "updated", "prodId", "kind", "name", "members", "keywords", "nicknames",
-    "organizations", "titles", "emails", "phones", "addresses", "anniversaries", "links", "onlineServices", "notes", "media",
+    "organizations", "titles", "emails", "phones", "addresses", "anniversaries", "links", "onlineServices", "notes", "media", "privacy",
 ];
 /// Clients write a UID with or without this prefix, and both forms are equivalent.
 const UUID_URN_PREFIX: &str = "urn:uuid:";
@@ -83,6 +84,9 @@ pub fn card_to_json(card: &Card<'_>) -> Value {
     let members = item.properties_named("MEMBER").map(|line| bare_uid(&line.text()).to_owned());
     set_non_empty(&mut record, "members", to_set(members));
     set_non_empty(&mut record, "keywords", read_keywords(item));
+    // JSContact has no privacy, so the property of JSCalendar is used. The strictest class counts.
+    let privacy = PRIVACY.iter().rev().find(|(_, class)| card.has_class(class));
+    set_non_empty(&mut record, "privacy", privacy.map(|(name, _)| *name));
     set_non_empty(&mut record, "updated", utc_property(item, "REV").map(format_utc_time));
     MAP_PROPERTIES.iter().for_each(|keyed| keyed.read_into(item, &mut record));
     read_jsprops(item, MAPPED_PROPERTIES, &mut record);
@@ -127,6 +131,11 @@ pub fn update_card(stored: &Card<'_>, new: &Value, now: i64) -> Result<Vec<u8>, 
     }
     if differs("keywords") {
         in_property("keywords", write_keywords(&mut tree, &new["keywords"]))?;
+    }
+    if differs("privacy") {
+        let class = in_property("privacy", write_enum(PRIVACY, &new["privacy"]))?;
+        ["CLASS", "X-CLASS"].iter().for_each(|name| tree.remove_property(name));
+        set_or_remove(&mut tree, "X-CLASS", class);
     }
     MAP_PROPERTIES.iter().try_for_each(|keyed| keyed.update(&mut tree, &old, new))?;
     write_jsprops(&mut tree, MAPPED_PROPERTIES, (&old, new))?;

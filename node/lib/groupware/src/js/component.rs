@@ -45,7 +45,7 @@ const PROGRESS: EnumMapping = &[
     ("cancelled", "CANCELLED"),
     ("failed", "FAILED"),
 ];
-const PRIVACY: EnumMapping =
+pub(super) const PRIVACY: EnumMapping =
     &[("public", "PUBLIC"), ("private", "PRIVATE"), ("secret", "CONFIDENTIAL")];
 
 /// The properties that map to a single iCalendar value, each with the component type to which it is
