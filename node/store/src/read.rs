@@ -14,6 +14,7 @@ pub(crate) mod header_cache;
 mod keywords;
 mod lru;
 mod objects;
+mod private_events;
 mod private_items;
 pub(crate) mod quarantine;
 pub(crate) mod recoverable_items;
@@ -44,7 +45,10 @@ pub(crate) use header_cache::{FolderHeaders, HeaderCache};
 pub(crate) use keywords::keywords;
 pub(crate) use lru::LruCache;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
-pub(crate) use private_items::{PrivateItems, UnclassifiedBatch, UnclassifiedItem};
+pub(crate) use private_events::EventKey;
+pub(crate) use private_items::{
+    Classification, Pending, PrivateItems, UnclassifiedBatch, UnclassifiedItem,
+};
 pub(crate) use search::{
     candidates, fields_for_query, load_undecided, matches_message, prepare_query, text_criteria,
 };

@@ -26,6 +26,7 @@ libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     let structure = MessageStructure::parse(data);
     assert!(check(&structure.root, data.len(), 0) <= MessageStructure::MAX_PARTS + 1, "too many parts");
     posthouse_mime::privacy::is_private(data);
+    posthouse_mime::privacy::event_uids(data);
     posthouse_store::fuzz::gist(data);
     posthouse_store::fuzz::search(data);
 });

@@ -5,6 +5,8 @@ use crate::{BodyPart, Header, MessageStructure, tnef::Tnef};
 /// The field that marks a scheduling message as private, if only the recipient's calendar says that
 /// its event is private.
 pub const PRIVATE_EVENT_FIELD: &str = "X-Posthouse-Private";
+/// The maximum number of events for which a message is a scheduling message.
+const MAX_EVENTS: usize = 8;
 
 /// Returns whether the header marks a message as private. As in Exchange, the sensitivities
 /// `Personal` and `Company-Confidential` (RFC 2156 §5.3.4) do not.
@@ -43,6 +45,28 @@ fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
         || attached.chain(&part.children).any(|inner| has_private_part(inner, message))
 }
 
+/// Returns the UIDs in the calendar parts of a message, including those of attached messages. The
+/// message reveals these events, so it must be hidden once one of them becomes private.
+pub fn event_uids(message: &[u8]) -> Vec<String> {
+    let mut uids = Vec::new();
+    add_event_uids(&MessageStructure::parse(message).root, message, &mut uids);
+    uids
+}
+
+fn add_event_uids(part: &BodyPart, message: &[u8], uids: &mut Vec<String>) {
+    if is_calendar(part) {
+        let text = unfold(&part.content(message));
+        for value in values_of(&text, "UID") {
+            let uid = value.replace("\\,", ",").replace("\\;", ";").replace("\\\\", "\\");
+            if uids.len() < MAX_EVENTS && !uids.contains(&uid) {
+                uids.push(uid);
+            }
+        }
+    }
+    let attached = part.message.iter().map(|attached| &attached.root);
+    attached.chain(&part.children).for_each(|inner| add_event_uids(inner, message, uids));
+}
+
 fn is_calendar(part: &BodyPart) -> bool {
     matches!(
         (&*part.kind, &*part.subtype),
@@ -64,11 +88,22 @@ fn is_returned_header(part: &BodyPart) -> bool {
 
 /// Looks only at single lines, so that a calendar that cannot be parsed stays private.
 fn has_private_class(calendar: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(calendar).to_ascii_uppercase().replace('\r', "");
-    let unfolded = text.replace("\n ", "").replace("\n\t", "");
+    let unfolded = unfold(calendar).to_ascii_uppercase();
     unfolded.lines().filter_map(|line| line.strip_prefix("CLASS")).any(|rest| {
         let value = rest.rsplit(':').next().unwrap_or_default().trim();
         rest.starts_with([':', ';']) && matches!(value, "PRIVATE" | "CONFIDENTIAL")
+    })
+}
+
+fn unfold(calendar: &[u8]) -> String {
+    String::from_utf8_lossy(calendar).replace('\r', "").replace("\n ", "").replace("\n\t", "")
+}
+
+/// Returns the values of a property whose parameters contain no colon.
+fn values_of<'t>(unfolded: &'t str, property: &'t str) -> impl Iterator<Item = &'t str> {
+    unfolded.lines().filter_map(move |line| {
+        let (head, value) = line.split_once(':')?;
+        head.split(';').next()?.eq_ignore_ascii_case(property).then_some(value.trim())
     })
 }
 
@@ -82,6 +117,18 @@ mod tests {
             "Content-Type: multipart/mixed; boundary=b\n\n--b\n\ntext\n--b\n\
              Content-Type: {media_type}\n\n{content}\n--b--\n"
         )
+    }
+
+    #[test]
+    fn events_are_identified_in_calendar_parts_only() {
+        for (message, expected) in [
+            (with_part("text/calendar", "uid;x=1:urn:A\\,\n b\nUID:urn:A\\,b"), &["urn:A,b"][..]),
+            (with_part("message/rfc822", "Content-Type: text/calendar\n\nUID:1"), &["1"]),
+            (with_part("text/calendar", "X-UID:1\nSUMMARY:UID:2"), &[]),
+            (with_part("text/plain", "UID:1"), &[]),
+        ] {
+            assert_eq!(event_uids(message.replace('\n', "\r\n").as_bytes()), expected, "{message}");
+        }
     }
 
     #[test]

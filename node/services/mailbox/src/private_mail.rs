@@ -71,12 +71,11 @@ impl MailboxView {
         require(self.sees_private() || flags.system & Flags::DRAFT == 0 || !is_private(&message.0))
     }
 
-    /// Returns whether a person permits the viewer to see private messages. Sync states must depend
-    /// on this, so that clients start again when it changes. It is false for all grants that earlier
-    /// releases can make, so an upgrade keeps their sync states.
+    /// Returns whether the viewer sees a person's private messages, or does not see those of a
+    /// shared mailbox. Sync states must depend on this, so that clients start again when it changes.
     pub fn has_privacy_exception(&self) -> bool {
-        let is_personal = !self.owner.is_shared_mailbox() && !self.owner.is_public();
-        !self.is_own() && is_personal && self.sees_private()
+        let is_usual = self.sees_private() == self.owner.is_shared_mailbox();
+        !self.is_own() && !self.owner.is_public() && !is_usual
     }
 
     /// Returns the UIDVALIDITY under which the viewer's clients cache a folder.

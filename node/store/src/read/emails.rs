@@ -19,7 +19,7 @@ use rusqlite::{Connection, OptionalExtension};
 
 use crate::{
     Email, EmailCounters, EmailCounts, EmailFolder, EmailId, EmailRequest, EmailResponse,
-    EmailThread, EmailWithImportance, Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId,
+    EmailThread, EmailWithImportance, Folder, FolderId, FolderScope, MailboxId, ModSeq, Refusal, ThreadId,
     TrackedFolder, WithState,
     error::OperationError,
     rows::{
@@ -43,6 +43,8 @@ pub(crate) struct MailboxView<'a> {
     pub(crate) visible: BTreeSet<FolderId>,
     /// The private emails in those folders, if the user may not see them.
     hidden: Option<BTreeSet<EmailId>>,
+    /// The modseqs at which events have hidden some of them. The change log does not record that.
+    hidden_at: BTreeSet<ModSeq>,
 }
 
 impl<'a> MailboxView<'a> {
@@ -59,7 +61,8 @@ impl<'a> MailboxView<'a> {
         }
         let (counters, tracked) =
             (EmailCounters::load(db, mailbox.row)?, TrackedFolderRow::all(db, mailbox.row)?);
-        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible, hidden: None })
+        let (hidden, hidden_at) = (None, BTreeSet::new());
+        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible, hidden, hidden_at })
     }
 
     /// Returns whether the mailbox has an email state to report.

@@ -4,7 +4,7 @@
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_mime::privacy::{has_private_header, is_private};
+use posthouse_mime::privacy::{event_uids, has_private_header, is_private};
 use rusqlite::Connection;
 
 use super::{
@@ -15,7 +15,9 @@ use crate::{
     FolderId, FolderScope, MailboxId, Query, Refusal, Request, Response, StoreError, Uid, UidSet,
     bodylog::BodyLog,
     error::OperationError,
-    read::{self, PrivateItems, UnclassifiedBatch, UnclassifiedItem},
+    read::{
+        self, Classification, EventKey, Pending, PrivateItems, UnclassifiedBatch, UnclassifiedItem,
+    },
     stored_body::{load_body, load_header},
 };
 
@@ -85,6 +87,7 @@ impl Store {
                 // The cached UIDs may come from a newer snapshot, which has unclassified items.
                 let is_classified = all.0.last().is_none_or(|range| range.1 < row.folder.uid_next);
                 let uids = all.minus(&private.hidden(&row.folder));
+                let modseq = modseq.max(private.highest_modseq(&row.folder));
                 Ok(is_classified.then_some(Response::Uids { uids, modseq }))
             });
             if let Some(result) = found.await?.transpose() {
@@ -94,7 +97,8 @@ impl Store {
     }
 
     /// Executes a request that cannot be narrowed by UID, and removes the private items from its
-    /// response. Expunged UIDs remain, because an expunged message cannot be classified.
+    /// response. Expunged UIDs remain, because an expunged message cannot be classified. An item
+    /// that its event has hidden is reported as expunged.
     async fn read_filtered(
         &self,
         mailbox: MailboxId,
@@ -103,11 +107,19 @@ impl Store {
     ) -> QueryResult<Response> {
         let caches = self.inner.caches.clone();
         self.query_classified(mailbox, FolderScope::Only(vec![folder]), move |db, private| {
-            let hidden = private.hidden(&read::folder(db, mailbox, folder)?.folder);
+            let folder = read::folder(db, mailbox, folder)?.folder;
+            let hidden = private.hidden(&folder);
+            let since = if let Request::Changes { since, .. } = request { since } else { 0 };
             let mut response = read_from_database(db, &caches, request)?;
             match &mut response {
-                Response::Changes { changed, .. } => {
-                    changed.retain(|item| !hidden.contains(item.uid))
+                Response::Changes { changed, vanished, modseq } => {
+                    changed.retain(|item| !hidden.contains(item.uid));
+                    let late = private.hidden_by_events(&folder).iter();
+                    let late = late.filter(|(_, at)| *at > since).map(|(uid, _)| (*uid, *uid));
+                    *vanished = UidSet::from_ranges(vanished.0.iter().copied().chain(late));
+                    if *modseq == folder.highest_modseq {
+                        *modseq = private.highest_modseq(&folder);
+                    }
                 }
                 Response::EditedDrafts(drafts) => {
                     for (_, latest) in drafts {
@@ -140,25 +152,32 @@ impl Store {
             let known: Arc<PrivateItems> = slot.lock().clone();
             let run = run.clone();
             let scope = scope.clone();
-            let step = self.query(move |db| match known.next_batch(db, mailbox, &scope)? {
-                Some(batch) => Ok(ControlFlow::Continue(batch)),
+            let step = self.query(move |db| match known.pending(db, mailbox, &scope)? {
+                Some(pending) => Ok(ControlFlow::Continue(pending)),
                 None => run(db, &known).map(ControlFlow::Break),
             });
-            let UnclassifiedBatch { folder, last, items } = match step.await? {
-                Ok(ControlFlow::Continue(batch)) => batch,
+            match step.await? {
+                Ok(ControlFlow::Continue(Pending::Items(batch))) => {
+                    let UnclassifiedBatch { folder, last, items } = batch;
+                    let classes = self.classify_all(items).await?;
+                    Arc::make_mut(&mut *slot.lock()).record(&folder, last, classes);
+                }
+                Ok(ControlFlow::Continue(Pending::Events(events))) => {
+                    Arc::make_mut(&mut *slot.lock()).record_events(events);
+                }
                 Ok(ControlFlow::Break(value)) => return Ok(Ok(value)),
                 Err(refusal) => return Ok(Err(refusal)),
-            };
-            let private = self.private_among(items).await?;
-            Arc::make_mut(&mut *slot.lock()).record(&folder, last, &private);
+            }
             let size = slot.lock().size();
             cache.set_size(mailbox, size);
         }
         Ok(Err(Refusal::unfinished()))
     }
 
-    /// Reads messages and returns the UIDs of the private ones.
-    async fn private_among(&self, items: Vec<UnclassifiedItem>) -> Result<Vec<Uid>, StoreError> {
+    async fn classify_all(
+        &self,
+        items: Vec<UnclassifiedItem>,
+    ) -> Result<Vec<(Uid, Classification)>, StoreError> {
         let bodies = self.inner.bodies.clone();
         let work = move || {
             let one =
@@ -166,36 +185,47 @@ impl Store {
             items.into_iter().map(one).collect::<Vec<_>>()
         };
         let results = self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?;
-        let mut private = Vec::new();
+        let mut classes = Vec::new();
         for (uid, hash, result) in results {
-            let is_hidden = match result {
-                Ok(is_hidden) => is_hidden,
+            let class = match result {
+                Ok(class) => class,
                 Err(error) => self.classify_repaired(self.repair_body(hash, error).await).await?,
             };
-            private.extend(is_hidden.then_some(uid));
+            classes.push((uid, class));
         }
-        Ok(private)
+        Ok(classes)
     }
 
     async fn classify_repaired(
         &self,
         repaired: Result<Bytes, StoreError>,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Classification, StoreError> {
         let bytes = match repaired {
             // The subject and preview of a message that no replica can read may be private.
-            Err(StoreError::Damaged(_)) => return Ok(true),
+            Err(StoreError::Damaged(_)) => return Ok(Classification::Private),
             other => other?,
         };
-        self.inner.env.blocking(move || is_private(&bytes)).await.map_err(StoreError::Unavailable)
+        let classify = move || classify_message(&bytes);
+        self.inner.env.blocking(classify).await.map_err(StoreError::Unavailable)
     }
 }
 
-/// Returns whether a message is private. This function blocks.
-fn classify(bodies: &BodyLog, item: UnclassifiedItem) -> Result<bool, StoreError> {
-    Ok(match item.is_header_enough {
-        true => has_private_header(&load_header(bodies, item.body)?),
-        false => is_private(&load_body(bodies, item.body)?),
+/// Reads and classifies a message. This function blocks.
+fn classify(bodies: &BodyLog, item: UnclassifiedItem) -> Result<Classification, StoreError> {
+    if !item.is_header_enough {
+        return Ok(classify_message(&load_body(bodies, item.body)?));
+    }
+    Ok(match has_private_header(&load_header(bodies, item.body)?) {
+        true => Classification::Private,
+        false => Classification::Open(Vec::new()),
     })
+}
+
+fn classify_message(message: &[u8]) -> Classification {
+    if is_private(message) {
+        return Classification::Private;
+    }
+    Classification::Open(event_uids(message).iter().map(|uid| EventKey::of(uid)).collect())
 }
 
 /// Removes UIDs from the items that a request selects. Filtering the response instead would reveal

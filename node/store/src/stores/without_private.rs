@@ -76,7 +76,7 @@ impl Stores {
         Err(StoreError::Unavailable("the shared folders are still being read".into()))
     }
 
-    /// Removes the private messages from a write. A message cannot become private afterwards.
+    /// Removes the private messages from a write.
     async fn narrow_to_visible(&self, mut write: Request) -> CallResult<Request> {
         match &mut write {
             Request::SetFlags { mailbox, folder, uids, .. }

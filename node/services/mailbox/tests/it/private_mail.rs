@@ -7,8 +7,8 @@ use posthouse_directory::{
 };
 use posthouse_mailbox::{Destination, FlagUpdate, FolderRights};
 use posthouse_store::{
-    EditError, EmailEdit, FlagChange, Flags, Folder, FolderScope, ItemParts, Message, NewItem,
-    RequestId, UidSet,
+    EditError, EmailEdit, FlagChange, Flags, Folder, FolderScope, FolderUse, ItemParts, Message,
+    NewItem, ObjectKind, ObjectMetadata, ObjectPut, Precondition, RequestId, UidSet,
 };
 use posthouse_testkit::TestNode;
 
@@ -56,8 +56,8 @@ async fn only_permitted_delegates_and_members_see_private_messages() {
             test.node.change(change).await;
             assert_eq!(visible_count(&test).await, count, "{access:?}");
             let view = test.shared_view();
-            let is_permitted = count == 2 && !view.owner.is_shared_mailbox();
-            assert_eq!(view.sync_validity(7) != 7, is_permitted, "{access:?}");
+            let is_exception = (count == 2) != view.owner.is_shared_mailbox();
+            assert_eq!(view.sync_validity(7) != 7, is_exception, "{access:?}");
         }
     }
 }
@@ -71,6 +71,44 @@ async fn existing_and_later_messages_are_classified_across_batches() {
         add(&test, "INBOX", items.collect()).await;
         assert_eq!(visible_count(&test).await, expected);
     }
+}
+
+#[tokio::test]
+async fn earlier_messages_about_an_event_vanish_when_it_becomes_private() {
+    const INVITATION: &str = "Content-Type: text/calendar\r\n\r\nUID:m\r\n";
+    let test = personal().await;
+    test.grant(Share::ALL, Some(Read)).await;
+    let inbox = add(&test, "INBOX", vec![item(OPEN, 0), item(INVITATION, 0)]).await;
+    let all = test.store().object_folders_with_defaults(None).await.unwrap();
+    let folder = all.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id;
+    let event = |flags| ObjectPut {
+        folder,
+        name: "m.ics".into(),
+        object: Message("event".into()),
+        facts: ObjectMetadata { ident: "m".into(), kind: ObjectKind::Event, first: 0, last: 1, flags },
+        keep_schedule_tag: false,
+        by: None,
+        precondition: Precondition::None,
+        mail: Vec::new(),
+    };
+    test.store().put_object(event(0)).await.unwrap();
+    let reader = test.store().hiding_private(true);
+    let emails = test.shared_view().emails(&test.node.stores, FolderScope::All);
+    let seen = emails.get_by_uid(inbox.id, vec![2]).await.unwrap();
+    let known = reader.uids(inbox.id).await.unwrap().modseq;
+    assert_eq!((visible_count(&test).await, seen.value.len()), (2, 1));
+
+    test.store().put_object(event(ObjectMetadata::PRIVATE)).await.unwrap();
+    assert_eq!(visible_count(&test).await, 1);
+    assert!(emails.get_by_uid(inbox.id, vec![2]).await.unwrap().value.is_empty());
+    let changes = reader.changes(inbox.id, known).await.unwrap();
+    assert!(changes.vanished == UidSet::from_uids([2]) && changes.modseq > known);
+    assert!(reader.changes(inbox.id, changes.modseq).await.unwrap().vanished.is_empty());
+
+    test.store().remove_object(folder, "m.ics", Precondition::None, Vec::new()).await.unwrap();
+    add(&test, "INBOX", vec![item(OPEN, 0)]).await;
+    assert_eq!(visible_count(&test).await, 2);
+    assert!(emails.changes(seen.state.into(), 10).await.is_err());
 }
 
 #[tokio::test]

@@ -66,7 +66,8 @@ impl MailboxView<'_> {
     pub(super) fn has_changes_since(&self, since: ChangeCursor) -> bool {
         let counters = self.counters();
         let first = counters.horizon + u64::from(since.within.is_some());
-        (first..=counters.state).contains(&since.modseq)
+        let is_missed = |at: &ModSeq| since.modseq < *at && *at <= counters.state;
+        (first..=counters.state).contains(&since.modseq) && !self.hidden_at.iter().any(is_missed)
     }
 
     /// Returns whether the email was visible before an event, and whether it is visible afterwards.

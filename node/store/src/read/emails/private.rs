@@ -22,6 +22,9 @@ impl MailboxView<'_> {
         use EmailRequest::{Folders, Query, QueryChanges};
         let emails = self.private_emails(private)?;
         self.hidden = Some(emails.iter().map(|email| email.id).collect());
+        let folders = self.folders.iter().filter(|folder| self.visible.contains(&folder.id));
+        let by_events = folders.flat_map(|folder| private.hidden_by_events(folder));
+        self.hidden_at = by_events.map(|(_, modseq)| *modseq).collect();
         if matches!(request, Folders | Query(_) | QueryChanges { .. }) {
             let threads = emails.iter().map(|email| (email.folder, email.thread));
             for (folder, thread) in threads.collect::<BTreeSet<_>>() {

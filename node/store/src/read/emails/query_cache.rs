@@ -112,7 +112,8 @@ impl QueryCache {
     ) -> Result<T, OperationError> {
         let QueryRunner { view, query, sort, text_matches, needs_bodies, .. } = runner;
         let selection = (view.mailbox.id, &view.visible, &query.filter, text_matches);
-        let cache_key = (selection, sort, query.collapse, needs_bodies, view.hidden.is_some());
+        let privacy = (view.hidden.is_some(), &view.hidden_at);
+        let cache_key = (selection, sort, query.collapse, needs_bodies, privacy);
         let key = *blake3::hash(&postcard::to_stdvec(&cache_key)?).as_bytes();
         let slot = self.0.get(key);
         let mut slot = slot.lock();
