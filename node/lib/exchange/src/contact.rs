@@ -21,8 +21,12 @@ use serde_json::{Value, json};
 
 pub use self::group::{GroupMember, group_members, new_group, set_group_members};
 use self::slots::{Family, Slots};
-use crate::merge::{
-    MergeError, categories, clean, is_same_text, replace_lines, set_categories, text,
+use crate::{
+    appointment::Sensitivity,
+    merge::{
+        MergeError, categories, clean, is_same_text, replace_lines, sensitivity, set_categories,
+        set_sensitivity, text,
+    },
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,6 +131,7 @@ pub struct Contact {
     pub categories: Vec<String>,
     /// The image data of an embedded photo.
     pub picture: Option<Vec<u8>>,
+    pub sensitivity: Sensitivity,
 }
 
 /// A change of a contact. Whatever it does not name is kept, and an empty value erases a field.
@@ -139,6 +144,7 @@ pub struct ContactPatch {
     pub anniversary: Option<Option<AnnualDate>>,
     pub categories: Option<Vec<String>>,
     pub picture: Option<Option<Vec<u8>>>,
+    pub sensitivity: Option<Sensitivity>,
 }
 
 /// The name parts in display order, with their JSContact kinds.
@@ -268,6 +274,7 @@ impl Contact {
             anniversary: AnnualDate::read(entry((Family::Dates, 1))),
             categories: categories(record),
             picture: read_picture(entry((Family::Photos, 0))),
+            sensitivity: sensitivity(record),
         };
         for (field, slot, member) in entry_fields() {
             let value = text(&entry(slot)[member]);
@@ -311,6 +318,7 @@ impl Contact {
             anniversary: patch.anniversary.unwrap_or(self.anniversary),
             categories: self.categories.clone(),
             picture: patch.picture.as_ref().unwrap_or(&self.picture).clone(),
+            sensitivity: self.sensitivity,
         };
         for (&field, value) in &patch.fields {
             let old = if field == Field::FilingName { self.file_as() } else { self.get(field) };
@@ -362,6 +370,7 @@ impl ContactPatch {
         edit.write_addresses();
         edit.write_dates_and_picture();
         self.categories.iter().for_each(|all| set_categories(&mut edit.record, all));
+        set_sensitivity(&mut edit.record, self.sensitivity);
         let extensions: Vec<_> =
             EXTENSIONS.iter().filter(|(field, _)| edit.differs(*field)).collect();
         let is_refiled = edit.differs(Field::FilingName);

@@ -1,19 +1,8 @@
 //! Folder permissions, as IMAP (RFC 4314) and the ACL files of Dovecot and Courier express them.
 //! The sharees of calendars and address books are converted to the same form.
 
-use crate::ImportProblem;
-
 /// The files in which Dovecot and Courier store the ACL of a Maildir.
 pub(crate) const ACL_FILES: [&str; 2] = ["dovecot-acl", "courierimapacl"];
-
-/// Removes the permissions of an address book that has private contacts, which a share does not
-/// hide. Returns the note for the report.
-pub fn withhold_for_private_contacts(entries: &mut Vec<AclEntry>) -> ImportProblem {
-    let names: Vec<_> = entries.drain(..).map(|entry| entry.identifier).collect();
-    let reason = "they were skipped, because a share would disclose the private contacts: move \
-        those to another address book";
-    ImportProblem::new(format!("the permissions for {}", names.join(", ")), reason)
-}
 
 /// The users to whom an ACL entry applies.
 #[derive(Clone, Debug, PartialEq, Eq)]

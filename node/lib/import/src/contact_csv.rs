@@ -21,9 +21,9 @@ use crate::{
 const MAX_VALUES_PER_CELL: usize = 50;
 /// The values that Outlook writes for a field that is not set, in lower case.
 #[rustfmt::skip]
-const UNSET_VALUES: [&str; 10] = [
+const UNSET_VALUES: [&str; 13] = [
     "0/0/00", "0.0.00", "0-0-00", "00/00/00", "normal", "false", "falsch", "aus", "unspecified",
-    "keine angabe",
+    "keine angabe", "off", "no", "nein",
 ];
 /// The words of Google's labels, with their TYPE values. An asterisk marks the preferred value.
 #[rustfmt::skip]
@@ -161,6 +161,8 @@ impl Cells {
             "BDAY" if first.is_empty() => vec![third.clone()],
             "BDAY" | "X-ANNIVERSARY" if is_unset(first) => Vec::new(),
             "BDAY" | "X-ANNIVERSARY" => vec![dates::parse(first, order).ok_or(first.as_str())?],
+            "CLASS" if is_unset(first) && is_unset(second) => Vec::new(),
+            "CLASS" => vec!["PRIVATE".to_owned()],
             "CATEGORIES" => {
                 let names = first.split(":::").flat_map(|names| names.split(';')).map(str::trim);
                 // Google marks its own groups, such as `myContacts`, with an asterisk.

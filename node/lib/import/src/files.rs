@@ -277,7 +277,7 @@ impl ImportSource for FileSource {
             let directory = match self.layouts.get(&folder.key) {
                 Some(FolderLayout::Maildir(directory)) => directory,
                 Some(FolderLayout::Kerio(directory)) if !self.kerio.is_root(folder) => {
-                    return self.kerio_acl(folder, &directory.clone()).await;
+                    return self.kerio_acl(directory).await;
                 }
                 _ => return Ok(None),
             };

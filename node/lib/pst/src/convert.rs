@@ -71,8 +71,6 @@ pub(crate) enum Loss {
     BecameMail,
     #[error("the item was imported without its calendar or contact data: {0}")]
     Unconvertible(crate::PstError),
-    #[error("the contact is no longer private: whoever can read the address book can see it")]
-    PrivateContact,
     #[error("the field \"{0}\" was left out")]
     Field(&'static str),
 }

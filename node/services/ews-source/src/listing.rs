@@ -100,12 +100,7 @@ fn fields(folder: &SourceFolder) -> String {
 }
 
 /// Returns a FindItem request for one page of a folder.
-pub(crate) fn find_request(
-    key: &str,
-    fields: &str,
-    page: Range<usize>,
-    restriction: Option<Xml>,
-) -> Xml {
+fn find_request(key: &str, fields: &str, page: Range<usize>) -> Xml {
     let view = m("IndexedPageItemView")
         .attribute("MaxEntriesReturned", page.len())
         .attribute("Offset", page.start)
@@ -114,7 +109,6 @@ pub(crate) fn find_request(
         .attribute("Traversal", "Shallow")
         .with(shape("ItemShape", "IdOnly", fields, Vec::new()))
         .with(view)
-        .with_all(restriction.map(|one| m("Restriction").with(one)))
         .with(m("ParentFolderIds").with(folder_id(key)))
 }
 
@@ -130,7 +124,7 @@ pub(crate) async fn list_public(
     for _ in 0..MAX_PAGES {
         let offset = items.len();
         let message = client
-            .call(find_request(&folder.key, &fields, offset..offset + PAGE_SIZE, None))
+            .call(find_request(&folder.key, &fields, offset..offset + PAGE_SIZE))
             .await?;
         let root =
             message.required("RootFolder").map_err(|_| CallError::malformed("has no items"))?;

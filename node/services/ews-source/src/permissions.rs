@@ -4,14 +4,13 @@ use std::collections::HashMap;
 
 use posthouse_ews_types::{
     permissions::{Access, excess, requested_access},
-    xml::{Element, ElementExt, m, t},
+    xml::{Element, ElementExt, m},
 };
 use posthouse_import::{FolderRole, ImportProblem, SourceError, acl::AclEntry};
 
 use crate::{
     client::EwsClient,
     folders::{Folder, folder_id},
-    listing::find_request,
     soap::{CallError, CallResult, shape},
 };
 
@@ -108,15 +107,4 @@ pub(crate) fn parse(set: &Element, folder: &Folder, service_account: &str) -> Pe
         }
     }
     all
-}
-
-/// Returns whether a folder has a private item.
-pub(crate) async fn has_private_items(client: &mut EwsClient, key: &str) -> CallResult<bool> {
-    let value = t("FieldURIOrConstant").with(t("Constant").attribute("Value", "Private"));
-    let field = t("FieldURI").attribute("FieldURI", "item:Sensitivity");
-    let restriction = t("IsEqualTo").with(field).with(value);
-    let message = client.call(find_request(key, "", 0..1, Some(restriction))).await?;
-    let root =
-        message.child_named("RootFolder").ok_or_else(|| CallError::malformed("has no items"))?;
-    Ok(root.list("Items").next().is_some())
 }

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use posthouse_import::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
     SourceItem,
-    acl::{AclEntry, withhold_for_private_contacts},
+    acl::AclEntry,
     settings::MailboxSettings,
 };
 
@@ -168,14 +168,7 @@ impl EwsSource {
     }
 
     async fn folder_acl(&mut self, folder: &SourceFolder) -> CallResult<Vec<AclEntry>> {
-        let Permissions { mut entries, mut notes } = self.permissions_of(&folder.key).await?;
-        let is_shared = entries.iter().any(|entry| !entry.rights.is_empty());
-        if is_shared
-            && folder.role == FolderRole::Contacts
-            && permissions::has_private_items(&mut self.client, &folder.key).await?
-        {
-            notes = vec![withhold_for_private_contacts(&mut entries)];
-        }
+        let Permissions { entries, notes } = self.permissions_of(&folder.key).await?;
         self.conversion_notes.insert(folder.key.clone(), notes);
         Ok(entries)
     }

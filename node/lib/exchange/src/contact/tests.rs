@@ -51,6 +51,24 @@ fn returned(contact: &Contact) -> ContactPatch {
         categories: Some(contact.categories.clone()),
         picture: Some(contact.picture.clone()),
         display_name: Some(contact.get(Field::FileAs).to_owned()),
+        sensitivity: Some(contact.sensitivity),
+    }
+}
+
+#[test]
+fn sensitivity_is_stored_as_the_class_of_each_version() {
+    for (version, name) in [("3.0", "\nCLASS"), ("4.0", "\nX-CLASS")] {
+        let mut card = format!("BEGIN:VCARD\r\nVERSION:{version}\r\nUID:1\r\nFN:Ida\r\nEND:VCARD\r\n");
+        for (sensitivity, class) in [
+            (Sensitivity::Private, "PRIVATE"),
+            (Sensitivity::Confidential, "CONFIDENTIAL"),
+            (Sensitivity::Normal, "PUBLIC"),
+        ] {
+            let patch = ContactPatch { sensitivity: Some(sensitivity), ..ContactPatch::default() };
+            card = String::from_utf8(patch.apply(card.as_bytes(), 0).unwrap()).unwrap();
+            assert!(card.contains(&format!("{name}:{class}")), "{card}");
+            assert_eq!((card.matches("CLASS").count(), read(&card).sensitivity), (1, sensitivity));
+        }
     }
 }
 

@@ -84,6 +84,7 @@ const LINES: &[(&str, &str, &str)] = &[
     ("X-ANNIVERSARY", "", "anniversary jahrestag"),
     ("CATEGORIES", "", "categories labels groupmembership kategorien"),
     ("NOTE", "", "notes notizen"),
+    ("CLASS", "", "private privat|sensitivity vertraulichkeit"),
 ];
 
 /// Google's numbered columns, such as `Phone 2 - Value`: the text before the number, the property,

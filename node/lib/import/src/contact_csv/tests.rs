@@ -41,6 +41,18 @@ fn exports_of_each_application_are_read() {
 }
 
 #[test]
+fn private_contacts_stay_private() {
+    for (titles, cells, is_private) in [
+        ("Private,Sensitivity", "False,Normal", false),
+        ("Private,Sensitivity", "True,Normal", true),
+        ("Privat,Vertraulichkeit", "Aus,Vertraulich", true),
+    ] {
+        let (contacts, _) = read(&format!("Name,{titles}\nIda,{cells}\n"));
+        assert_eq!(contacts[0].ends_with("|CLASS:PRIVATE"), is_private, "{contacts:?}");
+    }
+}
+
+#[test]
 fn google_cells_with_several_values_become_several_properties() {
     for label in ["Type", "Label"] {
         let text = format!(

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use posthouse_remote_storage::{StorageEntry, StorageEntryKind, display_path, join};
 
-use super::{FileSource, kerio, kerio_object, to_source_error};
+use super::{FileSource, kerio, to_source_error};
 use crate::{
-    FolderRole, ImportProblem, KerioRoute, SourceError, SourceFolder,
-    acl::{self, AclEntry},
+    ImportProblem, KerioRoute, SourceError, SourceFolder,
+    acl::AclEntry,
     kerio_route::StoreFolder,
     settings::{KerioFilters, MailboxSettings},
 };
@@ -88,24 +88,15 @@ impl FileSource {
         }
     }
 
-    /// Reads the permissions of a folder, unless they would disclose private contacts.
+    /// Reads the permissions of other users on a folder.
     pub(super) async fn kerio_acl(
-        &mut self,
-        folder: &SourceFolder,
+        &self,
         directory: &str,
     ) -> Result<Option<Vec<AclEntry>>, SourceError> {
         let Some(mut entries) = kerio::read_acl(&*self.storage, directory).await? else {
             return Ok(None);
         };
         entries.retain(|entry| !entry.identifier.eq_ignore_ascii_case(&self.user));
-        if folder.role == FolderRole::Contacts
-            && !entries.is_empty()
-            && !self.user.starts_with(KERIO_PUBLIC_USER)
-            && kerio_object::has_private_contact(&*self.storage, directory).await?
-        {
-            let note = acl::withhold_for_private_contacts(&mut entries);
-            self.conversion_notes.insert(folder.key.clone(), vec![note]);
-        }
         Ok(Some(entries))
     }
 

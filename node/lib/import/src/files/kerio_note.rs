@@ -2,9 +2,12 @@
 
 use std::sync::LazyLock;
 
-use posthouse_exchange::note::{NoteBody, NotePatch};
+use posthouse_exchange::{
+    appointment::Sensitivity,
+    note::{NoteBody, NotePatch},
+};
 use posthouse_groupware::TimeZones;
-use posthouse_mime::{BodyPart, Header, MessageStructure};
+use posthouse_mime::{BodyPart, Header, MessageStructure, privacy::has_private_header};
 
 use super::content_hash;
 use crate::arrival_time;
@@ -34,6 +37,7 @@ pub(super) fn convert(message: &[u8], path: &str) -> Result<Vec<u8>, String> {
             Some(part) => NoteBody::Html(part.text(message)),
             None => NoteBody::Text(plain().trim_end().to_owned()),
         }),
+        sensitivity: has_private_header(message).then_some(Sensitivity::Private),
         ..NotePatch::default()
     };
     let written = arrival_time(message).unwrap_or_default();

@@ -1,16 +1,11 @@
 //! Reads an event, task or contact of the Kerio Connect store, which is kept as a message.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_groupware::{Calendar, attachment};
 use posthouse_mime::{BodyPart, Header, MessageStructure};
-use posthouse_remote_storage::{RemoteStorage, StorageErrorKind, join};
 
-use super::{
-    MAX_MESSAGE_SIZE, READ_CONCURRENCY, kerio, kerio_note::leaves, read, run_blocking,
-    to_source_error,
-};
-use crate::{ImportProblem, SourceError};
+use super::{kerio, kerio_note::leaves};
+use crate::ImportProblem;
 
 /// Returns the object with the attachments to which it refers. The others are added to `notes`.
 pub(super) fn convert(message: &[u8], notes: &mut Vec<ImportProblem>) -> Option<Vec<u8>> {
@@ -39,27 +34,4 @@ pub(super) fn convert(message: &[u8], notes: &mut Vec<ImportProblem>) -> Option<
     }
     drop(calendar);
     Some(object)
-}
-
-/// Looks at lines instead of parsing the card, so that a malformed one cannot pass as public.
-fn is_private_contact(message: &[u8]) -> bool {
-    let text = kerio::extract_object(message).unwrap_or_default().to_ascii_uppercase();
-    let classes = text.lines().filter(|line| line.starts_with("CLASS"));
-    classes.map(str::trim_end).any(|it| it.ends_with(":PRIVATE") || it.ends_with(":CONFIDENTIAL"))
-}
-
-/// Returns whether an address book has a contact that Kerio hides from other users.
-pub(super) async fn has_private_contact(
-    storage: &dyn RemoteStorage,
-    folder: &str,
-) -> Result<bool, SourceError> {
-    let messages = join(folder, kerio::MESSAGES_DIR);
-    let files = read::files_in(storage, &messages).await?;
-    let is_private = async |path: String| match storage.read(&path, MAX_MESSAGE_SIZE as u64).await {
-        Ok(message) => run_blocking(move || is_private_contact(&message)).await,
-        Err(error) if error.kind == StorageErrorKind::NotFound => Ok(false),
-        Err(error) => Err(to_source_error(error)),
-    };
-    let each: Vec<_> = files.iter().map(|file| is_private(join(&messages, &file.name))).collect();
-    stream::iter(each).buffered(READ_CONCURRENCY).try_any(std::future::ready).await
 }

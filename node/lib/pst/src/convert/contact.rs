@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use posthouse_exchange::{
-    appointment::Sensitivity,
     contact::{
         AddressKind, AddressPart, AnnualDate, ContactPatch, Field, GroupMember, new_group,
         set_group_members,
@@ -137,14 +136,12 @@ impl Converter<'_> {
     fn card_patch(&mut self, item: &Item) -> ContactPatch {
         let properties = &item.properties;
         self.leave_out(&item.attachments);
-        self.losses.extend(
-            (sensitivity(properties) != Sensitivity::Normal).then_some(Loss::PrivateContact),
-        );
         let names = properties.texts(tags::DISPLAY_NAME).chain(properties.texts(tags::GROUP_NAME));
         ContactPatch {
             display_name: names.chain([item.subject()]).next().map(str::to_owned),
             fields: BTreeMap::from([(Field::Notes, self.body(properties).notes())]),
             categories: Some(categories(properties)),
+            sensitivity: Some(sensitivity(properties)),
             ..ContactPatch::default()
         }
     }

@@ -74,7 +74,8 @@ fn photo_arrives_and_what_a_card_cannot_hold_is_named() {
         );
     let imported = Imported::items(&[item]);
     assert_eq!(Contact::read(&imported.contents[0]).unwrap().picture.unwrap(), b"jpeg");
-    imported.assert_notes(&["\"cv.pdf\" was left out", "no longer private", "\"Hobbies\""]);
+    assert!(String::from_utf8_lossy(&imported.contents[0]).contains("\nCLASS:PRIVATE"));
+    imported.assert_notes(&["\"cv.pdf\" was left out", "\"Hobbies\""]);
 }
 
 #[test]

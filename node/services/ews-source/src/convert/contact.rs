@@ -2,7 +2,7 @@
 
 use posthouse_ews_types::{
     calendar::person,
-    common::{BodyChange, with_formatting},
+    common::{BodyChange, parse_sensitivity, with_formatting},
     contact::{DICTIONARIES, parse_fields},
     dates::ClientZone,
     edit::{Edit, parse_strings},
@@ -49,11 +49,7 @@ impl Conversion<'_> {
         patch.categories = parse_strings(&edit, "Categories");
         let notes = BodyChange::parse(&edit).map(|body| body.into_notes(content, ""));
         patch.fields.extend(notes.as_ref().map(|notes| (Field::Notes, notes.text.clone())));
-        if item.text_of("Sensitivity").as_deref() == Some("Private") {
-            let note =
-                "it is no longer private: everyone with whom its address book is shared sees it";
-            self.report(note.to_owned());
-        }
+        patch.sensitivity = parse_sensitivity(&edit)?;
         Ok(with_formatting(patch.apply(content, self.now)?, notes))
     }
 

@@ -145,12 +145,7 @@ async fn permissions_are_rounded_down_and_the_loss_is_named() {
         ("calendar", &[("Default", "None")], "", &["the default calendar permission"]),
         ("tasks", &[("Default", "None")], "", &[]),
         ("contacts", &[("Default", "Reviewer")], "anyone lr", &[]),
-        (
-            "secret",
-            &[("a@x.test", "Reviewer")],
-            "",
-            &["user=a@x.test: they were skipped, because a share would disclose"],
-        ),
+        ("secret", &[("a@x.test", "Reviewer")], "user=a@x.test lr", &[]),
     ] {
         let server = Exchange::start().await;
         server.state().folders.push(folder("secret", "contacts", "Family", "IPF.Contact"));

@@ -275,13 +275,9 @@ impl State {
         )
     }
 
-    /// The only restriction that is understood selects the private items.
     fn find_items(&mut self, request: &Element) -> String {
         let folder = id(request.list("ParentFolderIds").next().unwrap());
-        let is_restricted = request.child_named("Restriction").is_some();
-        let all = self.items.iter().filter(|it| {
-            it.folder == folder && (!is_restricted || it.properties.contains(">Private<"))
-        });
+        let all = self.items.iter().filter(|it| it.folder == folder);
         let total = all.clone().count();
         let page: String = all
             .skip(offset(request, "IndexedPageItemView"))

@@ -60,13 +60,8 @@ async fn a_contact_keeps_its_fields_and_its_photo() {
     }
     assert_eq!((contact.file_as(), &*contact.categories[0]), ("Holm, Ida", "Key"));
     assert_eq!(contact.picture.unwrap(), b"\xff\xd8\xff\xe0\0\x10");
-    fetched.assert_notes(&[
-        "EmailAddress2 was left out",
-        "IPPhone",
-        "Mileage",
-        "no longer private",
-        "cv.pdf",
-    ]);
+    assert_eq!(contact.sensitivity, Sensitivity::Private);
+    fetched.assert_notes(&["EmailAddress2 was left out", "IPPhone", "Mileage", "cv.pdf"]);
 }
 
 #[tokio::test]

@@ -34,29 +34,15 @@ async fn permissions_of_the_root_do_not_apply_to_the_inbox() {
 }
 
 #[tokio::test]
-async fn an_address_book_with_a_private_contact_is_not_shared() {
-    for (user, class, is_shared) in [
-        ("anna", "PUBLIC", true),
-        ("anna", "PRIVATE", false),
-        ("anna", "confidential", false),
-        ("anna", "PUBLIC\nEND:VCARD\nBEGIN:VCARD\nCLASS:PRIVATE", false),
-        ("#public", "PRIVATE", true),
-    ] {
-        let card = format!("\nBEGIN:VCARD\nVERSION:3.0\nFN:Ida\nCLASS:{class}\nEND:VCARD\n");
-        let disk = Disk::with_files(&[
-            (&format!("{user}/Contacts/#msgs/00000001.eml"), &format!("Subject: Ida\n{card}")),
-            (&format!("{user}/Contacts/status.fld"), "Aben@x.test lr\n"),
-        ]);
-        let mut source = disk.source_for(user);
-        let [folder] = &source.folders().await.unwrap().items[..] else { panic!() };
-        let entries = source.acl(folder).await.unwrap().unwrap();
-        let notes = source.take_conversion_notes(&folder.key);
-        assert_eq!(
-            (!entries.is_empty(), notes.is_empty()),
-            (is_shared, is_shared),
-            "{user} {class}"
-        );
-    }
+async fn an_address_book_with_a_private_contact_keeps_its_permissions() {
+    let card = "Subject: Ida\n\nBEGIN:VCARD\nVERSION:3.0\nFN:Ida\nCLASS:PRIVATE\nEND:VCARD\n";
+    let disk = Disk::with_files(&[
+        ("anna/Contacts/#msgs/00000001.eml", card),
+        ("anna/Contacts/status.fld", "Aben@x.test lr\n"),
+    ]);
+    let mut source = disk.source_for("anna");
+    let [folder] = &source.folders().await.unwrap().items[..] else { panic!() };
+    assert_eq!(source.acl(folder).await, Ok(Some(vec![AclEntry::new("ben@x.test", "lr")])));
 }
 
 #[tokio::test]
