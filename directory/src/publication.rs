@@ -9,8 +9,11 @@ use crate::{AccountId, Change, Document, DocumentSpace, shares::key_prefix};
 pub struct Publication {
     /// The unguessable part of the URL. Replacing it revokes the old URL.
     pub secret: String,
-    /// Whether only free/busy information is published.
+    /// Whether only the times of events are published, and not their titles and places.
     pub busy_only: bool,
+    /// Whether descriptions are published together with the titles.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub descriptions: bool,
 }
 
 impl Document for Publication {

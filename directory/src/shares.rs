@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Document, DocumentSpace, DomainId};
+use crate::{Account, AccountId, AccountKind, Change, Document, DocumentSpace, DomainId};
 
 /// The access that a share grants to another user's folder, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -127,6 +127,16 @@ impl MailboxAccess {
     /// See [`crate::Directory::sees_private_items`].
     pub fn sees_private(&self) -> bool {
         self.sees_private
+    }
+
+    /// Returns whether the user sees the private events, tasks, notes and contacts in a folder of
+    /// `owner` to which the user has `access`. Where no person owns a folder, its managers do.
+    pub fn reveals_private(&self, owner: &Account, access: ShareAccess) -> bool {
+        let is_impersonal = owner.is_shared_mailbox()
+            || owner.is_public()
+            || matches!(owner.kind, AccountKind::Resource(_));
+        (access >= ShareAccess::Read && self.sees_private)
+            || (access == ShareAccess::Own && is_impersonal)
     }
 
     pub fn is_subscribed(&self, folder: u64) -> bool {

@@ -118,7 +118,7 @@ impl Directory {
     }
 
     /// Returns whether `owner` has permitted `user`, directly or through a group, to see private
-    /// mail, events, tasks and notes. The permission opens no folder by itself.
+    /// mail, events, tasks, notes and contacts. The permission opens no folder by itself.
     pub fn sees_private_items(&self, user: AccountId, owner: AccountId) -> bool {
         self.read(|index| {
             index.principals_of(user).into_iter().any(|one| index.permits_private(owner, one))

@@ -127,7 +127,7 @@ impl Index {
             if &*text != "true" {
                 unsubscribed.push((owner, folder));
             } else if (first..=last).contains(&owner) && self.may_book(&principals, owner) {
-                grant(owner, Share::ALL, ShareAccess::Read);
+                grant(owner, Share::ALL, ShareAccess::Busy);
             } else if only.is_none() {
                 colleagues.push(owner);
             }

@@ -165,6 +165,7 @@ fn start_jobs(
     };
     posthouse_maintenance::start(parts, mta, queue, components.folder_cache.clone(), tasks);
     tasks.spawn_job("birthdays", &api.calendar, posthouse_maintenance::run_birthday_calendars);
+    tasks.spawn_job("private-meetings", &api.calendar, posthouse_maintenance::run_private_meetings);
     tasks.spawn_job("internet-calendars", &api.internet_calendars, |service| service.run());
     tasks.spawn_job("ews-properties", parts, posthouse_ews::run_property_cleanup);
     tasks.spawn_job("attachment-index", &parts.stores, |stores| {

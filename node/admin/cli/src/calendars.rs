@@ -55,13 +55,19 @@ pub enum CalendarCommand {
     },
     /// Publish a calendar and print its URL, which can be read without signing in. This is recorded
     /// in the audit log.
-    #[command(after_help = "Example:\n  posthouse calendar publish public-folders Holidays")]
+    #[command(after_help = "Example:\n  posthouse calendar publish public-folders Holidays --details")]
     Publish {
         #[command(flatten)]
         which: CalendarSelector,
-        /// Publish only free/busy times.
-        #[arg(long)]
+        /// Publish only free/busy times, which is the default.
+        #[arg(long, conflicts_with = "details")]
         busy_only: bool,
+        /// Publish the titles and places of events too. Attendees are never published.
+        #[arg(long)]
+        details: bool,
+        /// With --details, publish the descriptions too.
+        #[arg(long, requires = "details")]
+        descriptions: bool,
     },
     /// Permanently revoke the URL of a published calendar.
     Withdraw {
@@ -185,10 +191,10 @@ fn describe_import(report: &CalendarImport) -> String {
 pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> Result<()> {
     match command {
         CalendarCommand::List { user } => list(session, &user).await,
-        CalendarCommand::Publish { which, busy_only } => {
+        CalendarCommand::Publish { which, busy_only, details, descriptions } => {
             let path = format!("{}/publication", calendar_path(session, &which).await?);
-            let published =
-                session.put_as::<PublicationView>(&path, &PublicationInput { busy_only }).await?;
+            let input = PublicationInput { busy_only: busy_only || !details, descriptions };
+            let published = session.put_as::<PublicationView>(&path, &input).await?;
             session.print_success(published.address.as_deref().unwrap_or_default(), &published.json)
         }
         CalendarCommand::Withdraw { which } => {

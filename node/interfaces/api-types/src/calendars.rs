@@ -88,14 +88,20 @@ pub struct PublicationView {
     pub address: Option<String>,
     /// Whether only free/busy information is published.
     pub busy_only: bool,
+    /// Whether descriptions are published.
+    #[serde(default)]
+    pub descriptions: bool,
 }
 
 /// The publication settings to apply to a calendar.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PublicationInput {
-    /// Whether only free/busy information is published.
+    /// Whether only free/busy information is published. Otherwise, titles and places are too.
     pub busy_only: bool,
+    /// Whether descriptions are published as well. It has no effect with `busy_only`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub descriptions: bool,
 }
 
 /// An entry that was not imported.

@@ -9,6 +9,7 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_directory::AccountEntry;
+use posthouse_groupware::is_private_card;
 use posthouse_store::{
     CallError, FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
     ObjectSelector, Refusal, Stores,
@@ -38,11 +39,14 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of users whose vCards are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 4;
 
+/// The id, validity and modseq of an address book, and whether its private contacts are included.
+pub(crate) type BookState = (FolderId, u32, ModSeq, bool);
+
 /// A snapshot of the contacts in some address books.
 #[derive(Default)]
 pub(crate) struct PersonalContacts {
-    /// The id, validity and modseq of each address book. The list changes whenever the contacts do.
-    pub(crate) state: Vec<(FolderId, u32, ModSeq)>,
+    /// The list changes whenever the contacts do.
+    pub(crate) state: Vec<BookState>,
     pub(crate) entries: Vec<AccountEntry>,
     /// The object version from which each entry was built.
     versions: Vec<ObjectVersion>,
@@ -150,14 +154,16 @@ impl ContactCache {
         let books = folders
             .iter()
             .filter(|folder| folder.purpose == FolderUse::Contacts && source.includes(folder.id));
-        let state: Vec<_> = books.map(|book| (book.id, book.validity, book.modseq)).collect();
+        let state: Vec<BookState> = books
+            .map(|book| (book.id, book.validity, book.modseq, source.includes_private(book.id)))
+            .collect();
         if state == known.state {
             return Some(known);
         }
         let _permit = self.permits.acquire().await.ok()?;
         let known: HashMap<_, _> = known.versions.iter().zip(&known.entries).collect();
         let (mut found, mut left) = (Vec::new(), MAX_CONTACTS);
-        for &(folder, ..) in &state {
+        for &(folder, .., with_private) in &state {
             let (mut names, mut after) = (Vec::new(), Some(String::new()));
             while after.is_some() && left > 0 {
                 let objects =
@@ -180,7 +186,12 @@ impl ContactCache {
                     let which = ObjectSelector::Names(names.to_vec());
                     let objects = self.next_objects(mailbox, folder, which, &mut after).await?;
                     let parse = move |object: &Object| parse_object(object, folder, is_shared);
-                    let read = move || objects.iter().filter_map(parse).collect::<Vec<_>>();
+                    let is_shown = move |object: &&Object| {
+                        with_private || !is_private_card(object.content.as_deref().unwrap_or_default())
+                    };
+                    let read = move || {
+                        objects.iter().filter(is_shown).filter_map(parse).collect::<Vec<_>>()
+                    };
                     found.extend(tokio::task::spawn_blocking(read).await.ok()?);
                 }
             }

@@ -9,10 +9,10 @@ use std::{
 use ldap3_proto::proto::{LdapFilter, LdapSearchScope};
 use parking_lot::Mutex;
 use posthouse_directory::{AccountId, Directory, DirectoryUpdate, DomainId};
-use posthouse_store::{FolderId, ModSeq};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use crate::{
+    contacts::BookState,
     controls::SortKey,
     entry::TreeEntry,
     result_pool::{PoolError, PooledList, Reservation, ResultPool},
@@ -33,9 +33,8 @@ pub(crate) struct VlvCacheKey {
     pub(crate) language: String,
     /// The bound user, if the result depends on the user. Otherwise all users share the list.
     pub(crate) viewer: Option<AccountId>,
-    /// The id, validity and modseq of each of the viewer's personal address books, so that a change
-    /// to the contacts changes the key.
-    pub(crate) contacts: Vec<(FolderId, u32, ModSeq)>,
+    /// The viewer's personal address books, so that a change to the contacts changes the key.
+    pub(crate) contacts: Vec<BookState>,
     /// The domain to which the list is restricted, if any.
     pub(crate) domain: Option<DomainId>,
 }

@@ -13,9 +13,13 @@ const MAX_CACHED_CARDS: usize = 200_000;
 /// The searchable text of an address book's cards, sorted by display name.
 pub type CardIndex = Arc<Vec<(ObjectId, CardSearchText)>>;
 
-/// The index of each folder, with the folder state from which it was built.
+/// The index of each folder with and without its private cards, and the folder state from which it
+/// was built.
 #[derive(Default)]
-pub(crate) struct CardIndexCache(Mutex<HashMap<FolderId, (String, CardIndex)>>);
+pub(crate) struct CardIndexCache(Mutex<HashMap<IndexKey, (String, CardIndex)>>);
+
+/// A folder, and whether its private cards are omitted.
+type IndexKey = (FolderId, bool);
 
 impl CalendarService {
     /// Returns the index of an address book. The cards are read only if the folder has changed.
@@ -23,9 +27,9 @@ impl CalendarService {
         self: &Arc<Self>,
         view: &CollectionView,
     ) -> Result<CardIndex, CalendarError> {
-        let (folder, state) =
-            (&view.folder, format!("{}-{}", view.folder.validity, view.folder.modseq));
-        let cached = self.state.card_indexes.0.lock().get(&folder.id).cloned();
+        let key = (view.folder.id, view.hides_private_cards());
+        let state = format!("{}-{}", view.folder.validity, view.folder.modseq);
+        let cached = self.state.card_indexes.0.lock().get(&key).cloned();
         if let Some((_, index)) = cached.filter(|(cached, _)| *cached == state) {
             return Ok(index);
         }
@@ -41,7 +45,7 @@ impl CalendarService {
         if cache.values().map(|(_, index)| index.len() + 16).sum::<usize>() > MAX_CACHED_CARDS {
             cache.clear();
         }
-        cache.insert(folder.id, (state, index.clone()));
+        cache.insert(key, (state, index.clone()));
         Ok(index)
     }
 }

@@ -69,7 +69,7 @@ impl Parties {
 
 /// Expands groups and aliases. The forwarding of a user who is named directly is not followed,
 /// because it invites nobody else.
-fn accounts_at(directory: &Directory, addresses: &[String]) -> BTreeSet<AccountId> {
+pub(crate) fn accounts_at(directory: &Directory, addresses: &[String]) -> BTreeSet<AccountId> {
     let mut accounts = BTreeSet::new();
     let mut expanded = 0;
     for address in addresses {

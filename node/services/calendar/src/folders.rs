@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Share, ShareAccess,
+    Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Publication, Share,
+    ShareAccess,
 };
+use posthouse_groupware::sharing::Excerpt;
 use posthouse_mailbox::shared_store;
 use posthouse_store::{
     CallError, FolderUse, MailboxId, ObjectFolder, Property, Quota, Refusal, Stores,
@@ -76,18 +78,29 @@ impl CalendarService {
         if only_calendars && folder.purpose != FolderUse::Calendar {
             return None;
         }
-        let has_private_permission = access >= ShareAccess::Read && opened.sees_private();
+        let own = CollectionView::for_owner(owner.id, folder, all);
+        let mut view = self.shared_view(own, access);
+        // Those who may book a room need to know whom to ask for it.
+        if is_resource(owner) && self.directory.may_book(viewer.id, owner.id) {
+            view.excerpt = Excerpt::Organizer;
+        }
         Some(CollectionView {
             viewer: viewer.id.0,
             may_send: self.directory.acts_for(viewer.id, owner.id),
-            // Shared mailboxes, resources and public folders have no personal owner, so users with
-            // `Own` access may read their private events.
-            sees_private: (access == ShareAccess::Own
-                && (has_no_login(owner) || owner.is_public()))
-                || has_private_permission,
-            has_private_permission,
-            ..self.shared_view(CollectionView::for_owner(owner.id, folder, all), access)
+            sees_private: opened.reveals_private(owner, access),
+            has_private_permission: access >= ShareAccess::Read && opened.sees_private(),
+            ..view
         })
+    }
+
+    /// Converts the owner's view of a calendar into that of the readers of its public link.
+    pub fn published_view(&self, own: CollectionView, publication: &Publication) -> CollectionView {
+        let excerpt = match (publication.busy_only, publication.descriptions) {
+            (true, _) => Excerpt::Times,
+            (false, false) => Excerpt::Titles,
+            (false, true) => Excerpt::Descriptions,
+        };
+        CollectionView { excerpt, ..self.shared_view(own, ShareAccess::Busy) }
     }
 
     /// Converts the owner's view of a folder into that of another user with `access`.
@@ -126,7 +139,7 @@ impl CalendarService {
         if self.directory.folder_shares(owner, folder).iter().any(|share| share.grantee == me) {
             change(Share::set(owner, folder, me, None)).await?;
         }
-        let is_room = opened().is_some_and(|one| one.access(Share::ALL) == Some(ShareAccess::Read))
+        let is_room = opened().is_some_and(|one| one.access(Share::ALL) == Some(ShareAccess::Busy))
             && self.directory.may_book(me, owner);
         let access = self.directory.mailbox_access(me, owner);
         if is_room || access.is_some_and(|one| is_open_by_default(&one, &view.folder)) {

@@ -27,6 +27,8 @@ mod managed;
 mod outgoing;
 mod outlook;
 mod participants;
+mod private_cards;
+mod private_meetings;
 pub mod property;
 mod proposals;
 mod read;
@@ -99,6 +101,7 @@ pub struct CalendarServiceState {
     free_busy: free_busy::FreeBusyCache,
     address_lists: global_address_list::AddressListCache,
     card_indexes: card_index::CardIndexCache,
+    card_privacy: private_cards::CardPrivacyCache,
     workers: workers::WorkerPermits,
     removals: stamps::RemovalStamps,
 }

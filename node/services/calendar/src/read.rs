@@ -25,14 +25,18 @@ impl CalendarService {
         Ok(self.stores.mailbox(owner).object_folders(viewer).await?)
     }
 
-    /// Returns the object that has this name in the store, with its unredacted content.
+    /// Returns the object that has this name in the store, with its unredacted content, even if it
+    /// is hidden from the viewer.
     pub async fn object_named(
         &self,
         view: &CollectionView,
         name: &str,
     ) -> Result<Option<Object>, CalendarError> {
         let selector = ObjectSelector::Names(vec![name.to_owned()]);
-        Ok(self.fetch_batch(view, (selector, true), String::new()).await?.0.pop())
+        let store = self.stores.mailbox(view.mailbox());
+        let mut found = store.objects(view.folder.id, selector, true).await?;
+        self.mark_private_cards(view, &mut found).await?;
+        Ok(self.with_current_addresses(found).await?.pop())
     }
 
     /// Returns the time zones for a calendar, with the calendar's own zone as the default.
@@ -77,6 +81,7 @@ impl CalendarService {
         let store = self.stores.mailbox(view.mailbox());
         let mut page = store.objects_page(view.folder.id, selector, after, content).await?;
         let last = page.continues_after();
+        self.mark_private_cards(view, &mut page.objects).await?;
         page.objects.retain(|object| view.is_visible(object));
         Ok((self.with_current_addresses(page.objects).await?, last))
     }

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 use posthouse_directory::{AccountId, MailboxAccess, ShareAccess};
-use posthouse_groupware::{Calendar, sharing};
+use posthouse_groupware::{
+    Calendar,
+    sharing::{self, Excerpt},
+};
 use posthouse_store::{
     FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind, ObjectMetadata,
 };
@@ -30,7 +33,7 @@ pub struct CollectionView {
     pub access: Option<ShareAccess>,
     /// Whether the viewer may send on behalf of the owner.
     pub may_send: bool,
-    /// Whether the viewer may read private events.
+    /// Whether the viewer may read private items.
     pub sees_private: bool,
     /// Whether `sees_private` comes from the owner's permission, and not from the access level.
     pub(crate) has_private_permission: bool,
@@ -40,6 +43,8 @@ pub struct CollectionView {
     pub other_calendars: Vec<FolderId>,
     /// For free/busy access, the key with which resource names are hashed.
     pub masking_key: Option<[u8; 32]>,
+    /// For free/busy access, what the viewer sees of each event.
+    pub(crate) excerpt: Excerpt,
     /// For free/busy access, the owner's addresses. Events that the owner has declined count as
     /// free.
     pub(crate) owner_addresses: Vec<String>,
@@ -85,6 +90,7 @@ impl CollectionView {
             is_default: is_default(folder, all),
             other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
             masking_key: None,
+            excerpt: Excerpt::Times,
             owner_addresses: Vec::new(),
         }
     }
@@ -94,7 +100,12 @@ impl CollectionView {
     pub fn access_suffix(&self) -> String {
         let level = match self.access {
             None => "",
-            Some(ShareAccess::Busy) => "-b",
+            Some(ShareAccess::Busy) => match self.excerpt {
+                Excerpt::Times => "-b",
+                Excerpt::Organizer => "-bo",
+                Excerpt::Titles => "-bt",
+                Excerpt::Descriptions => "-bd",
+            },
             Some(ShareAccess::Read) => "-r",
             Some(ShareAccess::Write) if self.shares_alarms() => "-wa",
             Some(ShareAccess::Write) => "-w",
@@ -108,6 +119,30 @@ impl CollectionView {
     /// clients must replace their copies.
     pub fn shares_private(&self) -> bool {
         self.has_private_permission && !self.is_address_book()
+    }
+
+    /// Returns whether private contacts do not exist for the viewer. Unlike a private event, a
+    /// contact has nothing that could be shown in its place.
+    pub fn hides_private_cards(&self) -> bool {
+        self.is_address_book() && !self.sees_private
+    }
+
+    /// Returns a number below 8 that tells apart the views which omit objects, and is 0 for all
+    /// others. Clients must read the folder again when it changes. They store it, so the values are
+    /// fixed.
+    pub fn filter_id(&self) -> u8 {
+        match self.masking_key.map(|_| self.excerpt) {
+            None => u8::from(self.hides_private_cards()),
+            Some(Excerpt::Times) => 2,
+            Some(Excerpt::Organizer) => 3,
+            Some(Excerpt::Titles) => 4,
+            Some(Excerpt::Descriptions) => 5,
+        }
+    }
+
+    /// Returns the validity under which the viewer's clients cache the folder.
+    pub fn sync_validity(&self) -> u32 {
+        self.folder.validity ^ (u32::from(self.filter_id()) << 28)
     }
 
     /// Returns whether the viewer sees and sets the alarms, which always remind the owner.
@@ -130,11 +165,18 @@ impl CollectionView {
         format!("{}.ics", hash.get(..32).unwrap_or_default())
     }
 
-    /// Returns whether an object is listed for the viewer.
+    /// Returns whether an object is listed for the viewer. A card that comes directly from the
+    /// store must first pass [`crate::CalendarService::mark_private_cards`].
     pub fn is_visible(&self, object: &Object) -> bool {
         let ObjectMetadata { kind, flags, .. } = &object.row.facts;
         let is_busy = flags & (ObjectMetadata::TRANSPARENT | ObjectMetadata::CLOSED) == 0;
-        self.masking_key.is_none() || *kind == ObjectKind::Event && is_busy
+        let is_redacted = self.is_redacted(object);
+        match self.masking_key {
+            None => !(is_redacted && self.is_address_book()),
+            Some(_) => {
+                *kind == ObjectKind::Event && (is_busy || self.excerpt.has_titles() && !is_redacted)
+            }
+        }
     }
 
     /// Returns the content of an object, redacted for the viewer.
@@ -151,7 +193,8 @@ impl CollectionView {
         match self.masking_key {
             Some(_) => {
                 let calendar = sharing::free_if_declined(&calendar, &self.owner_addresses);
-                sharing::redact_to_busy(&calendar, REDACTED_SUMMARY, name.trim_end_matches(".ics"))
+                let uid = name.trim_end_matches(".ics");
+                sharing::excerpt(&calendar, self.excerpt, REDACTED_SUMMARY, uid)
             }
             None if is_hidden => sharing::redact_private(&calendar, REDACTED_SUMMARY),
             None => sharing::without_alarms(&calendar),
@@ -172,10 +215,11 @@ impl CollectionView {
     /// Returns the prefix that all sync tokens of this view share.
     pub fn sync_token_prefix(&self) -> String {
         format!(
-            "urn:posthouse:sync:{}-{}{}-",
+            "urn:posthouse:sync:{}-{}{}{}-",
             self.folder.id.0,
             self.folder.validity,
-            self.access_suffix()
+            self.access_suffix(),
+            if self.hides_private_cards() { "h" } else { "" }
         )
     }
 

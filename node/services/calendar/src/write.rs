@@ -14,6 +14,7 @@ use posthouse_store::{
 
 use crate::{
     CalendarError, CalendarService, CollectionView, NewContent, are_cheap, is_cheap_data, modified,
+    private_meetings::is_private_meeting,
     scheduling::{SchedulingAgent, check_lost_alias},
     screening::screened,
     stamps::Removal,
@@ -116,6 +117,7 @@ impl CalendarService {
         // account that has it now.
         let device = device.filter(|_| !is_readdressed);
         let is_cheap = is_cheap_data(&text) && are_cheap(&existing);
+        let was_open = existing.as_ref().is_some_and(|old| !is_private_meeting(&old.row.facts));
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
             true => service.prepare_card(existing.as_ref(), &text),
@@ -124,12 +126,24 @@ impl CalendarService {
         let mut prepared = self.compute(is_cheap, prepare).await?;
         prepared.is_rewritten |= is_restored || is_readdressed;
         check_delegate(view, &prepared.mail)?;
+        // The card would no longer exist for its author.
+        if view.hides_private_cards() && prepared.facts.flags & ObjectMetadata::PRIVATE != 0 {
+            return Err(CalendarError::Private(name.to_owned()));
+        }
         if self.is_resource_calendar(view) {
             precondition = self.booking_precondition(view, name, replaced).await?;
             self.check_booking(view, (name, &prepared.text, &prepared.facts)).await?;
         }
         self.check_may_send(viewer, view, &prepared.mail).await?;
-        self.commit_put(view, name, prepared, precondition, device).await
+        let is_hidden_silently =
+            was_open && is_private_meeting(&prepared.facts) && prepared.mail.is_empty();
+        let text = prepared.text.clone();
+        let stored = self.commit_put(view, name, prepared, precondition, device).await?;
+        // The change is stored, and a periodic job repeats this step.
+        if is_hidden_silently && let Err(error) = self.hide_copies(view.owner, text).await {
+            tracing::warn!(target: "warning", %error, "cannot make the copies of a meeting private");
+        }
+        Ok(stored)
     }
 
     /// Returns an event with the attachments that its client has discarded, if there are any.

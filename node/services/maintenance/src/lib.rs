@@ -7,6 +7,7 @@ mod documents;
 mod etrn;
 mod folder_cache;
 mod machine_accounts;
+mod private_meetings;
 mod quota_warnings;
 mod scrubber;
 mod snooze;
@@ -21,6 +22,7 @@ use posthouse_mailbox::FolderCache;
 use posthouse_mta::{Mta, QueueContext};
 
 pub use birthdays::run_birthday_calendars;
+pub use private_meetings::run_private_meetings;
 
 /// The components from which a job is started, and restarted after a panic.
 #[derive(Clone)]
@@ -30,7 +32,7 @@ struct JobContext {
     queue: Arc<QueueContext>,
 }
 
-/// Starts all jobs but [`run_birthday_calendars`], which needs the calendar service.
+/// Starts all jobs but those that need the calendar service.
 pub fn start(
     parts: &NodeState,
     mta: &Arc<Mta>,

@@ -84,7 +84,7 @@ async fn users_can_share_only_their_own_folders() {
         get(&mut node.login("reader").await, &format!("users/{}/calendars", anna_id.0)).await;
     assert_eq!(
         named(&seen, "Calendar")["publication"],
-        json!({"address": null, "busy_only": true})
+        json!({"address": null, "busy_only": true, "descriptions": false})
     );
     send(&mut anna, &withdraw, Value::Null, 204).await;
     let other = send(&mut anna, &publish, json!({"busy_only": false}), 200).await;

@@ -176,6 +176,7 @@ impl Upload<'_> {
                 .map(|all| edited_list(&all, &stored.categories)),
             picture: self.picture()?,
             display_name: None,
+            sensitivity: None,
         })
     }
 

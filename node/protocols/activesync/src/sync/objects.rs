@@ -25,6 +25,8 @@ use crate::{
 /// document. The newest ones are sent.
 const MAX_OBJECTS: usize = 50_000;
 const INCOMPLETE_TASKS: u8 = 8;
+/// The position of [`CollectionView::filter_id`], above the two bits of the access level.
+const FILTER_SHIFT: u8 = 2;
 /// Distinguishes the access of a viewer who sees another account's reminders.
 const SHARES_ALARMS: u8 = 0x20;
 /// Likewise for a viewer who sees the private items of another account.
@@ -72,7 +74,7 @@ impl Filter {
 fn access_of(view: &CollectionView) -> Option<u8> {
     let alarms = if view.shares_alarms() { SHARES_ALARMS } else { 0 };
     let private = if view.shares_private() { SHARES_PRIVATE } else { 0 };
-    view.access.map(|access| access as u8 | alarms | private)
+    view.access.map(|access| access as u8 | (view.filter_id() << FILTER_SHIFT) | alarms | private)
 }
 
 impl ObjectPosition {

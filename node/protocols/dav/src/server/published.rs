@@ -6,7 +6,7 @@ use axum::{
     http::{Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{AccountId, Publication, ShareAccess};
+use posthouse_directory::{AccountId, Publication};
 use posthouse_store::MailboxId;
 use tokio::sync::Semaphore;
 
@@ -51,8 +51,7 @@ impl DavContext {
         let view = view
             .filter(|one| one.home_kind() == HomeKind::Calendars)
             .ok_or(DavError::Status(404))?;
-        let access = if publication.busy_only { ShareAccess::Busy } else { ShareAccess::Read };
-        let view = self.shared_view(view, access);
+        let view = self.published_view(view, &publication);
         let tag =
             format!("\"{}-{}{}\"", view.folder.validity, view.folder.modseq, view.access_suffix());
         let fixed =

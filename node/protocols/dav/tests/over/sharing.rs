@@ -146,7 +146,7 @@ async fn apple_sharing_works_and_unmounting_affects_only_the_sharee() {
     assert_eq!(invite("ben@example.test").await, 200);
     assert_eq!(ben.calendar_names().await, ["Calendar", "Tasks", "team (ANNA)"]);
 
-    let published = Publication { secret: "s".into(), busy_only: false };
+    let published = Publication { secret: "s".into(), busy_only: false, descriptions: false };
     site.change(Publication::set(anna.id, folder, Some(&published))).await;
     assert_eq!(anna.send("DELETE", &own, &[], "").await.status, 204);
     assert_eq!(site.directory.shares_of(anna.id), []);
@@ -201,6 +201,54 @@ async fn shared_mailboxes_rooms_and_public_folders_are_mounted() {
 }
 
 #[tokio::test]
+async fn published_calendar_has_only_the_chosen_details() {
+    let site = TestServer::new().await;
+    let lines = "SUMMARY:Fair\nDESCRIPTION:Agenda\nCATEGORIES:Debtor\nATTENDEE:mailto:eve@far.test";
+    site.anna.put_event("a", lines).await;
+    site.anna.put_event("b", "SUMMARY:Holiday\nTRANSP:TRANSPARENT").await;
+    let folder = site.folder_id(site.anna.id, FolderUse::Calendar).await;
+    let mut tags = Vec::new();
+    for (busy_only, descriptions, expected) in
+        [(true, true, ""), (false, false, "Fair Holiday"), (false, true, "Fair Holiday Agenda")]
+    {
+        let publication = Publication { secret: "s".into(), busy_only, descriptions };
+        site.change(Publication::set(site.anna.id, folder, Some(&publication))).await;
+        let file = site.anonymous.get(&publication.path(site.anna.id, folder)).await;
+        let mut found = vec!["Fair", "Holiday", "Agenda", "Debtor", "eve@"];
+        found.retain(|marker| file.text.contains(marker));
+        assert_eq!((file.status, &*found.join(" ")), (200, expected));
+        let tag = file.header("etag").to_owned();
+        assert!(!tags.contains(&tag));
+        tags.push(tag);
+    }
+}
+
+#[tokio::test]
+async fn contact_that_becomes_private_leaves_a_shared_address_book() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    let folder = site.folder_id(anna.id, FolderUse::Contacts).await;
+    site.change(Share::set(anna.id, folder, ben.id, Some(ShareAccess::Write))).await;
+    let (own, book) = (anna.card_path("contacts/a.vcf"), ben.card_path(&format!("shared-{folder}/")));
+    let card = |class: &str| {
+        format!("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:a\r\nFN:Doctor\r\nCLASS:{class}\r\nEND:VCARD\r\n")
+    };
+    assert_eq!(anna.put(&own, &card("PUBLIC")).await.status, 201);
+    assert!(ben.get(&book).await.text.contains("Doctor"));
+    let token = ben.sync(&book, "", "<getetag/>").await.element_texts("sync-token").remove(0);
+    assert_eq!(anna.put(&own, &card("PRIVATE")).await.status, 204);
+
+    let changes = ben.sync(&book, &token, "<getetag/>").await;
+    assert!(changes.text.contains("a.vcf") && changes.text.contains(" 404 "), "{changes:?}");
+    assert!(!ben.propfind(&book, "1", "<getetag/>").await.text.contains("a.vcf"));
+    assert!(!ben.get(&book).await.text.contains("Doctor"));
+    let shared = format!("{book}a.vcf");
+    assert_eq!(ben.get(&shared).await.status, 404);
+    assert_eq!(ben.put(&shared, &card("PUBLIC")).await.status, 403);
+    assert!(anna.get(&own).await.text.contains("CLASS:PRIVATE"));
+}
+
+#[tokio::test]
 async fn published_calendar_is_readable_until_its_url_is_revoked() {
     let site = TestServer::new().await;
     let TestServer { anna, anonymous, .. } = &site;
@@ -208,7 +256,7 @@ async fn published_calendar_is_readable_until_its_url_is_revoked() {
     anna.put_event("private", "SUMMARY:Dentist\nCLASS:PRIVATE").await;
     let folder = site.folder_id(anna.id, FolderUse::Calendar).await;
     let publish = async |secret: &str, busy_only| {
-        let publication = Publication { secret: secret.into(), busy_only };
+        let publication = Publication { secret: secret.into(), busy_only, descriptions: false };
         site.change(Publication::set(anna.id, folder, Some(&publication))).await;
         publication.path(anna.id, folder)
     };

@@ -1,9 +1,10 @@
 //! Presents a calendar item as the original message of a reply or a forward.
 
 use posthouse_exchange::{
-    appointment::{Appointment, AttendeeKind, Event, Person, Sensitivity},
+    appointment::{Appointment, AppointmentError, AttendeeKind, Event, Person, Sensitivity},
     message::{BodyFormat, DraftPatch, Mailbox, Message, NewAttachment},
 };
+use posthouse_groupware::{Calendar, sharing};
 
 use super::{ViewerZone, Zone, read};
 use crate::{
@@ -21,10 +22,12 @@ pub(crate) async fn as_message(session: &Session, item: &ObjectItem) -> Result<V
             Some(start) => event.occurrence(start).ok_or(Error::NO_SUCH_ITEM)?.appointment,
             None => event.appointment(),
         };
+        let exported = event.export(&appointment, item.occurrence)?;
+        let exported = Calendar::parse(exported.as_bytes()).map_err(AppointmentError::from)?;
         let file = NewAttachment {
             name: "event.ics".to_owned(),
             media_type: "text/calendar".to_owned(),
-            content: event.export(&appointment, item.occurrence)?.into_bytes(),
+            content: sharing::for_recipients(&exported, None),
             ..NewAttachment::default()
         };
         let zone = viewer.for_event(event);

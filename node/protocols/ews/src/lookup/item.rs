@@ -127,8 +127,10 @@ async fn object_named(
 ) -> Result<Option<Object>> {
     let (mailbox, folder, _) = from.state();
     let selector = ObjectSelector::Names(vec![name.to_owned()]);
-    let objects = session.store_client(mailbox).objects(folder, selector, true).await?;
-    let objects = session.service.calendar.with_current_addresses(objects).await;
+    let mut objects = session.store_client(mailbox).objects(folder, selector, true).await?;
+    let calendar = &session.service.calendar;
+    calendar.mark_private_cards(&from.view, &mut objects).await?;
+    let objects = calendar.with_current_addresses(objects).await;
     let objects = objects.map_err(ItemError::from)?;
     let is_item = |kind| from.class().includes(kind) || kind == ObjectKind::Group;
     Ok(objects.into_iter().find(|one| is_item(one.row.facts.kind) && from.view.is_visible(one)))

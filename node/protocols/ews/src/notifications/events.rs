@@ -123,7 +123,7 @@ impl Filter {
             (Folder::Mail(one.clone()), position)
         });
         let objects = objects.iter().map(|one| {
-            let (validity, modseq) = (one.view.folder.validity, one.view.folder.modseq);
+            let (validity, modseq) = (one.view.sync_validity(), one.view.folder.modseq);
             let parent = FolderRef { owner, key: lookup::parent_of(&view, one, &objects) };
             let name = one.name().to_owned();
             (Folder::Objects(one.clone()), Position { parent, name, validity, modseq, uid_next: 0 })
@@ -258,9 +258,13 @@ impl<'a> Round<'a> {
         // The store refuses a position whose tombstones it has pruned.
         let since = if known.modseq < stored.horizon { 0 } else { known.modseq };
         let limit = 3 * MAX_ITEM_EVENTS as u32;
-        let ObjectChangePage { changed, removed, modseq, .. } =
+        let ObjectChangePage { mut changed, mut removed, modseq, .. } =
             self.session.store_client(mailbox).object_changes(stored.id, since, limit).await?;
         current.modseq = current.modseq.max(modseq);
+        self.session.service.calendar.mark_private_cards(&folder.view, &mut changed).await?;
+        let hidden = changed.extract_if(.., |one| !folder.view.is_visible(one));
+        let hidden = hidden.filter(|one| one.row.created <= known.modseq);
+        removed.extend(hidden.map(|one| one.row.name));
         let is_item = |kind| folder.class().includes(kind) || kind == ObjectKind::Group;
         let rows = changed.iter().map(|one| &one.row).filter(|row| is_item(row.facts.kind));
         let (new, old): (Vec<_>, Vec<_>) = rows.partition(|row| row.created > known.modseq);

@@ -8,7 +8,6 @@ use posthouse_ews_types::{
     dates::ClientZone,
 };
 use posthouse_exchange::{
-    appointment::Sensitivity,
     contact::{AddressKind, AnnualDate, Contact, ContactPatch, Field},
     formatted_notes,
 };
@@ -21,7 +20,7 @@ use super::{
 use crate::{
     attachments,
     edit::Edit,
-    error::{Error, Result},
+    error::Result,
     extended::ValuePath,
     ids::ItemRef,
     lookup::ObjectItem,
@@ -109,7 +108,7 @@ pub(super) fn render(
         text: contact.get(Field::Notes),
         html: html.as_deref(),
         categories: &contact.categories,
-        sensitivity: Sensitivity::Normal,
+        sensitivity: contact.sensitivity,
         has_attachments: photo.is_some(),
     };
     let mut all = fields(&contact, &context.client);
@@ -134,15 +133,10 @@ pub(super) struct CardChange {
 impl CardChange {
     /// Reads the properties that both contacts and groups have.
     pub(super) fn parse(edit: &Edit<'_>) -> Result<Self> {
-        if common::parse_sensitivity(edit)?.is_some_and(|one| one != Sensitivity::Normal) {
-            return Err(Error::of(
-                "ErrorInvalidPropertySet",
-                "A contact cannot be private. Store it in an address book that is not shared.",
-            ));
-        }
         let patch = ContactPatch {
             display_name: edit.text("DisplayName"),
             categories: parse_strings(edit, "Categories"),
+            sensitivity: common::parse_sensitivity(edit)?,
             ..ContactPatch::default()
         };
         let card = common::parse_mime_content(edit)?;

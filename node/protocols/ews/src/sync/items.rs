@@ -71,7 +71,7 @@ pub(crate) async fn sync_folder_items(session: &Session, request: &Element) -> R
 fn read_state(request: &Element, folder: &Folder) -> Result<SyncState> {
     let validity = match folder {
         Folder::Mail(one) => one.view.sync_validity(one.folder.uid_validity),
-        Folder::Objects(one) => one.view.folder.validity,
+        Folder::Objects(one) => one.view.sync_validity(),
         Folder::Virtual(..) => 0,
     };
     let Some(text) = request.text_of("SyncState").filter(|text| !text.is_empty()) else {

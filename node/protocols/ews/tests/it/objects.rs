@@ -185,18 +185,19 @@ async fn shares_grant_only_their_access_and_hide_private_items() {
              </SavedItemFolderId><Items>"
         );
         let writes = [creation(item).replace("<Items>", &folder), update(&id, &set("Body", "b"))];
-        let (allowed, denied, is_private) =
-            ("NoError", "ErrorAccessDenied", class != Class::Contacts);
-        for (access, expected) in [
-            (ShareAccess::Read, [denied, denied]),
-            (ShareAccess::Write, [allowed, if is_private { denied } else { allowed }]),
-        ] {
+        let (allowed, denied) = ("NoError", "ErrorAccessDenied");
+        let hidden = if class == Class::Contacts { "ErrorItemNotFound" } else { denied };
+        for (access, expected) in
+            [(ShareAccess::Read, [denied, hidden]), (ShareAccess::Write, [allowed, hidden])]
+        {
             share(&server, class, access).await;
             for (write, code) in writes.iter().zip(expected) {
                 assert_eq!(ben.call(write).await.codes(), [code], "{write}");
             }
-            let read = ben.get_item(&id, "").await.to_xml();
-            assert!(!read.contains("secret"), "{read}");
+            if class != Class::Contacts {
+                let read = ben.get_item(&id, "").await.to_xml();
+                assert!(!read.contains("secret"), "{read}");
+            }
         }
     }
 }
@@ -215,7 +216,6 @@ async fn what_cannot_be_stored_is_refused() {
     let unsupported = "ErrorInvalidPropertySet";
     for (kind, content, code) in [
         ("Contact", file, unsupported),
-        ("Contact", "<t:Sensitivity>Private</t:Sensitivity>", unsupported),
         ("Contact", "<t:PhoneNumbers><t:Entry Key='Msn'>1</t:Entry></t:PhoneNumbers>", unsupported),
         ("Contact", "<t:Birthday>soon</t:Birthday>", "ErrorInvalidRequest"),
         ("Contact", "<t:MimeContent>AAAA</t:MimeContent>", "ErrorCorruptData"),

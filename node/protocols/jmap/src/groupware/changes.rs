@@ -197,5 +197,11 @@ async fn changed_rows(
     if page.more || page.changed.len() > max {
         return Err(ChangesRequest::cannot_calculate());
     }
-    Ok(page.changed.into_iter().map(|object| object.row).collect())
+    let mut changed = page.changed;
+    call.context.calendar_service.mark_private_cards(view, &mut changed).await?;
+    // It is not known whether a hidden card was visible in the old state.
+    if changed.iter().any(|object| !view.is_visible(object)) {
+        return Err(ChangesRequest::cannot_calculate());
+    }
+    Ok(changed.into_iter().map(|object| object.row).collect())
 }

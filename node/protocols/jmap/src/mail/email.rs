@@ -77,6 +77,11 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
         {
             record.insert(marks::IMPORTANCE.to_owned(), importance.map(marks::importance).into());
         }
+        if !options.needs_bytes() && options.property_names().any(|name| name == marks::IS_PRIVATE)
+        {
+            let Some(is_private) = marks::is_private(&mail, &email).await? else { continue };
+            record.insert(marks::IS_PRIVATE.to_owned(), is_private.into());
+        }
         // Only address lists count against the response budget here. They can have thousands of
         // recipients, and all other stored properties are small.
         let address_count =

@@ -31,6 +31,8 @@ pub(super) struct Source {
     pub(super) is_shared: bool,
     /// The readable folders of any kind, or `None` for all.
     folders: Option<Vec<u64>>,
+    /// The folders whose private contacts are included, or `None` for all.
+    with_private: Option<Vec<u64>>,
 }
 
 impl Source {
@@ -38,18 +40,34 @@ impl Source {
         self.folders.as_ref().is_none_or(|all| all.contains(&folder.0))
     }
 
+    pub(super) fn includes_private(&self, folder: FolderId) -> bool {
+        self.with_private.as_ref().is_none_or(|all| all.contains(&folder.0))
+    }
+
     /// Returns `None` if the user may read no folder.
     fn shared(directory: &Directory, opened: &MailboxAccess) -> Option<Self> {
-        let may_read = |folder: &u64| opened.access(*folder) >= Some(ShareAccess::Read);
-        let folders = (!may_read(&Share::ALL)).then(|| {
-            let shares = directory.shares_of(opened.owner).into_iter();
-            let mut folders: Vec<u64> = shares.map(|share| share.folder).filter(may_read).collect();
-            folders.dedup();
-            folders
-        });
+        let owner = directory.account(opened.owner)?;
+        let folders = folders_where(directory, opened, |access| access >= ShareAccess::Read);
+        let with_private =
+            folders_where(directory, opened, |access| opened.reveals_private(&owner, access));
         let has_folders = folders.as_ref().is_none_or(|all| !all.is_empty());
-        has_folders.then_some(Self { owner: opened.owner, is_shared: true, folders })
+        has_folders.then_some(Self { owner: opened.owner, is_shared: true, folders, with_private })
     }
+}
+
+/// Returns the folders to which the user has enough access, or `None` for all.
+fn folders_where(
+    directory: &Directory,
+    opened: &MailboxAccess,
+    is_enough: impl Fn(ShareAccess) -> bool,
+) -> Option<Vec<u64>> {
+    let is_included = |folder: &u64| opened.access(*folder).is_some_and(&is_enough);
+    (!is_included(&Share::ALL)).then(|| {
+        let shares = directory.shares_of(opened.owner).into_iter();
+        let mut folders: Vec<u64> = shares.map(|share| share.folder).filter(is_included).collect();
+        folders.dedup();
+        folders
+    })
 }
 
 impl BookSelection {
@@ -59,7 +77,7 @@ impl BookSelection {
         directory: &Directory,
         user: AccountId,
     ) -> Vec<(Source, Option<MailboxAccess>)> {
-        let own = Source { owner: user, is_shared: false, folders: None };
+        let own = Source { owner: user, is_shared: false, folders: None, with_private: None };
         if self == Self::Own {
             return vec![(own, None)];
         }

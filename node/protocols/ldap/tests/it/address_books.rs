@@ -1,7 +1,7 @@
 //! Tests the contacts in own, shared and public address books.
 
 use ldap3::{Scope, SearchEntry};
-use posthouse_directory::{AccountId, AccountKind, AccountState, Share, ShareAccess, User};
+use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Share, ShareAccess, User};
 use posthouse_groupware::Card;
 use posthouse_store::{FolderUse, MailboxId, Message, ObjectPut, Precondition};
 
@@ -9,11 +9,15 @@ use crate::support::{TestServer, bind_as_anna};
 
 /// Adds a contact to an account's default address book, and returns the id of that folder.
 async fn add_contact(server: &TestServer, owner: AccountId, name: &str) -> u64 {
+    add_card(server, owner, &format!("FN:Card {name}")).await
+}
+
+async fn add_card(server: &TestServer, owner: AccountId, lines: &str) -> u64 {
     server.create_mailbox(owner, None).await;
     let store = server.stores.mailbox(MailboxId(owner.0));
     let folders = store.object_folders_with_defaults(None).await.unwrap();
     let folder = folders.iter().find(|one| one.purpose == FolderUse::Contacts).unwrap().id;
-    let text = format!("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:1\r\nFN:Card {name}\r\nEND:VCARD\r\n");
+    let text = format!("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:1\r\n{lines}\r\nEND:VCARD\r\n");
     let facts = Card::parse(text.as_bytes()).unwrap().metadata().unwrap();
     let put = ObjectPut {
         folder,
@@ -80,5 +84,19 @@ async fn search_finds_the_address_books_that_the_user_may_read() {
         ("dc=example,dc=test", ""),
     ] {
         assert_eq!(contacts(&mut ldap, base).await, expected, "{base}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn private_contacts_of_others_need_their_permission() {
+    let server = TestServer::start().await;
+    let [anna, bob] = ["anna", "bob"].map(|name| AccountId(server.mailbox(name).0));
+    add_card(&server, anna, "FN:Card own\r\nCLASS:PRIVATE").await;
+    let book = add_card(&server, bob, "FN:Card shared\r\nCLASS:PRIVATE").await;
+    server.change(Share::set(bob, book, anna, Some(ShareAccess::Own))).await;
+    let mut ldap = bind_as_anna(&server).await;
+    for (is_permitted, expected) in [(false, "own"), (true, "own shared"), (false, "own")] {
+        server.change(Delegate { owner: bob, delegate: anna }.grant(is_permitted)).await;
+        assert_eq!(contacts(&mut ldap, "").await, expected);
     }
 }

@@ -7,5 +7,6 @@ mod delegates;
 mod folders;
 mod incoming_files;
 mod objects;
+mod privacy;
 mod renames;
 mod support;

@@ -23,7 +23,8 @@ fn publication_view(
 ) -> PublicationView {
     let path = publication.path(home.owner.id, folder);
     let address = Some(format!("{}{path}", context.public_url()));
-    PublicationView { address, busy_only: publication.busy_only }
+    let Publication { busy_only, descriptions, .. } = *publication;
+    PublicationView { address, busy_only, descriptions }
 }
 
 /// Builds the view for a listing. The URL is hidden from administrators, who could otherwise
@@ -42,7 +43,7 @@ async fn publish(
     context: &HttpContext,
     home: &MailboxAccess,
     id: u64,
-    PublicationInput { busy_only }: PublicationInput,
+    PublicationInput { busy_only, descriptions }: PublicationInput,
 ) -> Result<Json<PublicationView>, Problem> {
     let folder = home.folder(context, id).await?;
     if folder.purpose != FolderUse::Calendar {
@@ -52,7 +53,7 @@ async fn publish(
         Some(known) => known.secret,
         None => format!("{:032x}", context.env.random.u128()),
     };
-    let publication = Publication { secret, busy_only };
+    let publication = Publication { secret, busy_only, descriptions: descriptions && !busy_only };
     let change = Publication::set(home.owner.id, id, Some(&publication));
     home.apply(context, vec![change], format!("published {}", display_name(&folder))).await?;
     Ok(Json(publication_view(context, home, id, &publication)))

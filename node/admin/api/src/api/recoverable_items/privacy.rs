@@ -2,10 +2,10 @@
 //! recoverable items, so their bodies are read here.
 
 use posthouse_cluster::Timestamp;
-use posthouse_groupware::{Calendar, sharing};
+use posthouse_groupware::{Calendar, is_private_card, sharing};
 use posthouse_mime::privacy;
 use posthouse_store::{
-    CallError, FolderUse, MailboxId, RecoverableFilter, RecoverableItem, RecoverableItemId,
+    CallError, FolderUse, MailboxId, ObjectMetadata, ObjectSelector, RecoverableFilter, RecoverableItem, RecoverableItemId,
     RecoverablePage, Refusal,
 };
 
@@ -65,17 +65,37 @@ async fn is_hidden(
     item: &RecoverableItem,
 ) -> Result<bool, Problem> {
     let purpose = item.from.purpose;
-    if purpose == FolderUse::Contacts {
-        return Ok(false);
-    }
     let bytes = match context.stores.mailbox(mailbox).body(item.body).await {
         // The item has expired since it was listed.
         Err(CallError::Refused(Refusal::NotFound)) => return Ok(true),
         result => result?,
     };
-    let classify = move || match purpose.is_mail() {
-        true => privacy::is_private(&bytes),
-        false => Calendar::parse(&bytes).ok().is_none_or(|object| sharing::is_private(&object)),
+    let classify = move || match purpose {
+        FolderUse::Contacts => (is_private_card(&bytes), Vec::new()),
+        _ if purpose.is_mail() => (privacy::is_private(&bytes), privacy::event_uids(&bytes)),
+        _ => (Calendar::parse(&bytes).ok().is_none_or(|one| sharing::is_private(&one)), Vec::new()),
     };
-    context.env.blocking(classify).await.map_err(|error| Problem::internal(&error))
+    let (is_private, events) =
+        context.env.blocking(classify).await.map_err(|error| Problem::internal(&error))?;
+    Ok(is_private || has_private_event(context, mailbox, events).await?)
+}
+
+/// Returns whether a calendar of the mailbox has a private event with one of these UIDs.
+async fn has_private_event(
+    context: &HttpContext,
+    mailbox: MailboxId,
+    uids: Vec<String>,
+) -> Result<bool, Problem> {
+    let store = context.stores.mailbox(mailbox);
+    for uid in uids {
+        let mut calendars = store.object_folders(None).await?;
+        calendars.retain(|folder| folder.purpose == FolderUse::Calendar);
+        for calendar in calendars {
+            let found = store.objects(calendar.id, ObjectSelector::Uid(uid.clone()), false).await?;
+            if found.iter().any(|one| one.row.facts.flags & ObjectMetadata::PRIVATE != 0) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }

@@ -5,6 +5,7 @@ use posthouse_exchange::message::ResponseKind;
 use posthouse_groupware::{
     Calendar, imip,
     itip::{self, CalendarOwner, ForwardError, ItipMessage, ItipMethod},
+    sharing,
 };
 use posthouse_items::mail;
 use posthouse_store::Uid;
@@ -83,49 +84,20 @@ async fn invitation(session: &Session, folder: ObjectFolder, server_id: &str) ->
             from: itip::organizer(&event).or_else(own_address).unwrap_or_default(),
             sent_by: None,
             to: itip::attendees(&event),
-            object: forwarded_object(&event, &content, owner)?,
+            object: forwarded_object(&event, owner)?,
         };
         Ok(imip::build_email(&request, zones, now, "").into())
     };
     session.server.calendar.compute(false, build).await
 }
 
-/// Returns the REQUEST for a stored event. That of an attendee's copy has none of the attendee's
-/// own settings.
-fn forwarded_object(
-    event: &Calendar<'_>,
-    content: &[u8],
-    owner: CalendarOwner<'_>,
-) -> Result<Vec<u8>> {
+/// Returns the REQUEST for a stored event, which has none of the owner's own settings.
+fn forwarded_object(event: &Calendar<'_>, owner: CalendarOwner<'_>) -> Result<Vec<u8>> {
     match itip::forward_message(event, &[], owner) {
         Ok(message) => Ok(message.object),
         Err(ForwardError::Prohibited) => Err(Error::Status(SUBMISSION_FAILED)),
-        Err(_) => Ok(as_request(content)),
+        Err(_) => Ok(sharing::for_recipients(event, Some(ItipMethod::Request))),
     }
-}
-
-/// Adds METHOD to a stored event, and removes its alarms and categories, which are the owner's own.
-fn as_request(event: &[u8]) -> Vec<u8> {
-    let mut out = Vec::new();
-    let mut is_in_alarm = false;
-    let mut is_in_categories = false;
-    for line in event.split_inclusive(|byte| *byte == b'\n') {
-        let is = |text: &str| line.trim_ascii_end().eq_ignore_ascii_case(text.as_bytes());
-        is_in_alarm |= is("BEGIN:VALARM");
-        let is_continuation = line.starts_with(b" ") || line.starts_with(b"\t");
-        if !is_continuation {
-            let name = line.split(|byte| b":;".contains(byte)).next().unwrap_or_default();
-            is_in_categories = name.eq_ignore_ascii_case(b"CATEGORIES");
-        }
-        if !is_in_alarm && !is_in_categories {
-            out.extend_from_slice(line);
-        }
-        is_in_alarm &= !is("END:VALARM");
-        if is("BEGIN:VCALENDAR") {
-            out.extend_from_slice(b"METHOD:REQUEST\r\n");
-        }
-    }
-    out
 }
 
 #[cfg(test)]
@@ -146,7 +118,7 @@ mod tests {
             let zones = &TimeZones::default();
             let owner = CalendarOwner { addresses, zones, now: 0, previous_stamp: None };
             let event = Calendar::parse(stored.as_bytes()).unwrap();
-            let object = forwarded_object(&event, stored.as_bytes(), owner).ok()?;
+            let object = forwarded_object(&event, owner).ok()?;
             Some(String::from_utf8(object).unwrap())
         };
         let request = forward("CATEGORIES:Dull").unwrap();
@@ -159,8 +131,11 @@ mod tests {
     fn a_forwarded_event_is_a_request_without_alarms_and_categories() {
         let stored = "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nBEGIN:VALARM\r\nTRIGGER:-PT5M\r\n\
                       END:VALARM\r\nCategories:Du\r\n ll\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
+        let zones = &TimeZones::default();
+        let owner = CalendarOwner { addresses: &[], zones, now: 0, previous_stamp: None };
+        let request = forwarded_object(&Calendar::parse(stored.as_bytes()).unwrap(), owner).ok();
         assert_eq!(
-            String::from_utf8(as_request(stored.as_bytes())).unwrap(),
+            String::from_utf8(request.unwrap()).unwrap(),
             "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
         );
     }

@@ -52,6 +52,7 @@ impl DavContext {
             let cut = with_data.then(|| truncation_modseq(&changed, view.folder.horizon)).flatten();
             (since, has_more) = (cut.unwrap_or(modseq), more || cut.is_some());
             changed.retain(|object| object.row.modseq <= since);
+            self.mark_private_cards(view, &mut changed).await?;
             let (shown, hidden): (Vec<_>, Vec<_>) =
                 changed.into_iter().partition(|one| view.is_visible(one));
             removed.extend(hidden.into_iter().filter(|_| token.is_some()).map(|one| one.row.name));

@@ -48,12 +48,11 @@ const SUMMARY_PROPERTIES: [&str; 10] = [
 /// The remaining properties that are returned by default.
 const OTHER_DEFAULT_PROPERTIES: [&str; 7] =
     ["references", "sender", "replyTo", "bodyValues", "textBody", "htmlBody", "attachments"];
-const OPTIONAL_PROPERTIES: [&str; 9] = [
+const OPTIONAL_PROPERTIES: [&str; 8] = [
     "headers",
     "bodyStructure",
     "trust",
     "rating",
-    "isPrivate",
     "remotePictures",
     "invitation",
     "files",
@@ -270,7 +269,7 @@ impl<'a> EmailPropertyBuilder<'a> {
             }
             marks::IMPORTANCE => marks::importance(Importance::from_header(&header)),
             marks::SCHEDULING_METHOD => json!(marks::scheduling_method(root)),
-            "isPrivate" => json!(is_private(&self.message.bytes)),
+            marks::IS_PRIVATE => json!(is_private(&self.message.bytes)),
             "trust" => sender_trust(&header),
             "rating" => {
                 StoredVerdict::from_header(&header).map_or(Value::Null, |found| spam_score(&found))
