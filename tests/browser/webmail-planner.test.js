@@ -343,21 +343,3 @@ scenario("moving a meeting to the manager's calendar is refused with the remedy"
   assert.equal((await bob.find("CalendarEvent", {})).length, 2);
   assert.deepEqual(await anna.find("CalendarEvent", {}), []);
 });
-
-scenario("the editor says when guests will see the categories", async () => {
-  const { bob, chen } = await office();
-  const keywords = { Difficult: true };
-  await addEvent(bob, "Organised", "10", { ...guests(chen), keywords });
-  await addEvent(chen, "Invited", "12", { ...guests(bob), keywords });
-  await addEvent(bob, "Alone", "14", { keywords });
-  for (const [title, count] of [
-    ["Organised", 1],
-    ["Invited", 0],
-    ["Alone", 0],
-  ]) {
-    await openEvent(bob, title);
-    await bob.button("Edit").click();
-    await bob.button("Remove Difficult").waitFor();
-    await expect(bob.dialog.getByText("The guests see these categories.")).toHaveCount(count);
-  }
-});

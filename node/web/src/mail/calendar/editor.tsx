@@ -118,7 +118,6 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
             <CategoryEditor accountId={accountId} names={draft.categories} onChange={(categories) => change({ categories })} />
-            {!isGuest && hasGuests(meeting) && draft.categories.length > 0 && <Text size="sm">{t("The guests see these categories.")}</Text>}
             {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject?.before ? accountId : undefined} value={draft.calendar} onChange={setCalendar} />}
             {refusal && !action.error && <Failure error={refusal} />}
             {isTransfer && !refusal && (

@@ -141,7 +141,7 @@ export function show(event: CalendarEvent, calendar: Folder, zone: string, ident
   const answer = guest && (event.participants![guest].participationStatus ?? "needs-action");
   const mayChange = calendar.mayWrite && !isHidden;
   return {
-    ...times, key: keyOf(event.accountId, event.id), event, calendar, title: isHidden ? t("Busy") : event.title || t("(no title)"), isBar: isBar(times),
+    ...times, key: keyOf(event.accountId, event.id), event, calendar, title: isHidden && !event.organizerCalendarAddress ? t("Busy") : event.title || t("(no title)"), isBar: isBar(times),
     isHidden, mayChange, mayMove: mayChange && event.isOrigin !== false, guest,
     look: event.status === "cancelled" ? "cancelled" : answer && answer !== "accepted" ? answer : undefined,
   };

@@ -28,7 +28,7 @@ export interface Content extends Record<Field, Address[]> {
   body: string;
   pieces: Piece[];
   importance?: Importance;
-  /** Whether the draft quotes or continues a private message. */
+  /** Whether the user has made the draft private, or it quotes or continues a private message. */
   isPrivate?: boolean;
   requestsReceipt?: boolean;
 }

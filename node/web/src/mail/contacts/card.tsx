@@ -5,6 +5,7 @@ import type { ReactNode } from "react";
 import { plural, t } from "../../shared/language";
 import { compose } from "../compose/open";
 import { Failure, Linked } from "../groupware/parts";
+import { isPrivate } from "../groupware/privacy";
 import { FRESH } from "../groupware/records";
 import { notify } from "../notices";
 import { withStored, WORKS_OFFLINE } from "../offline/fallback";
@@ -45,6 +46,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
         <div>
           <h2 id="con-name" tabIndex={-1}><bdi>{nameOfCard(card)}</bdi></h2>
           {position && <Text c="dimmed" size="sm"><bdi>{position}</bdi></Text>}
+          {isPrivate(card.privacy) && <Text c="dimmed" size="sm">{t("Private")}</Text>}
           <Group gap="xs" mt="xs">
             {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Email everyone") : t("Write a message")}</Button>}
             {onEdit && <Button size="xs" variant="default" onClick={onEdit}>{t("Edit")}</Button>}

@@ -1,5 +1,6 @@
 // Contacts (JSContact), as far as the pages know them.
 import { locale, t } from "../../shared/language";
+import type { Privacy } from "../groupware/privacy";
 import { findAll, type Keyed } from "../groupware/records";
 
 export const CARD = "ContactCard";
@@ -28,6 +29,7 @@ export interface Card {
   notes?: Keyed<{ note: string }> | null;
   media?: Keyed<{ kind: string; uri?: string; mediaType?: string }> | null;
   members?: Record<string, boolean> | null;
+  privacy?: Privacy | null;
   /** Only on cards of the global address list. */
   "posthouse.invalid:manager"?: { id: string; name: string };
 }

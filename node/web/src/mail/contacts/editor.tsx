@@ -9,6 +9,7 @@ import { DateInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
+import { PrivateBox } from "../groupware/privacy";
 import { changing, create, difference, findPage, isSame, type Keyed, newKey, orNull, update } from "../groupware/records";
 import { Tool } from "../shell/icon";
 import { useMembers } from "./card";
@@ -196,6 +197,7 @@ export function CardEditor({ card, book: first, books, onSaved, onClose }: Props
         {isGroup ? <Members accountId={book.accountId} stored={card} draft={draft} change={change} /> : <Person draft={draft} change={change} />}
         <Textarea label={t("Notes")} dir="auto" rows={2} resize="vertical" value={all(draft.notes)[0]?.note ?? ""}
           onChange={({ target: { value: note } }) => change({ notes: withFirst(draft.notes, note ? { note } : undefined) })} />
+        <PrivateBox privacy={draft.privacy} onChange={(privacy) => change({ privacy })} />
         <FolderChoice label={t("Address book")} folders={books} accountId={card.id || isGroup ? book.accountId : undefined} value={book} onChange={setBook} />
         <FormEnd action={action} onCancel={onClose} />
       </Form>

@@ -8,6 +8,7 @@ import { locale, t } from "../../shared/language";
 import { type Folder, keyOf, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Failure, Nothing, usePath } from "../groupware/parts";
+import { type Privacy, PrivateBox } from "../groupware/privacy";
 import { attempt, changing, create, destroy, findAll, FRESH, hasWords, update, useFresh } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
 import { notify } from "../notices";
@@ -43,6 +44,15 @@ async function remove(note: Shown) {
   if (id || note.title || note.description) notify({ text: t("Note deleted."), undo: () => changing(NOTE, () => create(NOTE, note.accountId, note)) });
 }
 
+async function setPrivacy(note: Shown, privacy: Privacy): Promise<void> {
+  const { accountId, notebookId, uid } = note;
+  const id = await idOf(note);
+  await changing(NOTE, async () => {
+    if (id) await update(NOTE, accountId, id, { privacy });
+    else await create(NOTE, accountId, { "@type": "Note", notebookId, uid, privacy });
+  });
+}
+
 export default function NotesPage() {
   const [[key, part], go] = usePath("notes");
   const { folders: all, ...folders } = useFolders("Notebook");
@@ -62,7 +72,7 @@ export default function NotesPage() {
 
   const typing = Object.values(unsaved).filter(({ accountId, notebookId }) => keyOf(accountId, notebookId) === book?.key);
   const notes: Shown[] = [
-    ...typing.filter(({ uid }) => !data?.some((note) => note.uid === uid)).map(({ accountId, notebookId, uid, id, title, description }) => ({ accountId, notebookId, uid, id, title, description })),
+    ...typing.filter(({ uid }) => !data?.some((note) => note.uid === uid)).map(({ accountId, notebookId, uid, id, title, description, privacy }) => ({ accountId, notebookId, uid, id, title, description, privacy })),
     ...[...(data ?? [])].sort((a, b) => Date.parse(b.updated ?? "") - Date.parse(a.updated ?? "") || 0)
       .map((note) => ({ ...note, ...wordsOf(unsaved[keyOf(note.accountId, note.uid)] ?? note) })),
   ];
@@ -130,6 +140,7 @@ export default function NotesPage() {
             <div className="note-sheet">
               <div className="note-tools">
                 <span role="status" className="gw-dim">{!book.mayWrite ? t("read only") : state?.error ? t("Not saved yet") : state ? t("Saving…") : note.id && t("Saved")}</span>
+                {book.mayWrite && <PrivateBox privacy={note.privacy} onChange={(privacy) => attempt(setPrivacy(note, privacy))} />}
                 {book.mayWrite && others.length > 1 && (
                   <NativeSelect size="xs" aria-label={t("Notebook")} value={book.key} data={others.map(({ key, title }) => ({ value: key, label: title }))}
                     onChange={({ target }) => attempt(move(note, others.find(({ key }) => key === target.value)!))} />

@@ -4,6 +4,7 @@ import { useSyncExternalStore } from "react";
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { keyOf } from "../groupware/folders";
+import type { Privacy } from "../groupware/privacy";
 import { changing, create, findAll, update } from "../groupware/records";
 import { call, type Got, isPassing } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
@@ -17,7 +18,7 @@ const PAUSE = 700;
 const AGAIN = 5000;
 
 export interface Words { title: string; description: string }
-export interface Note { id: string; uid: string; accountId: string; notebookId: string; title?: string | null; description?: string | null; updated?: string }
+export interface Note { id: string; uid: string; accountId: string; notebookId: string; title?: string | null; description?: string | null; privacy?: Privacy; updated?: string }
 
 /** What is typed and not yet stored. A note is known by its `uid`, which a new one has before the server knows it. */
 export interface Unsaved extends Words {
@@ -25,6 +26,8 @@ export interface Unsaved extends Words {
   notebookId: string;
   uid: string;
   id?: string;
+  /** A note that is created again, or as a copy, must stay private. */
+  privacy?: Privacy;
   /** What the server may have without anybody else having changed it: the text that typing began with, and one whose answer was lost. */
   known: Words[];
   error?: string;
@@ -72,10 +75,10 @@ export function saveNow(): Promise<void> {
 }
 
 /** `shown`: the note as it was on the screen before this change. */
-export function typed(shown: Pick<Note, "accountId" | "notebookId" | "uid" | "title" | "description"> & { id?: string }, words: Words) {
-  const { accountId, notebookId, uid, id } = shown;
+export function typed(shown: Pick<Note, "accountId" | "notebookId" | "uid" | "title" | "description" | "privacy"> & { id?: string }, words: Words) {
+  const { accountId, notebookId, uid, id, privacy } = shown;
   const key = keyOf(accountId, uid);
-  keep(key, { ...(unsaved[key] ?? { accountId, notebookId, uid, id, known: [wordsOf(shown)] }), ...words });
+  keep(key, { ...(unsaved[key] ?? { accountId, notebookId, uid, id, known: [wordsOf(shown)] }), ...words, privacy });
   saveIn(PAUSE);
 }
 
@@ -87,7 +90,7 @@ async function store(note: Unsaved): Promise<string | undefined> {
   const id = note.id ?? (await findAll<Note>(NOTE, accountId, { filter: { uid } }))[0]?.id;
   const { list: [there], state } = await call<Got<Note>>("Note/get", { accountId, ids: id ? [id] : [] });
   // also if somebody has deleted it meanwhile: what is typed is not lost
-  if (!there) return create(NOTE, accountId, { "@type": "Note", notebookId, uid, ...wordsOf(note) });
+  if (!there) return create(NOTE, accountId, { "@type": "Note", notebookId, uid, privacy: note.privacy, ...wordsOf(note) });
   const edited = FIELDS.filter((field) => note.known.some((words) => words[field] !== note[field]));
   const isKnown = (field: keyof Words) => note.known.some((words) => words[field].trim() === wordsOf(there)[field].trim());
   if (!edited.every(isKnown)) return undefined;
@@ -118,7 +121,7 @@ async function save(key: string) {
       if (!id) return goOnInCopy(key);
       const lists = { queryKey: [NOTE, "list", keyOf(note.accountId, note.notebookId)] };
       await queries.cancelQueries(lists);
-      const saved: Note = { id, uid: note.uid, accountId: note.accountId, notebookId: note.notebookId, ...words, updated: new Date().toISOString() };
+      const saved: Note = { id, uid: note.uid, accountId: note.accountId, notebookId: note.notebookId, privacy: note.privacy, ...words, updated: new Date().toISOString() };
       queries.setQueriesData<Note[]>(lists, (list) => list && [saved, ...list.filter(({ uid }) => uid !== note.uid)]);
       const now = unsaved[key];
       keep(key, now && (now.title !== words.title || now.description !== words.description) ? { ...now, id, known: [words], error: undefined } : undefined);

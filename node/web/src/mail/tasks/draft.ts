@@ -10,6 +10,7 @@ export interface TaskDraft {
   title: string;
   description: string;
   priority: number;
+  privacy: NonNullable<Task["privacy"]>;
   taskListId: string;
   /** The due date, or empty. */
   day: string;
@@ -29,6 +30,7 @@ export function draftOf(task: Task, zone: string): TaskDraft {
   const isEditable = day && (task.start ?? task.due)!.startsWith(day.toString());
   return {
     title: task.title ?? "", description: task.description ?? "", priority: rankOf(task), taskListId: task.taskListId, day: day?.toString() ?? "",
+    privacy: task.privacy ?? "public",
     reminder: when ? localText(localOf(Date.parse(when), zone)).slice(0, 16) : "",
     repeat: task.recurrenceRule ? (isEditable && repeatOf(task.recurrenceRule, day)) || "kept" : undefined,
   };

@@ -8,6 +8,7 @@ import { DateInput, TimeInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
+import { PrivateBox } from "../groupware/privacy";
 import { attempt, isSame } from "../groupware/records";
 import { draftOf, patchOf, type TaskDraft } from "./draft";
 import { changeTask, rankText, removeTask, type Task } from "./tasks";
@@ -50,6 +51,7 @@ export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; l
           </div>
         )}
         <Textarea label={t("Notes")} dir="auto" rows={5} resize="vertical" value={draft.description} onChange={({ target }) => change({ description: target.value })} />
+        <PrivateBox privacy={draft.privacy} onChange={(privacy) => change({ privacy })} />
         <FolderChoice label={t("List")} folders={lists} accountId={list.accountId} onChange={({ id }) => change({ taskListId: id })}
           value={lists.find(({ accountId, id }) => accountId === list.accountId && id === draft.taskListId) ?? list} />
         <FormEnd action={action} onCancel={onClose}>

@@ -8,12 +8,12 @@ import { requireConnection } from "../offline/require-connection";
 import { history } from "../shell/address";
 import { addTask, TASK } from "./tasks";
 
-interface Message { subject: string | null; from: { name: string | null; email: string }[] | null; preview: string; mailboxIds: Record<string, boolean> }
+interface Message { subject: string | null; from: { name: string | null; email: string }[] | null; preview: string; isPrivate: boolean; mailboxIds: Record<string, boolean> }
 
 export async function addTaskForMessage(accountId: string, emailId: string): Promise<void> {
   await requireConnection();
   const [message, { list: lists }] = await Promise.all([
-    getOne<Message>("Email", accountId, emailId, { properties: ["subject", "from", "preview", "mailboxIds"] }),
+    getOne<Message>("Email", accountId, emailId, { properties: ["subject", "from", "preview", "isPrivate", "mailboxIds"] }),
     call<Got<{ id: string; isDefault?: boolean }>>("TaskList/get", { ids: null }),
   ]);
   const list = lists.find(({ isDefault }) => isDefault) ?? lists[0];
@@ -22,7 +22,7 @@ export async function addTaskForMessage(accountId: string, emailId: string): Pro
   const href = location.origin + addressOf({ accountId, folder: Object.keys(message.mailboxIds)[0], emailId });
   const id = await addTask(ownAccount(), {
     taskListId: list.id, title: message.subject || t("(no subject)"), description: [sender, message.preview].filter(Boolean).join(": "),
-    links: { message: { "@type": "Link", href } },
+    links: { message: { "@type": "Link", href } }, ...(message.isPrivate && { privacy: "private" }),
   });
   notify({
     text: t("Task created."), undo: () => changing(TASK, () => destroy(TASK, ownAccount(), id)),

@@ -11,6 +11,7 @@ import { DateInput } from "../groupware/date-input";
 import { type Folder, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Dialog, Failure, Linked, Nothing, usePath } from "../groupware/parts";
+import { isPrivate } from "../groupware/privacy";
 import { attempt, findAll, FRESH, hasWords, useFresh } from "../groupware/records";
 import { complain } from "../notices";
 import { timeZone } from "../preferences";
@@ -101,6 +102,7 @@ export default function TasksPage() {
             {task.description && <span className="gw-cut gw-dim"><bdi>{task.description.slice(0, 200)}</bdi></span>}
           </button>
           {messagePathOf(task) && <Tool icon="mail" label={t("Open the message")} onClick={() => history.push(messagePathOf(task)!)} />}
+          {isPrivate(task.privacy) && <span role="img" className="task-mark" aria-label={t("Private")}><Icon name="lock" size={16} /></span>}
           {task.recurrenceRule && <span role="img" className="task-mark" aria-label={t("Repeats")}><Icon name="repeat" size={16} /></span>}
           {task.alerts && <span role="img" className="task-mark" aria-label={t("Has a reminder")}><Icon name="bell" size={16} /></span>}
           {rankOf(task) > 0 && <span className="task-rank" data-rank={rankOf(task)}><span className="unseen">{t("Priority")} </span>{rankText(rankOf(task))}</span>}

@@ -2,6 +2,7 @@ import { t } from "../../shared/language";
 import type { Alert } from "../calendar/events";
 import type { Rule } from "../calendar/rule";
 import { isBefore, knownZone, type Local, localText, timesIn } from "../calendar/time";
+import type { Privacy } from "../groupware/privacy";
 import { changing, create, destroy, inverse, type Keyed, type Patch, update } from "../groupware/records";
 import { notify } from "../notices";
 import { advance } from "./recurrence";
@@ -21,6 +22,7 @@ export interface Task {
   progress?: string | null;
   percentComplete?: number | null;
   priority?: number | null;
+  privacy?: Privacy | null;
   recurrenceRule?: Rule | null;
   alerts?: Keyed<Alert> | null;
   links?: Keyed<{ href?: string }> | null;

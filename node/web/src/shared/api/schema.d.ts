@@ -13355,8 +13355,10 @@ export interface components {
         };
         /** @description The publication settings to apply to a calendar. */
         PublicationInput: {
-            /** @description Whether only free/busy information is published. */
+            /** @description Whether only free/busy information is published. Otherwise, titles and places are too. */
             busy_only: boolean;
+            /** @description Whether descriptions are published as well. It has no effect with `busy_only`. */
+            descriptions?: boolean;
         };
         /** @description The publication settings of a calendar. */
         PublicationView: {
@@ -13367,6 +13369,8 @@ export interface components {
             address?: string | null;
             /** @description Whether only free/busy information is published. */
             busy_only: boolean;
+            /** @description Whether descriptions are published. */
+            descriptions?: boolean;
         };
         /** @description A link from a digest. */
         QuarantineLinkInput: {

@@ -10,6 +10,7 @@ export type MeetingMark = "invitation" | "cancellation" | "response";
 
 export interface Marks {
   isImportant: boolean;
+  isPrivate?: boolean;
   meeting?: MeetingMark;
 }
 

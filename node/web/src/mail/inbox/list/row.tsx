@@ -12,6 +12,7 @@ import { teamMark } from "../team-views";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 import { describeMarks, MarkIcons } from "./mark-icons";
 import { marksOf } from "./marks";
+import { useIsPrivate } from "./private-mark";
 import { isOrganisation } from "./organisation";
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
@@ -55,6 +56,8 @@ export function factsOf({ source }: Listing, { account, mailbox, email, emails }
     hasAttachment: shown.some((one) => one.hasAttachment),
     mailbox,
     ...marksOf(shown),
+    accountId: account.id,
+    emailIds: shown.map(({ id }) => id).join(" "),
     folder: !source.folder && folder ? folderName(folder) : undefined,
     labelsJson: JSON.stringify(labelsOn(emails, account)),
     teamMark: teamMark(account, email),
@@ -81,6 +84,7 @@ function HoverActions({ canArchive, isUnread }: Props) {
 /** Clicks and drags are the list's business: it knows the row by `data-index`. */
 export const RowView = memo(function RowView(props: Props) {
   const { index, who, subject, received, count = 0, snippet } = props;
+  const marks = { ...props, isPrivate: useIsPrivate(props.accountId, props.emailIds) };
   const labels = JSON.parse(props.labelsJson ?? "[]") as Label[];
   const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
   if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
@@ -88,7 +92,7 @@ export const RowView = memo(function RowView(props: Props) {
   const snoozed = props.snoozedUntil && t("Until {time}", { time: longTime(props.snoozedUntil) });
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
-    props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"), ...describeMarks(props).map(([, mark]) => mark),
+    props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"), ...describeMarks(marks).map(([, mark]) => mark),
     count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.teamMark, props.folder, props.mailbox,
   ];
   return (
@@ -108,7 +112,7 @@ export const RowView = memo(function RowView(props: Props) {
           <time dateTime={received}>{time}</time>
         </div>
         <div>
-          <MarkIcons {...props} />
+          <MarkIcons {...marks} />
           {props.isAnswered && <Icon name="reply" size={14} />}
           {props.isForwarded && <Icon name="forward" size={14} />}
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>

@@ -100,6 +100,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
           <People label={t("Sent by")} people={others(details?.sender)} />
           <People label={t("Reply-To")} people={others(details?.replyTo)} />
           {details && <Importance details={details} />}
+          {details?.isPrivate && <div className="mail-importance">{t("Private")}</div>}
         </div>
         <time dateTime={email.receivedAt}>{longTime(email.receivedAt)}</time>
         <div className="mail-message-tools">

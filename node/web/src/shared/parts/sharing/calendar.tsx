@@ -54,7 +54,7 @@ export function Address({ address, title = t("URL for clients") }: { address: st
 
 /** An address at which people outside read a calendar. Administrators are told it only when they ask, which the audit log says. */
 function Publication({ path, known }: { path: string; known?: Schemas["PublicationView"] | null }) {
-  const publish = useChange((busy_only: boolean) => request<Schemas["PublicationView"]>("put", path, { busy_only } satisfies Schemas["PublicationInput"]));
+  const publish = useChange((input: Schemas["PublicationInput"]) => request<Schemas["PublicationView"]>("put", path, input));
   const withdraw = useChange(() => request("delete", path), () => publish.reset());
   const address = known && (known.address ?? publish.data?.address);
   return (
@@ -62,8 +62,9 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
       {address ? <Address title={t("Published at")} address={address} /> : <Text fw={600} size="sm">{t("Public link")}</Text>}
       <Text size="sm">{t("Anyone who has the link can read a published calendar without signing in.")}</Text>
       <Group>
-        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? t("Show link") : t("Publish")}</Button>}
-        {known && <Checkbox label={t("Free/busy only")} checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
+        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate({ busy_only: known?.busy_only ?? true, descriptions: known?.descriptions })}>{known ? t("Show link") : t("Publish")}</Button>}
+        {known && <Checkbox label={t("Free/busy only")} checked={known.busy_only} onChange={(e) => publish.mutate({ busy_only: e.currentTarget.checked })} />}
+        {known && !known.busy_only && <Checkbox label={t("Include descriptions")} checked={!!known.descriptions} onChange={(e) => publish.mutate({ busy_only: false, descriptions: e.currentTarget.checked })} />}
         {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Stop publishing")}</Button>}
       </Group>
       <ProblemAlert error={publish.error ?? withdraw.error} />
