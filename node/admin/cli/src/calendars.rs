@@ -55,7 +55,9 @@ pub enum CalendarCommand {
     },
     /// Publish a calendar and print its URL, which can be read without signing in. This is recorded
     /// in the audit log.
-    #[command(after_help = "Example:\n  posthouse calendar publish public-folders Holidays --details")]
+    #[command(
+        after_help = "Example:\n  posthouse calendar publish public-folders Holidays --details"
+    )]
     Publish {
         #[command(flatten)]
         which: CalendarSelector,

@@ -204,8 +204,9 @@ mod tests {
 
     #[test]
     fn each_excerpt_has_only_its_own_properties() {
-        const MARKERS: [&str; 10] =
-            ["Secret", "Hall", "Agenda", "Anna", "anna@", "ben@", "Debtor", "plan", "Mine", "UID:1"];
+        const MARKERS: [&str; 10] = [
+            "Secret", "Hall", "Agenda", "Anna", "anna@", "ben@", "Debtor", "plan", "Mine", "UID:1",
+        ];
         let lines = "LOCATION:Hall\r\nDESCRIPTION:Agenda\r\nCATEGORIES:Debtor\r\nX-NOTE:Mine\r\n\
              ORGANIZER;CN=Anna;X-NOTE=Mine:mailto:anna@x.test\r\nATTENDEE:mailto:ben@x.test\r\n\
              ATTACH:https://x.test/plan\r\n";

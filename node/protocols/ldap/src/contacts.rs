@@ -187,7 +187,8 @@ impl ContactCache {
                     let objects = self.next_objects(mailbox, folder, which, &mut after).await?;
                     let parse = move |object: &Object| parse_object(object, folder, is_shared);
                     let is_shown = move |object: &&Object| {
-                        with_private || !is_private_card(object.content.as_deref().unwrap_or_default())
+                        with_private
+                            || !is_private_card(object.content.as_deref().unwrap_or_default())
                     };
                     let read = move || {
                         objects.iter().filter(is_shown).filter_map(parse).collect::<Vec<_>>()

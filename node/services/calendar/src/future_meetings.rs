@@ -46,7 +46,10 @@ impl CalendarService {
         refusal.map_or(Ok(()), Err)
     }
 
-    pub(crate) async fn calendars_of(&self, owner: AccountId) -> Result<Vec<CollectionView>, CalendarError> {
+    pub(crate) async fn calendars_of(
+        &self,
+        owner: AccountId,
+    ) -> Result<Vec<CollectionView>, CalendarError> {
         let all = match self.folders(MailboxId(owner.0), None).await {
             // The mailbox of a synchronised user may not have been created yet.
             Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cache::Cache;
 use posthouse_groupware::is_private_card;
-use posthouse_store::{BodyHash, CallError, MailboxId, Object, ObjectMetadata, Refusal, StoreError};
+use posthouse_store::{
+    BodyHash, CallError, MailboxId, Object, ObjectMetadata, Refusal, StoreError,
+};
 
 use crate::{CalendarError, CalendarService, CollectionView};
 

@@ -123,9 +123,8 @@ pub(crate) async fn list_public(
     let mut sizes = HashSet::new();
     for _ in 0..MAX_PAGES {
         let offset = items.len();
-        let message = client
-            .call(find_request(&folder.key, &fields, offset..offset + PAGE_SIZE))
-            .await?;
+        let message =
+            client.call(find_request(&folder.key, &fields, offset..offset + PAGE_SIZE)).await?;
         let root =
             message.required("RootFolder").map_err(|_| CallError::malformed("has no items"))?;
         let page =

@@ -5,9 +5,7 @@ use std::collections::HashMap;
 use futures_util::future::BoxFuture;
 use posthouse_import::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
-    SourceItem,
-    acl::AclEntry,
-    settings::MailboxSettings,
+    SourceItem, acl::AclEntry, settings::MailboxSettings,
 };
 
 use crate::{

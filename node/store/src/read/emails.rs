@@ -19,8 +19,8 @@ use rusqlite::{Connection, OptionalExtension};
 
 use crate::{
     Email, EmailCounters, EmailCounts, EmailFolder, EmailId, EmailRequest, EmailResponse,
-    EmailThread, EmailWithImportance, Folder, FolderId, FolderScope, MailboxId, ModSeq, Refusal, ThreadId,
-    TrackedFolder, WithState,
+    EmailThread, EmailWithImportance, Folder, FolderId, FolderScope, MailboxId, ModSeq, Refusal,
+    ThreadId, TrackedFolder, WithState,
     error::OperationError,
     rows::{
         MailboxRow, body_hash, cached,
@@ -62,7 +62,17 @@ impl<'a> MailboxView<'a> {
         let (counters, tracked) =
             (EmailCounters::load(db, mailbox.row)?, TrackedFolderRow::all(db, mailbox.row)?);
         let (hidden, hidden_at) = (None, BTreeSet::new());
-        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible, hidden, hidden_at })
+        Ok(Self {
+            db,
+            mailbox,
+            folder_scope,
+            counters,
+            folders,
+            tracked,
+            visible,
+            hidden,
+            hidden_at,
+        })
     }
 
     /// Returns whether the mailbox has an email state to report.

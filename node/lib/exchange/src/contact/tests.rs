@@ -58,7 +58,8 @@ fn returned(contact: &Contact) -> ContactPatch {
 #[test]
 fn sensitivity_is_stored_as_the_class_of_each_version() {
     for (version, name) in [("3.0", "\nCLASS"), ("4.0", "\nX-CLASS")] {
-        let mut card = format!("BEGIN:VCARD\r\nVERSION:{version}\r\nUID:1\r\nFN:Ida\r\nEND:VCARD\r\n");
+        let mut card =
+            format!("BEGIN:VCARD\r\nVERSION:{version}\r\nUID:1\r\nFN:Ida\r\nEND:VCARD\r\n");
         for (sensitivity, class) in [
             (Sensitivity::Private, "PRIVATE"),
             (Sensitivity::Confidential, "CONFIDENTIAL"),

@@ -229,9 +229,12 @@ async fn contact_that_becomes_private_leaves_a_shared_address_book() {
     let TestServer { anna, ben, .. } = &site;
     let folder = site.folder_id(anna.id, FolderUse::Contacts).await;
     site.change(Share::set(anna.id, folder, ben.id, Some(ShareAccess::Write))).await;
-    let (own, book) = (anna.card_path("contacts/a.vcf"), ben.card_path(&format!("shared-{folder}/")));
+    let (own, book) =
+        (anna.card_path("contacts/a.vcf"), ben.card_path(&format!("shared-{folder}/")));
     let card = |class: &str| {
-        format!("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:a\r\nFN:Doctor\r\nCLASS:{class}\r\nEND:VCARD\r\n")
+        format!(
+            "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:a\r\nFN:Doctor\r\nCLASS:{class}\r\nEND:VCARD\r\n"
+        )
     };
     assert_eq!(anna.put(&own, &card("PUBLIC")).await.status, 201);
     assert!(ben.get(&book).await.text.contains("Doctor"));

@@ -1,7 +1,9 @@
 //! Tests the contacts in own, shared and public address books.
 
 use ldap3::{Scope, SearchEntry};
-use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Share, ShareAccess, User};
+use posthouse_directory::{
+    AccountId, AccountKind, AccountState, Delegate, Share, ShareAccess, User,
+};
 use posthouse_groupware::Card;
 use posthouse_store::{FolderUse, MailboxId, Message, ObjectPut, Precondition};
 

@@ -5,8 +5,8 @@ use posthouse_cluster::Timestamp;
 use posthouse_groupware::{Calendar, is_private_card, sharing};
 use posthouse_mime::privacy;
 use posthouse_store::{
-    CallError, FolderUse, MailboxId, ObjectMetadata, ObjectSelector, RecoverableFilter, RecoverableItem, RecoverableItemId,
-    RecoverablePage, Refusal,
+    CallError, FolderUse, MailboxId, ObjectMetadata, ObjectSelector, RecoverableFilter,
+    RecoverableItem, RecoverableItemId, RecoverablePage, Refusal,
 };
 
 use crate::{HttpContext, Problem};

@@ -20,9 +20,10 @@ fn no_message_carries_personal_data() {
         .replace("RSVP=TRUE:mailto:cara", "X-RESPONSE-COMMENT=Mine;X-A=Mine:mailto:cara");
     let stored = object(std::slice::from_ref(&series));
     // This override inherits its participants.
-    let moved =
-        format!("BEGIN:VEVENT\r\nUID:1\r\n{THIRD}\r\nDTSTART:20260518T070000Z\r\nDURATION:PT1H\r\n\
-                 SUMMARY:Other\r\nEND:VEVENT\r\n");
+    let moved = format!(
+        "BEGIN:VEVENT\r\nUID:1\r\n{THIRD}\r\nDTSTART:20260518T070000Z\r\nDURATION:PT1H\r\n\
+                 SUMMARY:Other\r\nEND:VEVENT\r\n"
+    );
     let accepted = stored.replace("NEEDS-ACTION;RSVP=TRUE:mailto:ben", "ACCEPTED:mailto:ben");
     let guest = ["dan@example.org".to_owned()];
     let invitation = store(None, &stored, ANNA).unwrap().messages.remove(0);
