@@ -52,14 +52,14 @@ pub(super) fn inspect_zip(
         let _ = file.read(&mut []);
         drop(file);
         let unpacked = archive.by_index(index).ok().and_then(|file| {
-            let limit =
-                MAX_FILE_SIZE.min(file.compressed_size().saturating_mul(MAX_RATIO).max(1 << 20));
+            let limit = unpacked_limit(file.compressed_size());
             read_limited(file, limit)
         });
         let recorded = inspector.files.len();
+        let own_name = if is_office { office::object_name(&inner) } else { inner.as_str() };
         match unpacked.filter(|bytes| inspector.charge(bytes.len()).is_some()) {
             Some(bytes) => inspector.inspect_file(
-                &nested_name(name, &inner),
+                &nested_name(name, own_name),
                 &bytes,
                 AttachmentKind::Other,
                 depth + 1,
@@ -82,7 +82,7 @@ pub(super) fn inspect_gzip(
     bytes: &[u8],
     depth: usize,
 ) -> AttachmentKind {
-    let limit = MAX_FILE_SIZE.min((bytes.len() as u64).saturating_mul(MAX_RATIO).max(1 << 20));
+    let limit = unpacked_limit(bytes.len() as u64);
     let unpacked = read_limited(flate2::read::MultiGzDecoder::new(bytes), limit);
     let Some(unpacked) = unpacked.filter(|bytes| inspector.charge(bytes.len()).is_some()) else {
         return AttachmentKind::Unchecked;
@@ -139,6 +139,11 @@ pub(super) fn inspect_tar(
         at = start + size.next_multiple_of(BLOCK);
     }
     AttachmentKind::Other
+}
+
+/// Returns the largest size to which data of this compressed size is unpacked.
+pub(super) fn unpacked_limit(compressed: u64) -> u64 {
+    MAX_FILE_SIZE.min(compressed.saturating_mul(MAX_RATIO).max(1 << 20))
 }
 
 /// Reads the whole file. Returns `None` if it is unreadable or longer than `limit` bytes.

@@ -1,6 +1,8 @@
 //! Detects macros and encryption in Office files from their structure, not by searching their
 //! content.
 
+mod legacy;
+
 use std::{
     io::{Cursor, Read},
     path::Path,
@@ -28,9 +30,13 @@ pub(super) fn is_ooxml_part(name: &str) -> bool {
         &["_rels/", "customxml/", "docprops/", "ppt/", "visio/", "word/", "xl/"];
     let name = name.to_ascii_lowercase();
     let is_in_folder = FOLDERS.iter().any(|folder| name.starts_with(folder));
-    // Charts may keep their data in an .xlsb workbook, whose extension alone would count as macros.
-    let is_object = name.contains("/embeddings/") && !name.ends_with(".xlsb");
-    name == "[content_types].xml" || (is_in_folder && !is_object)
+    name == "[content_types].xml" || (is_in_folder && !name.contains("/embeddings/"))
+}
+
+/// Returns the name under which a part of a document is inspected. Charts may keep their data in an
+/// .xlsb workbook, whose extension alone would count as macros.
+pub(super) fn object_name(part: &str) -> &str {
+    part.strip_suffix(".xlsb").filter(|_| part.contains("/embeddings/")).unwrap_or(part)
 }
 
 /// Returns whether the name is that of an OpenDocument file, or of an EPUB file, which uses the same
@@ -63,7 +69,7 @@ pub(super) fn inspect_compound(
         return AttachmentKind::Unchecked;
     };
     let mut worst = AttachmentKind::Other;
-    let mut attachments = Vec::new();
+    let (mut attachments, mut documents) = (Vec::new(), Vec::new());
     for (index, entry) in file.walk().enumerate() {
         if index >= MAX_ENTRIES || attachments.len() > MAX_FILES {
             worst = worst.max(AttachmentKind::Unchecked);
@@ -73,6 +79,8 @@ pub(super) fn inspect_compound(
         if entry.is_stream() && streams.iter().any(|name| entry.name().eq_ignore_ascii_case(name)) {
             attachments.push(entry.path().to_owned());
         }
+        let document = legacy::Stream::from_name(entry.name()).filter(|_| entry.is_stream());
+        documents.extend(document.map(|stream| (stream, entry.path().to_owned())));
         worst = worst.max(match entry.name() {
             "EncryptedPackage" | "EncryptionInfo" => AttachmentKind::Encrypted,
             // This is the storage of a VBA project (MS-OVBA §2.2.1).
@@ -84,13 +92,20 @@ pub(super) fn inspect_compound(
             _ => AttachmentKind::Other,
         });
     }
+    let mut read_stream = |inspector: &mut Inspector, path: &Path| {
+        let mut content = Vec::new();
+        let limit = inspector.bytes_left.min(bytes.len() as u64) + 1;
+        file.open_stream(path).ok()?.take(limit).read_to_end(&mut content).ok()?;
+        inspector.charge(content.len()).map(|()| content)
+    };
+    for (stream, path) in documents {
+        worst = worst.max(match read_stream(inspector, &path) {
+            Some(content) => stream.inspect(inspector, name, &content, depth),
+            None => AttachmentKind::Unchecked,
+        });
+    }
     for path in attachments {
-        let mut read = |path: &Path| {
-            let mut content = Vec::new();
-            let limit = inspector.bytes_left.min(bytes.len() as u64) + 1;
-            file.open_stream(path).ok()?.take(limit).read_to_end(&mut content).ok()?;
-            inspector.charge(content.len()).map(|()| content)
-        };
+        let mut read = |path: &Path| read_stream(inspector, path);
         let wide = read(&path.with_file_name(ATTACHMENT_NAME)).map(|name| {
             let units = name.as_chunks::<2>().0.iter().map(|unit| u16::from_le_bytes(*unit));
             String::from_utf16_lossy(&units.collect::<Vec<_>>())

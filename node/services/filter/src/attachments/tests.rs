@@ -13,6 +13,14 @@ pub(super) fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
     writer.finish().unwrap().into_inner()
 }
 
+/// Returns a compound file with one stream.
+pub(super) fn compound(stream: &str, content: &[u8]) -> Vec<u8> {
+    let mut file = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
+    file.create_stream(stream).unwrap().write_all(content).unwrap();
+    file.flush().unwrap();
+    file.into_inner().into_inner()
+}
+
 fn encode_base64(bytes: &[u8]) -> String {
     const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut out = String::new();
@@ -277,12 +285,6 @@ fn files_that_are_uuencoded_in_plain_text_are_checked() {
 
 #[test]
 fn objects_that_are_embedded_in_office_files_are_checked() {
-    let compound = |stream: &str, content: &[u8]| {
-        let mut file = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
-        file.create_stream(stream).unwrap().write_all(content).unwrap();
-        file.flush().unwrap();
-        file.into_inner().into_inner()
-    };
     let packaged = |name: &str, content: &[u8]| {
         let path = format!("C:\\Temp\\{name}\0");
         let length = |bytes: &[u8]| (bytes.len() as u32).to_le_bytes();
@@ -308,6 +310,8 @@ fn objects_that_are_embedded_in_office_files_are_checked() {
         ("a bitmap", compound("/\u{1}Ole10Native", b"\x06\0\0\0BM\0\0\0\0"), None),
         ("the data of a chart", document("Sheet1.xlsx", &workbook("xl/workbook.xml")), None),
         ("binary chart data", document("Sheet1.xlsb", &workbook("xl/workbook.bin")), None),
+        ("binary macros", document("Sheet1.xlsb", &workbook("xl/vbaProject.bin")), Some(Macros)),
+        ("a program as chart data", document("Sheet1.xlsb", b"MZ\x90\0"), Some(Executable)),
         ("macros", document("Sheet1.xlsx", &workbook("xl/vbaProject.bin")), Some(Macros)),
         ("macros in Word 97", compound("/Package", &workbook("xl/vbaProject.bin")), Some(Macros)),
     ] {
