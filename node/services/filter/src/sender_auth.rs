@@ -18,7 +18,7 @@ use posthouse_mime::is_same_organisation;
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::dkim::trim_trailing_blank_lines;
-use self::dkim::{parse_message, unverified_signature, verify_signatures};
+use self::dkim::{SignedMessage, unverified_signature};
 pub use self::{
     dkim::DkimCheck,
     dmarc::{DmarcCheck, DmarcPolicy},
@@ -158,6 +158,9 @@ pub async fn verified_client_name(
 
 /// Runs the SPF, DKIM and DMARC checks. A check that has not finished at `deadline` yields a
 /// temporary error.
+///
+/// A forger chooses the envelope sender and the signatures, and can make their name servers stall.
+/// Lookups outside the author's organisation therefore end earlier, and never excuse a DMARC failure.
 pub async fn authenticate(
     dns: &TokioResolver,
     connection: &ConnectionInfo<'_>,
@@ -170,25 +173,32 @@ pub async fn authenticate(
     let identity = if is_helo_identity { helo } else { sender };
     let domain = sender.rsplit_once('@').map_or(helo, |(_, domain)| domain);
 
-    let whole = parse_message(message);
-    // `mail-auth` hashes whitespace-only lines at the end of the body, although relaxed
-    // canonicalisation removes them (RFC 6376 §3.4.4). A copy without these lines is therefore
-    // prepared for a second verification.
-    let trimmed = trim_trailing_blank_lines(message);
-    let shorter = (trimmed.len() < message.len()).then(|| parse_message(trimmed));
+    let all = SignedMessage::parse(message);
+    let author = dmarc::author_domain(&all.whole);
+    let is_aligned = |domain: &str| is_same_organisation(domain, author);
+    let early = deadline - deadline.saturating_duration_since(Instant::now()) / 4;
+    let until = |is_aligned: bool| if is_aligned { deadline } else { early };
+    let (is_spf_aligned, are_all_aligned) = (is_aligned(domain), all.signers().all(is_aligned));
     let (spf, signatures) = tokio::join!(
-        timeout_at(deadline, spf::check(dns, client, helo, identity)),
-        timeout_at(deadline, verify_signatures(&authenticator, &whole, shorter.as_ref()))
+        timeout_at(until(is_spf_aligned), spf::check(dns, client, helo, identity)),
+        timeout_at(until(are_all_aligned), all.verify(&authenticator))
     );
-    let timed_out = spf.is_err() || signatures.is_err();
-    let unverified = signatures.is_err().then(|| unverified_signature(&whole)).flatten();
+    let unverified = signatures.is_err().then(|| unverified_signature(&all.whole)).flatten();
+    let aligned = (signatures.is_err() && !are_all_aligned)
+        .then(|| SignedMessage::parse(message).only_signed_by(is_aligned));
+    let signatures = match &aligned {
+        Some(aligned) => timeout_at(deadline, aligned.verify(&authenticator)).await,
+        None => signatures,
+    };
+    let timed_out = spf.is_err() && is_spf_aligned || signatures.is_err();
     let signatures = signatures.unwrap_or_default();
     let spf = SpfCheck {
         outcome: spf.unwrap_or(AuthResult::TempError),
         domain: domain.to_owned(),
         is_helo_identity,
     };
-    let dmarc = dmarc::check(&authenticator, &whole, &spf, &signatures, timed_out, deadline).await;
+    let dmarc =
+        dmarc::check(&authenticator, &all.whole, &spf, &signatures, timed_out, deadline).await;
     let signatures = signatures.iter().filter_map(DkimCheck::from_output);
     SenderAuth { spf, signatures: signatures.chain(unverified).collect(), dmarc }
 }

@@ -40,7 +40,43 @@ pub(super) fn unverified_signature(message: &AuthenticatedMessage<'_>) -> Option
     Some(DkimCheck { outcome: AuthResult::TempError, domain, selector })
 }
 
-pub(super) fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
+/// A message whose signatures can be verified.
+pub(super) struct SignedMessage<'a> {
+    pub(super) whole: AuthenticatedMessage<'a>,
+    /// `mail-auth` hashes whitespace-only lines at the end of the body, although relaxed
+    /// canonicalisation removes them (RFC 6376 §3.4.4). This copy lacks them.
+    shorter: Option<AuthenticatedMessage<'a>>,
+}
+
+impl<'a> SignedMessage<'a> {
+    pub(super) fn parse(message: &'a [u8]) -> Self {
+        let trimmed = trim_trailing_blank_lines(message);
+        let shorter = (trimmed.len() < message.len()).then(|| parse_message(trimmed));
+        Self { whole: parse_message(message), shorter }
+    }
+
+    /// Returns the domains that claim to have signed the message.
+    pub(super) fn signers(&self) -> impl Iterator<Item = &str> {
+        self.whole.dkim_headers.iter().map(|field| field.header.d.as_str())
+    }
+
+    /// Drops the signatures of the other domains.
+    pub(super) fn only_signed_by(mut self, is_wanted: impl Fn(&str) -> bool) -> Self {
+        for message in std::iter::once(&mut self.whole).chain(&mut self.shorter) {
+            message.dkim_headers.retain(|field| is_wanted(&field.header.d));
+        }
+        self
+    }
+
+    pub(super) async fn verify<'x>(
+        &'x self,
+        authenticator: &MessageAuthenticator,
+    ) -> Vec<DkimOutput<'x>> {
+        verify_signatures(authenticator, &self.whole, self.shorter.as_ref()).await
+    }
+}
+
+fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
     let mut parsed = AuthenticatedMessage::parse(message).unwrap_or_default();
     restore_signatures_with_length(&mut parsed);
     parsed.dkim_headers.truncate(MAX_SIGNATURES);
@@ -68,7 +104,7 @@ fn restore_signatures_with_length(message: &mut AuthenticatedMessage<'_>) {
 
 /// Verifies the DKIM signatures. Those that fail only on the body hash are verified again without
 /// the trailing blank lines.
-pub(super) async fn verify_signatures<'x>(
+async fn verify_signatures<'x>(
     authenticator: &MessageAuthenticator,
     whole: &'x AuthenticatedMessage<'x>,
     shorter: Option<&'x AuthenticatedMessage<'x>>,

@@ -31,6 +31,11 @@ pub struct DmarcCheck {
     pub policy: DmarcPolicy,
 }
 
+/// Returns the domain of the first `From` address, or an empty string if there is none.
+pub(super) fn author_domain<'a>(message: &'a AuthenticatedMessage<'_>) -> &'a str {
+    message.from.iter().find_map(|from| from.rsplit_once('@')).map_or("", |(_, domain)| domain)
+}
+
 /// Looks up the policy of the `From` domain and checks identifier alignment. If SPF or DKIM has
 /// `timed_out`, a failure counts as a temporary error.
 pub(super) async fn check<'x>(
@@ -53,8 +58,7 @@ pub(super) async fn check<'x>(
         rfc5321_mail_from_domain: &spf.domain,
         spf_output: &spf_output,
     };
-    let author = message.from.iter().find_map(|from| from.rsplit_once('@'));
-    let domain = author.map_or("", |(_, domain)| domain);
+    let domain = author_domain(message);
     let verify = async {
         let records = PolicyRecords::lookup(&authenticator.0, domain).await;
         authenticator.verify_dmarc(Parameters::new(parameters).with_txt_cache(&records)).await

@@ -297,6 +297,30 @@ async fn aligned_dkim_or_spf_authenticates_without_dmarc_policy() {
     }
 }
 
+#[tokio::test]
+async fn stalled_domain_of_a_forger_does_not_excuse_a_dmarc_failure() {
+    let (forger, author) = (signer("silent.test"), signer("good.test"));
+    let records =
+        [("_dmarc.good.test", "v=DMARC1; p=reject"), ("s1._domainkey.good.test", &*author.1)];
+    let dns = dns(&records).await;
+    let connection = ConnectionInfo {
+        client: [192, 0, 2, 1].into(),
+        helo: "mx.silent.test",
+        host: "mail.example.test",
+        sender: "a@silent.test",
+    };
+    let outcome = async |message: String| {
+        let until = Instant::now() + Duration::from_secs(4);
+        authenticate(&dns, &connection, message.as_bytes(), until).await.dmarc.outcome
+    };
+    let outcomes = tokio::join!(
+        outcome(MAIL.to_owned()),
+        outcome(forger.sign(MAIL)),
+        outcome(forger.sign(&author.sign(MAIL)))
+    );
+    assert_eq!(outcomes, (AuthResult::Fail, AuthResult::Fail, AuthResult::Pass));
+}
+
 #[tokio::test(start_paused = true)]
 async fn unresponsive_dns_does_not_exceed_the_deadline() {
     let signer = signer("silent.test");
