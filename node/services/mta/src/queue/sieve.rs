@@ -9,6 +9,7 @@ mod duplicate_records;
 mod environment;
 mod folders;
 mod outgoing;
+mod rejection;
 
 use std::sync::Arc;
 

@@ -52,9 +52,7 @@ impl<'a> ActionRunner<'a> {
                     self.place(self.default_folder, &flags, "kept the message".to_owned());
                 }
                 SieveAction::FileInto { folder, flags } => self.file_into(&folder, &flags).await?,
-                SieveAction::Reject(_) => {
-                    self.place(JUNK, &[], "rejected the message (filed into Junk)".to_owned());
-                }
+                SieveAction::Reject(reason) => self.reject(&reason).await?,
                 SieveAction::Redirect(to) => has_skipped_redirect |= !self.redirect(&to).await?,
                 SieveAction::Vacation { to, .. } if self.environment.is_suspended(&to) => {
                     self.done.push(format!("sent no automatic reply because {OWNER_HAS_LEFT}"));
@@ -129,6 +127,16 @@ impl<'a> ActionRunner<'a> {
             true => self.done.push(format!("filed a copy of the reply into {name:?}")),
             false => self.warnings.push("the mailbox is too full for a copy of the reply".into()),
         }
+        Ok(())
+    }
+
+    /// The message is kept in Junk, because its sender may never learn of the rejection.
+    async fn reject(&mut self, reason: &str) -> Result<(), String> {
+        let Self { context, incoming, .. } = *self;
+        let is_told = !self.environment.is_suspended(&incoming.entry.envelope.sender)
+            && context.report_rejection(incoming, reason).await?;
+        let told = if is_told { "and notified its sender" } else { "without notifying its sender" };
+        self.place(JUNK, &[], format!("rejected the message (filed into Junk) {told}"));
         Ok(())
     }
 

@@ -87,7 +87,7 @@ impl QueueContext {
         self.enqueue(incoming, (&format!("answer {to}"), origin), envelope, to, message).await
     }
 
-    async fn enqueue(
+    pub(super) async fn enqueue(
         &self,
         incoming: &IncomingMessage<'_>,
         (action, origin): (&str, MailOrigin),
