@@ -37,6 +37,8 @@ pub enum Feature {
     SyncOmissions,
     /// The setting `tls.trusted_cas`.
     TrustedCas,
+    /// Mail that is held in the quarantine because no virus scanner has responded.
+    UnscannedHold,
     /// [`crate::SourceAttributes::without_mailbox`].
     UsersWithoutMailbox,
     /// Secrets that are encrypted with a later vault key.

@@ -322,8 +322,8 @@ settings! {
     /// for the rest of the hour.
     SMTP_MAX_UNKNOWN_RECIPIENTS = "smtp.max_unknown_recipients", integer(1, 100_000), "100";
     /// Comma-separated networks that are exempt from the greeting delay, the reverse DNS check, the
-    /// sender checks, greylisting and the hourly message limit. Private, trusted and relay networks
-    /// are always exempt.
+    /// sender checks, greylisting and the hourly message limit. Trusted and relay networks are always
+    /// exempt.
     SMTP_EXEMPT_NETWORKS = "smtp.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"";
     /// Whether the Received header field omits the name and IP address of clients in
     /// `smtp.relay_networks`.
@@ -356,8 +356,8 @@ settings! {
     /// or `milter://host:7357`. The first scanner that responds decides. If empty, no external
     /// scanner is used.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"";
-    /// Minutes that mail waits for an unresponsive antivirus scanner. After this timeout, the mail
-    /// is delivered and marked as not scanned. With 0, mail waits until a scanner responds.
+    /// Minutes that mail waits for an unresponsive antivirus scanner. After this timeout, external
+    /// mail is held in the quarantine until it has been scanned. With 0, its sender keeps retrying.
     FILTER_SCANNER_TIMEOUT = "filter.scanner_timeout_minutes" stored "filter.scanner_patience_minutes", integer(0, 10_080), "30";
     /// Whether each node scans mail with the built-in ClamAV, in addition to `filter.scanners`. Every
     /// node needs 4 GiB of memory. Scanning starts after the first download of the signatures.
@@ -411,7 +411,7 @@ settings! {
     /// Days after which held mail is deleted from the quarantine.
     QUARANTINE_RETENTION_DAYS = "quarantine.retention_days", integer(1, 30), "30";
     /// Comma-separated networks of devices and applications that may relay mail to external
-    /// recipients without authentication, such as scanners and telephone systems.
+    /// recipients without authentication, such as scanners. Their mail counts as internal.
     SMTP_SENDING_NETWORKS = "smtp.relay_networks" stored "smtp.sending_networks", SettingType::Networks { max: 4096 }, "\"\"";
     /// Comma-separated networks of old devices, such as scanners, that may authenticate for SMTP
     /// submission without TLS. Their passwords can be read on the network.

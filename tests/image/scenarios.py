@@ -69,8 +69,8 @@ def retried(action, seconds):
 def send(port, subject, host="127.0.0.1", size=0):
     """One message, with so many bytes more if it shall be large; returns only when the node has taken it over."""
     with smtplib.SMTP(host, port, local_hostname="client.example.org", timeout=30 * SLOW) as client:
-        text = f"From: a@example.org\r\nTo: admin@example.test\r\nSubject: {subject}\r\n\r\nhello\r\n" + ("x" * 70 + "\r\n") * (size // 72)
-        client.sendmail("a@example.org", ["admin@example.test"], text)
+        text = f"From: a@remote.example\r\nTo: admin@example.test\r\nSubject: {subject}\r\n\r\nhello\r\n" + ("x" * 70 + "\r\n") * (size // 72)
+        client.sendmail("a@remote.example", ["admin@example.test"], text)
 
 
 def subjects(port, host="127.0.0.1"):
@@ -81,7 +81,7 @@ def subjects(port, host="127.0.0.1"):
         client.select("INBOX", readonly=True)
         _, found = client.fetch("1:*", "(BODY.PEEK[HEADER.FIELDS (FROM SUBJECT)])")
         # Only the test's messages count. The node also sends alerts, because it has no Internet access.
-        text = b"".join(part[1] for part in found if isinstance(part, tuple) and b"From: a@example.org" in part[1]).decode()
+        text = b"".join(part[1] for part in found if isinstance(part, tuple) and b"From: a@remote.example" in part[1]).decode()
     return re.findall(r"Subject: (\S+)", text)
 
 

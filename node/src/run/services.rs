@@ -189,6 +189,9 @@ fn start_jobs(
     tasks.spawn_job("quarantine", &context, |it| {
         quarantine::run(it.parts, it.cluster, it.public_url, posthouse_mta::Quarantine::new(it.mta))
     });
+    tasks.spawn_job("quarantine-scan", &context, |it| {
+        quarantine::scan_pending(it.parts, posthouse_mta::Quarantine::new(it.mta))
+    });
     let id = parts.node;
     tasks.spawn_job("collection", collector, move |collector| collector.run_schedules(id));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);

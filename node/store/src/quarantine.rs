@@ -25,6 +25,8 @@ pub enum HoldReason {
     Virus(String),
     /// The post awaits a moderator of the mailing list with this id.
     Moderation(uuid::Uuid),
+    /// No virus scanner has responded. The previous release cannot read this reason.
+    NotScanned,
 }
 
 /// The destination of a held message when it is released.

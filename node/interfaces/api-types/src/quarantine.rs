@@ -21,6 +21,8 @@ pub enum HoldReasonKind {
     Virus,
     /// A post awaits a moderator of its mailing list.
     Moderation,
+    /// No virus scanner responded. The message is released when one has found it clean.
+    Unscanned,
 }
 
 /// The copy of a held message for one recipient.

@@ -138,8 +138,10 @@ kinds! {
         Warning, Shared, HOUR, LOST_NODE_OR_DISK;
     CLIENT_NAME_MISSING: "client_host_name_missing", "Cluster has no client host name", "/services",
         Warning, Shared, DAY, &[];
-    HIDDEN_PROXY: "hidden_proxy", "Mail bypasses the filter", "/services",
+    HIDDEN_PROXY: "hidden_proxy", "A proxy hides the senders of mail", "/services",
         Critical, Local, FIVE_MINUTES, &[];
+    UNLISTED_DEVICE: "unlisted_device", "Mail from an unlisted device is filtered", "/relay",
+        Warning, Local, FIVE_MINUTES, &[];
     PORT_UNBOUND: "port_unbound", "Service is not listening", "/services",
         Critical, Local, FIVE_MINUTES, &[];
     QUEUE_DELAYED: "queue_delayed", "Mail is delayed in the queue", "/queue",

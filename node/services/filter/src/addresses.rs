@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-/// Returns whether the address is a loopback, private or link-local address, and so belongs to the
-/// organisation's own network.
+/// Returns whether the address is a loopback, private or link-local address. That is no reason for
+/// trust, because guests, infected computers and NAT gateways have such addresses too.
 pub fn is_internal(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),

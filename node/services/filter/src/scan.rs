@@ -1,8 +1,7 @@
 //! Clients for the built-in ClamAV, and for external virus scanners and spam filters.
 //!
-//! A scanner that is down, slow or has no signature database neither loses mail nor delays it
-//! indefinitely. The message is deferred for a limited time, and is then accepted and marked as not
-//! scanned.
+//! While a scanner is down or slow, mail is deferred. After a limited time the scan counts as
+//! overdue, and the caller may hold the message instead.
 
 mod address;
 mod builtin;
@@ -35,8 +34,8 @@ pub(crate) use spam_filter::{
 const CACHE_TTL: Duration = Duration::from_secs(3600);
 /// Maximum number of cached results.
 const MAX_CACHE_ENTRIES: usize = 10_000;
-/// The number of delivery attempts after which a message whose scan keeps timing out is accepted
-/// unscanned, unless mail is configured to be deferred indefinitely.
+/// The number of delivery attempts after which a message whose scan keeps timing out is
+/// overdue, unless mail is configured to be deferred indefinitely.
 const MAX_ATTEMPTS: u32 = 3;
 
 /// A message and its envelope, as they are passed to a scanner.
@@ -67,20 +66,23 @@ pub enum ScanResult {
     Unchecked(String),
     /// No scanner has responded yet, so the sender should retry.
     Deferred(String),
-    /// No scanner has responded for so long that the message is accepted without a scan.
+    /// No scanner has responded for so long that the message should be held, if it can be.
+    Overdue(String),
+    /// The built-in scanner is not in operation yet, so the message is accepted without a scan.
     Skipped(String),
 }
 
 impl ScanResult {
     /// Combines the results of two scanners that must both scan a message. A scanner that is down
-    /// defers the message until it is skipped, and the other scanner's result then decides.
+    /// defers the message until it is overdue, and the other scanner's result then decides.
     pub fn combine(self, other: Self) -> Self {
         std::cmp::max_by_key(other, self, |result| match result {
             Self::Skipped(_) => 0,
-            Self::Clean => 1,
-            Self::Unchecked(_) => 2,
-            Self::Deferred(_) => 3,
-            Self::Infected(_) => 4,
+            Self::Overdue(_) => 1,
+            Self::Clean => 2,
+            Self::Unchecked(_) => 3,
+            Self::Deferred(_) => 4,
+            Self::Infected(_) => 5,
         })
     }
 }
@@ -169,7 +171,7 @@ impl Scanners {
         let gave_up = max_outage.is_some_and(|max_outage| since.elapsed() >= max_outage);
         let keeps_timing_out = max_outage.is_some() && is_slow && attempts >= MAX_ATTEMPTS;
         if gave_up || keeps_timing_out {
-            ScanResult::Skipped(reason)
+            ScanResult::Overdue(reason)
         } else {
             ScanResult::Deferred(reason)
         }

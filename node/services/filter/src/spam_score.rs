@@ -9,6 +9,7 @@ use std::{borrow::Cow, net::IpAddr};
 use posthouse_mime::{Header, MailAddress, MessageStructure, decode_words};
 
 use crate::{
+    addresses::is_internal,
     dnsbl::Listing,
     sender_auth::{AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth},
 };
@@ -50,6 +51,8 @@ pub struct ScoreInputs {
     pub replies_to_colleague: bool,
     /// A `From` field has an address in a local domain.
     pub has_local_from: bool,
+    /// The domains to which the local author has recently sent a message with this Message-ID.
+    pub posted_to: Vec<String>,
     /// The listings of the client and of the link hosts.
     pub listings: Vec<Listing>,
     /// The number of DNSBLs without a score of their own that list the client.
@@ -71,7 +74,7 @@ pub struct RuleContext<'a> {
     has_date: bool,
     has_id: bool,
     is_list: bool,
-    is_via_signed_list: bool,
+    is_returned_post: bool,
     html: HtmlFeatures,
     content: ContentFeatures,
     has_malformed_id: bool,
@@ -96,11 +99,11 @@ rules! {
     "policy-reject" 60 "The message fails DMARC, and the policy of the From domain is reject."
         |f| f.fails_dmarc_with(DmarcPolicy::Reject);
     "policy-quarantine" 40 "The message fails DMARC, and the policy of the From domain is quarantine."
-        |f| f.fails_dmarc_with(DmarcPolicy::Quarantine) && !(f.is_forged() && f.is_via_signed_list);
+        |f| f.fails_dmarc_with(DmarcPolicy::Quarantine) && !(f.is_forged() && f.is_returned_post);
     "forged-colleague" 60 "The From address is local, but the message was not sent by an authenticated user."
-        |f| f.is_forged() && !f.is_via_signed_list;
-    "colleague-by-list" 30 "The From address is local, and the message comes from a mailing list that signed it."
-        |f| f.is_forged() && f.is_via_signed_list;
+        |f| f.is_forged() && !f.is_returned_post;
+    "colleague-by-list" 30 "A mailing list has signed and returned a post that a local user sent to it."
+        |f| f.is_forged() && f.is_returned_post;
     "spf-fail" 20 "The SPF record of the sender domain does not authorise the sending server (fail)."
         |f| f.sender.spf.outcome == AuthResult::Fail && !f.has_signature();
     "spf-softfail" 8 "The SPF record of the sender domain marks the sending server as probably unauthorised (softfail)."
@@ -222,7 +225,7 @@ pub fn evaluate(
         has_id: envelope.message_id.is_some(),
         has_malformed_id: envelope.message_id.as_ref().is_some_and(|id| !id.contains('@')),
         is_list: header.all("List-Id").next().is_some(),
-        is_via_signed_list: sender.is_via_signed_list(&header),
+        is_returned_post: sender.is_returned_post(&header, &inputs.posted_to),
         from: envelope.from,
         reply_to: header.all("Reply-To").next().map(|_| envelope.reply_to).unwrap_or_default(),
         html: HtmlFeatures::from_message(&parsed),
@@ -270,9 +273,10 @@ impl RuleContext<'_> {
     }
 
     /// Returns whether the message spoofs a local domain. A temporary DNS failure does not count as
-    /// spoofing.
+    /// spoofing, except for unsigned mail from a private address, which DNS would not authenticate.
     fn is_forged(&self) -> bool {
-        let unknown = self.sender.dmarc.outcome == AuthResult::TempError;
+        let may_pass = !is_internal(self.connection.client) || self.has_signature();
+        let unknown = self.sender.dmarc.outcome == AuthResult::TempError && may_pass;
         // DMARC authenticates only one domain, so a message with `From` addresses in several
         // domains never counts as authenticated.
         let first = self.author_host().unwrap_or_default();

@@ -72,6 +72,8 @@ pub enum DecidedBy {
     Virus(String),
     /// The message was sent to a spam trap address, which belongs to no user.
     SpamTrap,
+    /// No virus scanner has responded. The header field keeps the result of the other checks.
+    NotScanned,
 }
 
 /// The action for a message and the reasons for it.
@@ -181,6 +183,22 @@ impl Verdict {
         Self { action, points, reasons, decided_by }
     }
 
+    /// Replaces a rejection with `action`, for mail that must be accepted. The message is held
+    /// instead if it has a virus, or if `attachment` may not be delivered.
+    pub fn accept_as(&mut self, action: FilterAction, attachment: Option<(FilterAction, String)>) {
+        if self.action != FilterAction::Reject {
+            return;
+        }
+        self.action = match attachment {
+            _ if matches!(self.decided_by, DecidedBy::Virus(_)) => FilterAction::Hold,
+            Some((FilterAction::Hold | FilterAction::Reject, name)) => {
+                self.decided_by = DecidedBy::Attachment(name);
+                FilterAction::Hold
+            }
+            _ => action,
+        };
+    }
+
     /// Returns the header field that records the verdict, with its line ending.
     pub fn header_field(&self) -> String {
         let sanitize = |text: &str| -> String {
@@ -205,7 +223,7 @@ impl DecidedBy {
     /// Returns the value for the header field, or `None` for the spam score, which is the default.
     fn header_token(&self) -> Option<String> {
         Some(match self {
-            Self::SpamScore => return None,
+            Self::SpamScore | Self::NotScanned => return None,
             Self::DmarcPolicy(domain) => format!("policy:{domain}"),
             Self::Spf(domain) => format!("spf:{domain}"),
             Self::SenderList => "list".to_owned(),
@@ -226,6 +244,7 @@ impl DecidedBy {
             Self::Attachment(_) => "attachment",
             Self::Virus(_) => "virus",
             Self::SpamTrap => "trap",
+            Self::NotScanned => "unchecked",
         }
     }
 
@@ -240,6 +259,7 @@ impl DecidedBy {
             Self::Attachment(name) => format!("The attachment {name:?} determined the result."),
             Self::Virus(name) => format!("A virus scanner detected {name}."),
             Self::SpamTrap => "The message was sent to a spam trap address.".to_owned(),
+            Self::NotScanned => "No virus scanner responded.".to_owned(),
         }
     }
 }

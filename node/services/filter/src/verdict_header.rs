@@ -133,7 +133,10 @@ impl StoredVerdict {
             | DecidedBy::Rule(name)
             | DecidedBy::Attachment(name)
             | DecidedBy::Virus(name) => Some(name),
-            DecidedBy::SpamScore | DecidedBy::SenderList | DecidedBy::SpamTrap => None,
+            DecidedBy::SpamScore
+            | DecidedBy::SenderList
+            | DecidedBy::SpamTrap
+            | DecidedBy::NotScanned => None,
         }
     }
 

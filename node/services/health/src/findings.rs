@@ -57,6 +57,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(certificates(health));
     all.extend(client_host_name::finding(health));
     all.extend(mail_flow::hidden_proxies(health));
+    all.extend(mail_flow::unlisted_devices(health));
     all.extend(mail_flow::tracking_replaced(health));
     all.extend(jobs::findings(health));
     let check = health.updates.last_check();

@@ -19,6 +19,7 @@ use posthouse_mime::{
 
 use crate::template;
 pub use exchange_attributes::reject_exchange_attributes;
+pub(crate) use quote::own_lines;
 
 /// The reason why a message does not get its domain's disclaimer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -27,6 +27,7 @@ mod postmaster;
 mod provenance;
 mod quarantine;
 mod recipient;
+mod resent;
 mod restrictions;
 mod routing;
 mod routing_rules;
@@ -37,6 +38,7 @@ mod split_domain;
 mod subject_tags;
 mod submit;
 mod transform;
+mod unlisted_devices;
 mod user_notification;
 mod virus_scan;
 
@@ -83,6 +85,7 @@ pub struct Mta {
     unknown_recipients: HourlyCounter,
     client_messages: HourlyCounter,
     sender_domains: hidden_proxies::SenderDomains,
+    unlisted_devices: unlisted_devices::UnlistedDevices,
     /// The resolver for filtering inbound mail. If it is `None`, the DNS-based checks are skipped.
     resolver: Option<Resolver>,
     filter: Arc<FilterState>,
@@ -117,6 +120,7 @@ impl Mta {
             unknown_recipients: HourlyCounter::default(),
             client_messages: HourlyCounter::default(),
             sender_domains: hidden_proxies::SenderDomains::default(),
+            unlisted_devices: unlisted_devices::UnlistedDevices::default(),
             resolver: None,
             filter: Arc::default(),
             outbound_limiter,

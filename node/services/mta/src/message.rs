@@ -20,6 +20,7 @@ pub use long_lines::{has_long_line, wrap_long_lines};
 pub(crate) use long_lines::{is_composite, quoted_printable};
 pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
 pub(crate) use notification::Notification;
+pub(crate) use originator::{may_be_resent, parse_strict};
 pub use submission::{CompletedMessage, complete_submission};
 pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};
 pub(crate) use trace::{with_private_mark, with_sensitivity};

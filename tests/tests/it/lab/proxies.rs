@@ -222,10 +222,15 @@ fn policies_apply_to_the_client_behind_haproxy() -> Result<()> {
     set(&node, "proxy.protocol_networks", BALANCER_SOURCE)?;
     let _haproxy = Haproxy::balance(slice::from_ref(&node), "")?;
 
-    // The filter rejects an executable from the Internet, and accepts it from a device.
-    let reply = Smtp::connect(balancer(25))?.deliver("anna@example.test", EXECUTABLE)?;
-    assert!(reply.starts_with('5') && reply.contains("setup.exe"), "{reply}");
-    connect_from(DEVICE)?;
+    // The filter rejects an executable from any client but a listed device.
+    for client in [CLIENT, DEVICE] {
+        connect_from(client)?;
+        let reply = Smtp::connect(balancer(25))?.deliver("anna@example.test", EXECUTABLE)?;
+        assert!(reply.starts_with('5') && reply.contains("setup.exe"), "{client}: {reply}");
+    }
+    let problems = node.json(["status"])?["problems"].to_string();
+    assert!(problems.contains(&format!("address {DEVICE} counts as external")), "{problems}");
+    set(&node, "smtp.relay_networks", DEVICE)?;
     let reply = Smtp::connect(balancer(25))?.deliver("anna@example.test", EXECUTABLE)?;
     assert!(reply.starts_with("250"), "{reply}");
     let mut imap = imap_login(&node, "anna", PASSWORD)?;

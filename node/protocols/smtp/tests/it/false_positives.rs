@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use posthouse_directory::{Change, key};
+use posthouse_directory::{AccountId, Change, key};
 use posthouse_filter::dkim::{DkimKeys, DomainSigner};
+use posthouse_store::{Flags, Message, NewItem, Request};
 
 use crate::support::TestServer;
 
@@ -37,6 +38,18 @@ impl Receiver {
 
     fn signed(&self, message: &str) -> String {
         self.signer.sign(message.as_bytes()).unwrap() + message
+    }
+
+    /// Stores a message in Ben's Sent folder and returns it.
+    async fn sent_by_ben(&self, to: &str) -> String {
+        let text = mail("ben@example.test", &format!("To: {to}\r\n"));
+        let mailbox = self.server.mailbox("ben");
+        self.server.create_mailbox(AccountId(mailbox.0), None).await;
+        let (message, received) = (Message(text.clone().into()), self.server.env.clock.now());
+        let messages = vec![NewItem { message, flags: Flags::default(), received }];
+        let append = Request::Append { mailbox, folder: "Sent".into(), messages };
+        self.server.stores.request(append).await.unwrap();
+        text
     }
 
     async fn receive(&self, sender: &str, message: &str) -> Outcome {
@@ -84,14 +97,21 @@ async fn dmarc_policy_does_not_reject_signed_lists_or_bounces() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn signed_list_lowers_the_policy_of_a_local_domain_by_one_level() {
+async fn signed_list_lowers_the_policy_of_a_local_domain_only_for_a_post_that_was_sent_to_it() {
     use Outcome::{Inbox, Junk, Rejected};
-    for (policy, want) in [("quarantine", [Inbox, Junk, Junk]), ("reject", [Junk, Rejected, Junk])]
-    {
+    for (policy, want) in [
+        ("none", [Inbox, Junk, Junk, Junk, Junk]),
+        ("quarantine", [Inbox, Junk, Junk, Junk, Junk]),
+        ("reject", [Junk, Junk, Junk, Rejected, Junk]),
+    ] {
         let receiver = Receiver::start().await;
         receiver.server.dns.text("_dmarc.example.test", &format!("v=DMARC1; p={policy}"));
         let (list, ben) = ("bounces@good.test", "ben@example.test");
+        let post = receiver.sent_by_ben("users@lists.good.test").await;
+        let unrelated = receiver.sent_by_ben("kim@shop.test").await;
         let outcomes = [
+            receiver.receive(list, &receiver.signed(&format!("{LIST}{post}"))).await,
+            receiver.receive(list, &receiver.signed(&format!("{LIST}{unrelated}"))).await,
             receiver.receive(list, &receiver.signed(&mail(ben, LIST))).await,
             receiver.receive(list, &mail(ben, LIST)).await,
             receiver.receive("", &mail(ben, "")).await,

@@ -95,7 +95,7 @@ async fn block_lists_and_mail_rules_are_applied() {
     }
 }
 
-fn with_file(name: &str) -> String {
+pub(crate) fn with_file(name: &str) -> String {
     format!(
         "Subject: file\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nhello\r\n--b\r\n\
          Content-Type: application/octet-stream\r\nContent-Disposition: attachment; filename=\"{name}\"\r\n\r\ntext\r\n--b--\r\n"
@@ -559,7 +559,7 @@ async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
 
 /// Starts a server that sends `answer` once a request ends with `end`. Returns its address and a
 /// channel of the received requests.
-async fn mock_daemon(
+pub(crate) async fn mock_daemon(
     end: &'static [u8],
     answer: &'static str,
 ) -> (std::net::SocketAddr, tokio::sync::mpsc::Receiver<String>) {

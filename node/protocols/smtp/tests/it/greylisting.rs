@@ -131,7 +131,7 @@ async fn only_suspicious_mail_of_unknown_senders_is_delayed() {
         ("only authenticated", NEAR, "a@good.test", ANNA, true),
         ("accepted by a rule", NEAR, "rule@plain.test", ANNA, false),
         ("an exempt network", [192, 0, 2, 5], "a@plain.test", ANNA, false),
-        ("a private network", [10, 0, 0, 1], "a@plain.test", ANNA, false),
+        ("a private network", [10, 0, 0, 1], "a@plain.test", ANNA, true),
         ("a role address", NEAR, "a@plain.test", "postmaster@example.test", false),
     ] {
         assert_eq!(site.is_deferred(client, from, &[to]).await, expected, "{case}");

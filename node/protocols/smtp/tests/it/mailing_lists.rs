@@ -122,6 +122,13 @@ impl Site {
         assert!(reply.starts_with("250"), "{subject}: {reply}");
     }
 
+    /// Answers a request with a word of approval.
+    async fn approve(&self, from: &str, to: &str) {
+        let message = message(from, "Re:", "").replace("How are you?", "Yes");
+        let reply = self.relay(from, &[to], &message).await;
+        assert!(reply.starts_with("250"), "{reply}");
+    }
+
     /// Submits a message as Ben, and waits until the queue is empty again.
     async fn submit(&self, to: &[&str], subject: &str, fields: &str) {
         let mut client = self.server.authenticated("ben").await;
@@ -275,7 +282,7 @@ async fn forged_from_is_held_and_a_moderator_decides_once_by_replying() {
     assert_eq!(site.subjects("ben").await.len(), 0);
     let reject = between(&requests[1], "send any message to ", "\r\n");
     for to in [approve, reject, approve, reply_address(&requests[1])] {
-        site.send("anna@open.test", to, "Re:", "").await;
+        site.approve("anna@open.test", to).await;
     }
     assert_eq!(site.subjects("ben").await, ["first"]);
     assert_eq!(field(&site.only_sent(), "Subject"), "first");
@@ -364,18 +371,18 @@ async fn subscription_needs_confirmation_and_repeated_requests_flood_nobody() {
     let confirmations = site.sent();
     assert_eq!((confirmations.len(), site.status(PAL)), (3, None));
     for confirmation in &confirmations {
-        site.send(PAL, reply_address(confirmation), "Re:", "").await;
+        site.approve(PAL, reply_address(confirmation)).await;
     }
     assert_eq!(site.status(PAL), Some(MemberStatus::Pending));
     assert!(site.only_sent().contains("wartet auf die Freigabe"));
     let [request] = site.server.inbox("anna").await.try_into().unwrap();
-    site.send("anna@open.test", reply_address(&request), "Re:", "").await;
+    site.approve("anna@open.test", reply_address(&request)).await;
     assert!(site.only_sent().contains("Hallo!"));
 
     site.server.advance_clock(DAY);
     site.send(PAL, "news-unsubscribe@example.test", "x", "").await;
     assert_eq!(site.status(PAL), Some(MemberStatus::Subscribed));
-    site.send(PAL, reply_address(&site.only_sent()), "Re:", "").await;
+    site.approve(PAL, reply_address(&site.only_sent())).await;
     assert_eq!(site.status(PAL), None);
 }
 

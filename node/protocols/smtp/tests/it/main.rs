@@ -46,6 +46,7 @@ mod spam;
 mod submission_service;
 mod support;
 mod tls_policy;
+mod trust;
 mod two_stores;
 mod unpacking;
 

@@ -42,7 +42,7 @@ impl BuiltinScanner {
         let address = ScannerAddress::clamd_socket(SOCKET);
         clamav::scan(address.connect().await?, PROBE_MESSAGE).await?;
         // Without mail in between, two short outages would otherwise count as one long outage, and
-        // mail would be accepted unscanned.
+        // mail would be held.
         *self.0.outage.lock() = None;
         clamav::version(address.connect().await?).await
     }

@@ -138,7 +138,7 @@ async fn scanner_outage_defers_mail_for_a_limited_time() {
     assert!(matches!(scan(None).await, ScanResult::Deferred(_)));
     assert_eq!(scanners.responds(&addresses), Some(false));
     assert!(scanners.current_outage(&addresses).is_some());
-    assert!(matches!(scan(Some(Duration::ZERO)).await, ScanResult::Skipped(_)));
+    assert!(matches!(scan(Some(Duration::ZERO)).await, ScanResult::Overdue(_)));
     // The next scanner in the list responds.
     let works = mock_server(&[0; 4], b"stream: OK\0").await;
     let addresses = ScannerAddress::parse_list(&format!("{closed}, clamd://{works}")).unwrap();
@@ -152,14 +152,15 @@ async fn scanner_outage_defers_mail_for_a_limited_time() {
 
 #[test]
 fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner() {
-    use ScanResult::{Clean, Deferred, Infected, Skipped, Unchecked};
+    use ScanResult::{Clean, Deferred, Infected, Overdue, Skipped, Unchecked};
     let text = String::new;
     for (winner, loser) in [
         (Infected(text()), Deferred(text())),
         (Infected(text()), Clean),
         (Deferred(text()), Clean),
         (Unchecked(text()), Clean),
-        (Clean, Skipped(text())),
+        (Clean, Overdue(text())),
+        (Overdue(text()), Skipped(text())),
     ] {
         assert_eq!(winner.clone().combine(loser.clone()), winner);
         assert_eq!(loser.combine(winner.clone()), winner);
@@ -167,7 +168,7 @@ fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner(
 }
 
 #[tokio::test]
-async fn message_that_always_times_out_is_accepted_on_third_attempt() {
+async fn message_that_always_times_out_is_overdue_on_third_attempt() {
     let unresponsive = mock_server(b"never", b"").await;
     let addresses = ScannerAddress::parse_list(&format!("clamd://{unresponsive}")).unwrap();
     let scanners = Scanners::default();
@@ -175,7 +176,7 @@ async fn message_that_always_times_out_is_accepted_on_third_attempt() {
         let until = Instant::now() + Duration::from_millis(50);
         let found =
             scanners.scan(&addresses, &scan_request(), Some(Duration::from_secs(60)), until).await;
-        assert_eq!(matches!(found, ScanResult::Skipped(_)), wanted, "{found:?}");
+        assert_eq!(matches!(found, ScanResult::Overdue(_)), wanted, "{found:?}");
     }
 }
 

@@ -65,12 +65,27 @@ pub(super) fn hidden_proxies(health: &Health) -> Vec<Finding> {
         firewall, turn off source NAT for port 25.";
     let finding = |address: IpAddr| {
         let message = format!(
-            "the private address {address} delivers mail for many external domains, and this mail \
-             bypasses the spam filter, DMARC and the attachment filter"
+            "the private address {address} delivers mail for many external domains, so the \
+             spam filter cannot check the real senders"
         );
         Finding::new(kind::HIDDEN_PROXY, &address.to_string(), message, remedy)
     };
     health.mta.hidden_proxies().into_iter().map(finding).collect()
+}
+
+/// Reports the private addresses whose mail the filter keeps from its recipients.
+pub(super) fn unlisted_devices(health: &Health) -> Vec<Finding> {
+    let remedy = "If the address belongs to a scanner, printer or application, let it sign in, or \
+        add it to the relay networks under Mail flow › SMTP relay. Never add a firewall or proxy \
+        there. If it belongs to a mail server, add it to the trusted inbound gateways.";
+    let finding = |address: IpAddr| {
+        let message = format!(
+            "mail from the private address {address} counts as external, and was refused, held or \
+             filed as junk"
+        );
+        Finding::new(kind::UNLISTED_DEVICE, &address.to_string(), message, remedy)
+    };
+    health.mta.unlisted_devices().into_iter().map(finding).collect()
 }
 
 /// Reports the enabled accounts whose last run failed or skipped messages.

@@ -71,6 +71,29 @@ pub(super) fn insertion_point_in_text(text: &str) -> usize {
     quote.filter(|start| *start > first).unwrap_or(text.len())
 }
 
+/// Returns the lines of a reply that its author has written, without the signature and blank lines.
+pub(crate) fn own_lines(text: &str) -> Vec<&str> {
+    let mut lines = text.lines().map(str::trim);
+    let (mut own, mut paragraph) = (Vec::new(), Vec::new());
+    let mut follows_blank_line = false;
+    while let Some(line) = lines.next() {
+        if line == "--" || starts_quoted_header(line, lines.clone().filter(|one| !one.is_empty())) {
+            break;
+        }
+        if line.starts_with('>') {
+            paragraph.truncate(paragraph.len() - attribution_lines(&paragraph));
+            own.append(&mut paragraph);
+        } else if !line.is_empty() {
+            if follows_blank_line {
+                own.append(&mut paragraph);
+            }
+            paragraph.push(line);
+        }
+        follows_blank_line = line.is_empty();
+    }
+    [own, paragraph].concat()
+}
+
 /// Returns the offset of the attribution with which a text ends.
 fn attribution_start(text: &str) -> Option<usize> {
     let text = text.trim_end();

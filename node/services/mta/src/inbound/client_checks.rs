@@ -40,6 +40,15 @@ impl Mta {
         if has_passed || name::is_role(recipient.local()) || self.is_exempt_client(client) {
             return Ok(());
         }
+        let result = self.check_external_client(client, transaction).await;
+        result.inspect_err(|_| self.record_unlisted_device(client))
+    }
+
+    async fn check_external_client(
+        &self,
+        client: IpAddr,
+        transaction: &Transaction,
+    ) -> Result<(), Reply> {
         let limit = self.directory.integer(key::SMTP_CLIENT_MESSAGES_HOURLY);
         if limit > 0 && self.client_messages.count(client, self.env.clock.monotonic()) >= limit {
             return Err(Reply::ClientRateExceeded);

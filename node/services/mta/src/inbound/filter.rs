@@ -12,18 +12,21 @@ mod internal_score;
 pub(crate) mod received;
 mod reject;
 pub(super) mod reputation;
+mod returned_post;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_directory::{DeliveryTarget, Directory, DomainId, UnreadableDocument, key, name};
+use posthouse_directory::{
+    DeliveryTarget, Directory, DomainId, Feature, UnreadableDocument, key, name,
+};
 use posthouse_filter::{
     auth_results,
     bayes_training::{BayesTableCache, TrainingQueue, training_sample},
     dnsbl::{DnsblClient, DnsblKind},
     rules::{ActiveMailRules, resolved_sender_list},
     scan::{ScanRequest, ScanResult, ScannerAddress},
-    spam_score::{Points, RuleHit, ScoringConfig},
+    spam_score::{Points, RuleHit, ScoreInputs, ScoringConfig},
     verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
 };
 use posthouse_mime::{Header, MailAddress};
@@ -34,10 +37,7 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{
-    Mta, collected::CollectedMail, mail::InboundMail, networks::is_internal,
-    recipient::is_report_address,
-};
+use super::{Mta, collected::CollectedMail, mail::InboundMail, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
     mail_flow::belongs_to,
@@ -54,8 +54,6 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Larger messages are filtered on a blocking thread, because hashing and parsing them would stall
 /// other connections.
 const MAX_INLINE_BYTES: usize = 256 << 10;
-/// Maximum number of trusted relays that are skipped in the Received fields.
-const MAX_TRUSTED_HOPS: usize = 10;
 /// One in this many outbound messages is used to train the Bayes filter as ham.
 const HAM_SAMPLE_RATE: u64 = 10;
 
@@ -122,6 +120,8 @@ struct FilterResult {
     verdict: Verdict,
     /// No scanner responded, so the client must retry.
     scanner_unavailable: bool,
+    /// The scan of this external message is overdue, so it is held if the quarantine can take it.
+    is_scan_overdue: bool,
     /// The header fields that record the result in the message.
     fields: String,
     /// Whether to train on the message as spam or as ham, if its class is certain without user
@@ -131,6 +131,18 @@ struct FilterResult {
     modified: Option<Vec<u8>>,
     /// The sending server, if the message can be greylisted.
     greylist_source: Option<greylist::Source>,
+}
+
+impl FilterResult {
+    /// Holds a message instead of deferring it again. Its header fields stay as they are, so that it
+    /// reaches the folder that the other checks have chosen when it is released.
+    fn hold_unscanned(&mut self) {
+        self.scanner_unavailable = false;
+        if self.verdict.action < FilterAction::Hold {
+            self.verdict.action = FilterAction::Hold;
+            self.verdict.decided_by = DecidedBy::NotScanned;
+        }
+    }
 }
 
 impl Mta {
@@ -148,6 +160,12 @@ impl Mta {
         };
         if result.verdict.action == FilterAction::Hold && !self.can_hold(mail.user, &mail.plan) {
             result.verdict.action = FilterAction::Reject;
+        }
+        if result.is_scan_overdue
+            && self.can_hold(mail.user, &mail.plan)
+            && self.directory.supports(Feature::UnscannedHold)
+        {
+            result.hold_unscanned();
         }
         self.auto_train(&log_id(mail.delivery), &result, transaction, &message).await;
         transaction.message =
@@ -242,13 +260,6 @@ impl Mta {
         result.map(Some).map_err(|_| Reply::FilterTimeout)
     }
 
-    /// Returns whether an unauthenticated client is a local device, as opposed to an external
-    /// sender or a gateway that passes on external mail.
-    pub(super) fn is_device(&self, peer: &Peer, message: &[u8]) -> bool {
-        self.original_client(peer, message).is_none()
-            && (self.may_relay(peer.address) || !self.is_trusted_relay(peer.address))
-    }
-
     /// Trains the Bayes filter if the class is certain. A rejected message is not stored, so its
     /// tokens are kept in case an administrator reclassifies it.
     async fn auto_train(
@@ -285,11 +296,12 @@ impl Mta {
         message: &[u8],
     ) -> Result<InboundCheck, UnreadableDocument> {
         let dns = origin.as_ref().and_then(|_| self.dns());
+        let posted_to = if dns.is_some() { self.posted_to(message).await } else { Vec::new() };
         let (client, helo) = origin.unwrap_or_else(|| (peer.address, peer.helo.clone()));
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
         let header = Header::parse(message);
         let from: Vec<MailAddress> = header.addresses("From").collect();
-        let reputation = self.sender_reputation(&header, &from);
+        let reputation = ScoreInputs { posted_to, ..self.sender_reputation(&header, &from) };
         let authors = from.iter().filter_map(reputation::format_address).take(MAX_AUTHORS);
         let authors = authors.chain([sender.clone()]);
         let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();
@@ -364,25 +376,6 @@ impl Mta {
         domains.sort_by_key(|(id, _)| id.0);
         domains.dedup();
         domains
-    }
-
-    /// Returns the IP address and HELO name of the original client. For mail from a trusted relay
-    /// they are taken from the Received fields.
-    pub(super) fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
-        if self.is_trusted_relay(peer.address) {
-            let header = Header::parse(message);
-            // A gateway may add several Received fields of its own, so internal and trusted
-            // addresses are skipped until the first untrusted one.
-            for field in header.all("Received").take(MAX_TRUSTED_HOPS) {
-                let (address, helo) = received::parse_client(&header.text(&field))?;
-                if !is_internal(address) && !self.is_trusted_relay(address) {
-                    return Some((address, helo));
-                }
-            }
-            return None;
-        }
-        (!is_internal(peer.address) && !self.may_relay(peer.address))
-            .then(|| (peer.address, peer.helo.clone()))
     }
 
     fn spam_thresholds(&self) -> Thresholds {

@@ -5,8 +5,6 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use posthouse_directory::{DeliveryTarget, Directory, key};
-use posthouse_filter::verdict_header::StoredVerdict;
-use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NOTIFY_SUCCESS,
@@ -16,7 +14,7 @@ use posthouse_store::{
 use super::{
     Mta,
     commit::envelope,
-    hold::{deciding_check, derive_id, request_hold},
+    hold::{deciding_check, derive_id, hold_reason, recorded_reason, request_hold},
     mail::InboundMail,
 };
 use crate::{
@@ -44,10 +42,7 @@ impl SpamForwards {
         directory: &Directory,
     ) -> Result<(), Reply> {
         let custodian = postmaster_account(directory).ok_or(Reply::StoreUnavailable)?;
-        let verdict = StoredVerdict::from_header(&Header::parse(&self.message.0));
-        let reason = verdict.map_or(HoldReason::SpamScore(0), |verdict| {
-            deciding_check(&verdict.decided_by, verdict.points)
-        });
+        let reason = recorded_reason(&self.message.0);
         request_hold(stores, directory, self.into_hold(MailboxId(custodian.0), &reason)).await
     }
 
@@ -104,6 +99,7 @@ impl Mta {
     fn spam_forwards(&self, mail: &InboundMail<'_>) -> HashSet<String> {
         if mail.user.is_some()
             || mail.external.is_empty()
+            || mail.verdict.as_ref().and_then(hold_reason).is_some()
             || !self.directory.flag(key::QUARANTINE_FORWARDED_SPAM)
         {
             return HashSet::new();

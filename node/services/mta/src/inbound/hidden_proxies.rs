@@ -1,6 +1,6 @@
-//! Detects proxies and gateways that hide the addresses of Internet senders. Mail from a private
-//! address is not filtered, because it is expected to come from a device, and a device uses very
-//! few sender domains.
+//! Detects proxies and gateways that hide the addresses of Internet senders behind a private
+//! address, so that SPF and DNS block lists cannot check them. Unlike these, a device uses very few
+//! sender domains.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -57,9 +57,9 @@ impl SenderDomains {
 impl Mta {
     /// Records the sender domain of an accepted message from an unauthenticated client.
     pub(super) fn record_sender_domain(&self, mail: &InboundMail<'_>) {
-        let (address, Some(sender)) = (mail.peer.address, mail.transaction.sender()) else {
-            return;
-        };
+        let Some(sender) = mail.transaction.sender() else { return };
+        let client = self.original_client(mail.peer, &mail.transaction.message);
+        let address = client.map_or(mail.peer.address, |(address, _)| address);
         if self.may_hide_senders(address) && !is_local(&self.directory, sender.domain()) {
             self.sender_domains.record(address, sender.domain(), self.env.clock.monotonic());
         }

@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use posthouse_directory::Directory;
-use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
+use posthouse_filter::{
+    verdict::{DecidedBy, FilterAction, Verdict},
+    verdict_header::StoredVerdict,
+};
+use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NOTIFY_SUCCESS,
@@ -31,6 +35,12 @@ pub(super) fn hold_reason(verdict: &Verdict) -> Option<HoldReason> {
         .then(|| deciding_check(&verdict.decided_by, verdict.points))
 }
 
+/// Returns the reason for holding junk mail that has been accepted, which its header records.
+pub(super) fn recorded_reason(message: &[u8]) -> HoldReason {
+    let verdict = StoredVerdict::from_header(&Header::parse(message));
+    verdict.map_or(HoldReason::SpamScore(0), |one| deciding_check(&one.decided_by, one.points))
+}
+
 /// Returns the check that determined a verdict, as a reason for holding the message.
 pub(super) fn deciding_check(decided_by: &DecidedBy, points: i32) -> HoldReason {
     let short = |name: &str| name.chars().take(MAX_NAME).collect();
@@ -40,6 +50,7 @@ pub(super) fn deciding_check(decided_by: &DecidedBy, points: i32) -> HoldReason 
         DecidedBy::Rule(name) => HoldReason::MailRule(short(name)),
         DecidedBy::Attachment(name) => HoldReason::Attachment(short(name)),
         DecidedBy::Virus(name) => HoldReason::Virus(short(name)),
+        DecidedBy::NotScanned => HoldReason::NotScanned,
         DecidedBy::SpamScore | DecidedBy::SenderList | DecidedBy::SpamTrap => {
             HoldReason::SpamScore(points)
         }
@@ -90,8 +101,12 @@ impl Mta {
             mail.collected.map_or_else(|| derive_id(mail.delivery, "hold"), |_| mail.delivery);
         let message = Message(message.into());
         for copies in by_store.into_values() {
-            self.hold_in_store(QuarantineHold { delivery, copies, message: message.clone() })
-                .await?;
+            let hold = QuarantineHold { delivery, copies, message: message.clone() };
+            self.hold_in_store(hold).await.map_err(|reply| match reply {
+                // Nothing is wrong with such a message, so its sender must keep it.
+                Reply::MailboxFull if reason == HoldReason::NotScanned => Reply::ScannerUnavailable,
+                other => other,
+            })?;
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 //! [`MailingLists::process`]. The id of everything that a message causes derives from its delivery
 //! id, so processing can be repeated after a crash. See `docs/decisions/0033-mailing-lists.md`.
 
+mod approval;
 pub(crate) mod bounces;
 mod commands;
 mod distribution;
@@ -9,7 +10,7 @@ mod incoming;
 mod list;
 mod moderation;
 mod notices;
-mod objection;
+mod public_folder;
 mod rewrite;
 mod subscriptions;
 pub(crate) mod tokens;
@@ -148,10 +149,7 @@ impl MailingLists {
         // Collected mail, for example, requests no bounce.
         let wants_bounce = recipient.notify() & NOTIFY_FAILURE != 0 && !envelope.sender.is_empty();
         let result = match to.function {
-            ListFunction::Folder => {
-                let filed = self.file(to.group, trigger, envelope, message).await;
-                filed.map(|()| "into the public folder".to_owned())
-            }
+            ListFunction::Folder => self.file_unless_spam(to.group, trigger, &mail).await,
             // A bounce to a sender who may be forged would be backscatter.
             _ => self.dispatch(to, trigger, &mail, wants_bounce && mail.may_bounce()).await,
         };
@@ -198,7 +196,7 @@ impl MailingLists {
     }
 
     async fn post(&self, list: &List, trigger: Trigger, mail: &Incoming<'_>) -> Result<String> {
-        if let Some(delivery) = mail.approval(list) {
+        if let Some(delivery) = mail.approval(list.id) {
             return self.distribute(list, Trigger { delivery, ..trigger }, mail).await;
         }
         match mail.decide(list) {

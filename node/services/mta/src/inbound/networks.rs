@@ -1,23 +1,79 @@
-//! Classifies clients by IP address.
+//! Decides how far a client that has not authenticated is trusted. A private address earns no trust,
+//! because guests, infected computers and NAT gateways have one too.
 
 use std::net::IpAddr;
 
 use posthouse_directory::{key, parse_domain_addresses, parse_networks};
+use posthouse_mime::Header;
 
-use super::Mta;
+use super::{
+    Mta,
+    filter::received::{self, Hop},
+};
 use crate::transaction::Peer;
 
 pub(super) use posthouse_filter::addresses::is_internal;
+
+/// Maximum number of trusted hops that are skipped in the Received fields.
+const MAX_TRUSTED_HOPS: usize = 10;
+
+/// What an IP address says about an SMTP client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClientKind {
+    /// A program on the node or a host in the relay networks. Its own mail is internal.
+    Device,
+    /// A trusted inbound gateway, which passes on the mail of others.
+    Gateway,
+    /// Any other client.
+    External,
+}
 
 fn is_listed(address: IpAddr, setting: &str) -> bool {
     parse_networks(setting).is_ok_and(|all| all.iter().any(|net| net.contains(&address)))
 }
 
 impl Mta {
-    /// Returns whether the client is on a private network or is a trusted relay. Such clients pass
-    /// on mail from others, so their unknown recipients are not counted.
-    pub(super) fn is_trusted(&self, address: IpAddr) -> bool {
-        is_internal(address) || is_listed(address, &self.directory.text(key::SMTP_TRUSTED_NETWORKS))
+    pub(super) fn client_kind(&self, address: IpAddr) -> ClientKind {
+        if self.may_relay(address) {
+            ClientKind::Device
+        } else if self.is_trusted_relay(address) {
+            ClientKind::Gateway
+        } else if address.to_canonical().is_loopback() {
+            ClientKind::Device
+        } else {
+            ClientKind::External
+        }
+    }
+
+    /// Returns whether a message is a device's own, and not external mail that it passes on.
+    pub(super) fn is_device(&self, peer: &Peer, message: &[u8]) -> bool {
+        self.client_kind(peer.address) == ClientKind::Device
+            && self.original_client(peer, message).is_none()
+    }
+
+    /// Returns the IP address and HELO name of the external client that has sent a message. For
+    /// mail from a gateway, they are taken from the Received fields.
+    pub(super) fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
+        let is_external = |address| self.client_kind(address) == ClientKind::External;
+        if !self.is_trusted_relay(peer.address) {
+            return is_external(peer.address).then(|| (peer.address, peer.helo.clone()));
+        }
+        let header = Header::parse(message);
+        // A service on the Internet records private addresses only for the hops in its own network.
+        let mut is_in_service = !is_internal(peer.address);
+        for field in header.all("Received").take(MAX_TRUSTED_HOPS) {
+            let text = header.text(&field);
+            let (address, helo) = received::parse_client(&text)?;
+            if !is_external(address) {
+                is_in_service |= !is_internal(address);
+            } else if !is_internal(address) {
+                return Some((address, helo));
+            } else if !is_in_service {
+                // The other server of a split domain vouches for the users who have signed in there.
+                return (!Hop::new(&text).is_authenticated()).then_some((address, helo));
+            }
+        }
+        None
     }
 
     /// Returns whether the client is a relay in the configured trusted networks.
@@ -32,8 +88,7 @@ impl Mta {
 
     /// Returns whether the client is exempt from the greeting delay and the client checks.
     pub(super) fn is_exempt_client(&self, address: IpAddr) -> bool {
-        self.is_trusted(address)
-            || self.may_relay(address)
+        self.client_kind(address) != ClientKind::External
             || is_listed(address, &self.directory.text(key::SMTP_EXEMPT_NETWORKS))
     }
 
@@ -43,7 +98,8 @@ impl Mta {
     }
 
     /// Returns the domain that qualifies the addresses of a client on a private network: the domain
-    /// mapped to the local IP address, or else the primary domain.
+    /// mapped to the local IP address, or else the primary domain. The client gains nothing by it
+    /// that it could not write itself.
     pub fn default_domain(&self, peer: &Peer) -> Option<String> {
         if !is_internal(peer.address) {
             return None;

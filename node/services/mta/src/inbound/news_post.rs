@@ -14,10 +14,7 @@ use posthouse_store::{
 use super::{
     Mta, commit::envelope, mail::InboundMail, provenance::provenance, recipient::store_error_reply,
 };
-use crate::{
-    message::{complete_submission, log_id},
-    transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
-};
+use crate::transaction::{AuthenticatedUser, Peer, Recipient, Transaction};
 
 /// A newsgroup to which the caller has verified that the user may post.
 pub struct PostTarget<'a> {
@@ -82,7 +79,7 @@ impl Mta {
             return Err(Reply::SendingLocked.into());
         }
         self.filter(mail).await?;
-        let message = self.complete_article(mail, user)?;
+        let message = self.complete_for_user(mail, user, self.env.clock.now())?;
         let new = NewDelivery {
             delivery: mail.delivery,
             envelope: envelope(&mail.transaction, &message),
@@ -96,24 +93,6 @@ impl Mta {
             Err(CallError::Refused(Refusal::OverQuota(_))) => Err(Reply::MailboxFull.into()),
             Err(error) => Err(store_error_reply(&error).into()),
         }
-    }
-
-    /// Adds the missing header fields, and checks that the user may use the author's address.
-    fn complete_article(
-        &self,
-        mail: &InboundMail<'_>,
-        user: &AuthenticatedUser,
-    ) -> Result<Vec<u8>, Rejection> {
-        let (transaction, now) = (&mail.transaction, self.env.clock.now());
-        let (sender, id) = (transaction.sender().map(ToString::to_string), log_id(mail.delivery));
-        let done =
-            complete_submission(&transaction.message, sender.as_deref(), &self.host, &id, now)?;
-        if let Some(other) = done.originators.iter().find(|a| !self.may_send_from(user.account, a))
-        {
-            let detail = self.explain_unowned_address(user.account, other);
-            return Err(Rejection::new(Reply::FromNotOwned, detail));
-        }
-        self.ensure_sender_field(user.account, &done.originators, done.message)
     }
 }
 

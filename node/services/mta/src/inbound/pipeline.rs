@@ -53,6 +53,7 @@ impl Mta {
     /// Runs the pipeline and records its result.
     pub(super) async fn process(&self, mut mail: InboundMail<'_>) -> Result<Accepted, Rejection> {
         let result = self.run_steps(&mut mail).await;
+        self.record_if_filtered(&mail, result.is_err());
         let reply = result.inspect_err(|rejection| self.log_transaction(&mail, rejection))?;
         let detail = mail.tracking_detail();
         self.log_transaction(&mail, &Rejection { reply, detail });

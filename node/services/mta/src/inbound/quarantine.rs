@@ -8,6 +8,7 @@ mod preview;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod unscanned;
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
@@ -16,7 +17,7 @@ use futures_util::future::join_all;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, key};
 use posthouse_filter::{
-    rules::MailScope,
+    rules::{MailScope, is_external},
     scan::{ScanRequest, ScanResult},
     spam_score::format_points,
 };
@@ -30,8 +31,9 @@ pub use preview::HeldPreview;
 
 use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
 use crate::{
-    directive::Directive,
+    directive::{self, Directive, MailOrigin, MailOriginKind},
     journal::Journaling,
+    mail_flow::screened,
     message::log_id,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -95,6 +97,10 @@ fn explain_hold(reason: &HoldReason) -> String {
         HoldReason::Attachment(name) => format!("The attachment {name:?} is not allowed."),
         HoldReason::Virus(name) => format!("A virus scanner detected {name}."),
         HoldReason::Moderation(_) => "The post awaits a moderator of the mailing list.".to_owned(),
+        HoldReason::NotScanned => {
+            "No virus scanner responded. The message is delivered when it has been scanned."
+                .to_owned()
+        }
     }
 }
 
@@ -151,9 +157,10 @@ impl Quarantine {
         let setting = self.0.directory.text(key::QUARANTINE_USER_RELEASE);
         Self::is_visible_to_owner(held)
             && match held.record.reason {
-                HoldReason::SpamScore(_) | HoldReason::DmarcPolicy(_) | HoldReason::Spf(_) => {
-                    setting != "none"
-                }
+                HoldReason::SpamScore(_)
+                | HoldReason::DmarcPolicy(_)
+                | HoldReason::Spf(_)
+                | HoldReason::NotScanned => setting != "none",
                 HoldReason::MailRule(_) | HoldReason::Attachment(_) => setting == "all",
                 HoldReason::Virus(_) | HoldReason::Moderation(_) => false,
             }
@@ -225,8 +232,13 @@ impl Quarantine {
         }
         let message = self.body(held).await?;
         if !(skip_scan && matches!(by, Requester::Administrator(_))) {
-            self.scan(held, &message).await?;
+            self.require_scan(held, &message).await?;
         }
+        self.queue(held, message, &format!("Released by {}.", by.name())).await
+    }
+
+    /// Queues a held message and removes it from the quarantine. `note` is for message tracking.
+    async fn queue(&self, held: &HeldMessage, message: Bytes, note: &str) -> Result<()> {
         let new = NewDelivery {
             delivery: held.record.release,
             envelope: held.record.envelope.clone(),
@@ -243,11 +255,8 @@ impl Quarantine {
             HoldTarget::Recipients(_) => self.0.stores.without_archiving(),
             // The archive must not take the journal directive for a recipient.
             _ => self.0.stores.with_provenance(|| {
-                let recipient = |to: &RelayRecipient| ResolvedRecipient {
-                    address: to.address.clone(),
-                    targets: Vec::new(),
-                };
-                let addressed = new.relay.iter().filter(|to| !to.is_persistent());
+                let recipient = |address| ResolvedRecipient { address, targets: Vec::new() };
+                let addressed = new.relay.iter().flat_map(directive::addresses);
                 Provenance {
                     recipients: addressed.map(recipient).collect(),
                     ..Provenance::default()
@@ -256,13 +265,13 @@ impl Quarantine {
         };
         stores.in_store(stores.store_of(held.mailbox)).deliver_once(new).await?;
         if self.remove(held).await? {
-            self.track(held, EventKind::Released, &format!("Released by {}.", by.name()));
+            self.track(held, EventKind::Released, note);
             self.train_as_ham(held, message);
         }
         Ok(())
     }
 
-    async fn scan(&self, held: &HeldMessage, message: &[u8]) -> Result<()> {
+    async fn scan(&self, held: &HeldMessage, message: &[u8]) -> ScanResult {
         let request = ScanRequest {
             client: Ipv4Addr::LOCALHOST.into(),
             client_name: None,
@@ -271,14 +280,18 @@ impl Quarantine {
             recipients: &self.recipients(held),
             message,
         };
-        match self.0.scanner_config().scan(&self.0.filter, &request).await {
+        self.0.scanner_config().scan(&self.0.filter, &request).await
+    }
+
+    async fn require_scan(&self, held: &HeldMessage, message: &[u8]) -> Result<()> {
+        match self.scan(held, message).await {
             ScanResult::Clean | ScanResult::Unchecked(_) => Ok(()),
             ScanResult::Infected(name) => {
                 let text = format!("The release was refused. A virus scanner detected {name}.");
                 self.track(held, EventKind::Held, &text);
                 Err(QuarantineError::Infected(name))
             }
-            ScanResult::Deferred(_) | ScanResult::Skipped(_) => {
+            ScanResult::Deferred(_) | ScanResult::Overdue(_) | ScanResult::Skipped(_) => {
                 Err(QuarantineError::ScannerUnavailable)
             }
         }
@@ -287,6 +300,12 @@ impl Quarantine {
     fn spool_recipients(&self, held: &HeldMessage) -> Result<Vec<RelayRecipient>> {
         match held.record.target.clone() {
             HoldTarget::Recipients(all) => Ok(all),
+            // The outbound rules have not seen the forwards of inbound mail that was held.
+            HoldTarget::Remote(to) if is_external(&self.0.directory, &to.address) => {
+                let kind = MailOriginKind::InboundForward;
+                let origin = MailOrigin { kind, author: None, via: None };
+                Ok(screened(&self.0.directory, origin, vec![to]))
+            }
             HoldTarget::Remote(recipient) => Ok(vec![recipient]),
             HoldTarget::Mailbox { delivered_to, notify } => {
                 let to = MailboxRecipient { address: self.recipient(held), notify, delivered_to };
@@ -315,7 +334,7 @@ impl Quarantine {
         let owner = self.0.directory.account(AccountId(held.mailbox.0));
         if let (Some(trainer), Some(owner)) = (&self.0.filter.trainer, owner)
             && Self::is_visible_to_owner(held)
-            && !matches!(held.record.reason, HoldReason::Virus(_))
+            && !matches!(held.record.reason, HoldReason::Virus(_) | HoldReason::NotScanned)
         {
             trainer.submit_released(owner.domain, owner.id, message);
         }

@@ -6,7 +6,7 @@ use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory, key
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
 use posthouse_store::{CallError, MailboxId, Quota, QuotaUsage, Refusal, StoreError};
 
-use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
+use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::ClientKind, restrictions::SenderKind};
 use crate::{
     mailboxes::{administrators, create_mailboxes, is_local, mailbox_quota, parse_remote},
     message::srs,
@@ -62,15 +62,17 @@ impl Mta {
         size: u64,
     ) -> Result<Recipient, Reply> {
         let now = self.env.clock.monotonic();
-        if channel == Channel::Transfer
+        let kind = (channel == Channel::Transfer).then(|| self.client_kind(from));
+        // A gateway passes on the mail of others, so its unknown recipients are not counted.
+        let is_counted = kind == Some(ClientKind::External);
+        if is_counted
             && self.unknown_recipients.count(from, now)
                 >= self.directory.integer(key::SMTP_MAX_UNKNOWN_RECIPIENTS)
-            && !self.is_trusted(from)
         {
             return Err(Reply::TooManyUnknownRecipients);
         }
         let may_relay = channel == Channel::Submission || self.may_relay(from);
-        let is_external = !may_relay && (!is_internal(from) || self.is_trusted_relay(from));
+        let is_external = matches!(kind, Some(ClientKind::External | ClientKind::Gateway));
         let address = rcpt.path.address.clone();
         if is_external && !rcpt.bare_postmaster && self.is_spam_trap(&address.to_string()) {
             let (notify, targets) = (rcpt.parameters.notify, Vec::new());
@@ -97,7 +99,7 @@ impl Mta {
         }
         if channel == Channel::Transfer && result == Err(Reply::NoSuchMailbox) {
             metrics::counter!("posthouse_smtp_unknown_recipients_total").increment(1);
-            if !self.is_trusted(from) {
+            if is_counted {
                 self.unknown_recipients.increment(from, now);
             }
         }

@@ -67,7 +67,7 @@ impl Mta {
         scopes
     }
 
-    /// Returns whether a user or a device in the local network has sent the message.
+    /// Returns whether a user or a listed device has sent the message.
     pub(super) fn has_local_origin(&self, mail: &InboundMail<'_>) -> bool {
         mail.user.is_some()
             || mail.collected.is_none() && self.is_device(mail.peer, &mail.transaction.message)

@@ -2,14 +2,20 @@
 
 use std::sync::Arc;
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId};
+use posthouse_filter::rules::MailScope;
 use posthouse_mailbox::{PRIVATE_SUBJECT, team::SentMessage};
 use posthouse_mime::{Header, MailAddress, parse_addresses, privacy::is_private};
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, SharedMailboxAuditEntry};
 
-use super::Mta;
-use crate::transaction::AuthenticatedUser;
+use super::{Mta, mail::InboundMail, resent::Resender};
+use crate::{
+    mail_flow::is_in_scope,
+    message::{CompletedMessage, complete_submission, log_id},
+    transaction::AuthenticatedUser,
+};
 
 impl Mta {
     /// Returns whether the user may send as `address` or on behalf of its owner.
@@ -18,18 +24,49 @@ impl Mta {
             || self.directory.sends_for(user, address).is_some()
     }
 
+    /// Completes the header of a user's message (RFC 6409 §8), and ensures that it names nobody as
+    /// its sender whom the user may not represent. Every kind of submission passes through here.
+    pub(super) fn complete_for_user(
+        &self,
+        mail: &InboundMail<'_>,
+        user: &AuthenticatedUser,
+        at: Timestamp,
+    ) -> Result<Vec<u8>, Rejection> {
+        let (transaction, id) = (&mail.transaction, log_id(mail.delivery));
+        let sender = transaction.sender().map(ToString::to_string);
+        let CompletedMessage { originators, resender, mut message } =
+            complete_submission(&transaction.message, sender.as_deref(), &self.host, &id, at)?;
+        if let Some(unowned) = originators.iter().find(|a| !self.may_send_from(user.account, a)) {
+            tracing::info!(target: "security", user = ?user.name, claimed = ?unowned, "From or Sender address not owned by the user");
+            let detail = self.explain_unowned_address(user.account, unowned);
+            return Err(Rejection::new(Reply::FromNotOwned, detail));
+        }
+        if let Some(address) = &resender {
+            let mut targets = transaction.recipients.iter().flat_map(|to| &to.targets);
+            let has_local_recipient =
+                targets.any(|target| is_in_scope(&self.directory, target, MailScope::Internal));
+            let resender = Resender { user: user.account, address };
+            message = self.attribute_resent(resender, has_local_recipient, message);
+        }
+        self.ensure_sender_field(user.account, &originators, message)
+    }
+
+    /// Returns whether the user sends from `address` as the delegate of a person.
+    pub(super) fn is_on_behalf_of_person(&self, user: AccountId, address: &str) -> bool {
+        let owner = self.directory.sends_for(user, address);
+        owner.and_then(|id| self.directory.account(id)).is_some_and(|one| !one.is_shared_mailbox())
+    }
+
     /// Ensures that a delegate is named in the Sender field (RFC 5322 §3.6.2). Members who send as
     /// a shared mailbox need no Sender field.
-    pub(super) fn ensure_sender_field(
+    fn ensure_sender_field(
         &self,
         user: AccountId,
         originators: &[String],
         message: Vec<u8>,
     ) -> Result<Vec<u8>, Rejection> {
         let directory = &self.directory;
-        let others = originators.iter().filter_map(|address| directory.sends_for(user, address));
-        let is_person = |id| directory.account(id).is_some_and(|one| !one.is_shared_mailbox());
-        if !{ others }.any(is_person) {
+        if !originators.iter().any(|address| self.is_on_behalf_of_person(user, address)) {
             return Ok(message);
         }
         let header = Header::parse(&message);

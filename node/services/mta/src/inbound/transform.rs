@@ -5,10 +5,7 @@ use posthouse_smtp_proto::{Rejection, Reply};
 
 use super::{Mta, mail::InboundMail};
 use crate::{
-    message::{
-        Instruction, ReceivedField, complete_submission, has_long_line, log_id, with_trace,
-        wrap_long_lines,
-    },
+    message::{Instruction, ReceivedField, has_long_line, log_id, with_trace, wrap_long_lines},
     transaction::Peer,
 };
 
@@ -44,23 +41,14 @@ impl Mta {
             recipient,
             at,
         };
-        let envelope_sender = sender.clone().unwrap_or_default();
+        let envelope_sender = sender.unwrap_or_default();
         let Some(user) = user else {
             if self.is_forwarding_loop(transaction) {
                 return Err(Reply::Loop.into());
             }
             return Ok(with_trace(&envelope_sender, delivered_to, &trace, &transaction.message));
         };
-        let done =
-            complete_submission(&transaction.message, sender.as_deref(), &self.host, &id, at)?;
-        let unowned = done.originators.iter().find(|a| !self.may_send_from(user.account, a));
-        if let Some(unowned) = unowned {
-            tracing::info!(target: "security", user = ?user.name, claimed = ?unowned, "From or Sender address not owned by the user");
-            let detail = Some(self.explain_unowned_address(user.account, unowned));
-            return Err(Rejection { reply: Reply::FromNotOwned, detail });
-        }
-        let mut message =
-            self.ensure_sender_field(user.account, &done.originators, done.message)?;
+        let mut message = self.complete_for_user(mail, user, at)?;
         if has_long_line(&message) {
             let shortened = self.env.blocking(move || wrap_long_lines(message)).await;
             message = shortened.map_err(|_| Reply::StoreUnavailable)?;

@@ -62,6 +62,7 @@ impl VirusScanners {
             ScanResult::Infected(_) => ("infected", true),
             ScanResult::Unchecked(_) => ("incomplete", true),
             ScanResult::Deferred(_) => ("deferred", false),
+            ScanResult::Overdue(_) => ("overdue", false),
             ScanResult::Skipped(_) => ("skipped", false),
         };
         metrics::counter!("posthouse_virus_scans_total", "result" => label).increment(1);

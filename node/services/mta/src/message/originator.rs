@@ -32,6 +32,12 @@ impl Originators<'_> {
         self.0.iter().flat_map(|(_, claim)| claim.addresses.iter().cloned()).collect()
     }
 
+    /// Returns the address of the user who resends the message, if it is resent.
+    pub(super) fn resender(&self) -> Option<String> {
+        let resent = self.0.iter().filter(|(field, _)| is_resent(field.name));
+        resent.flat_map(|(_, claim)| &claim.addresses).next().cloned()
+    }
+
     /// Returns the content of this exact field, if it is one of the originator fields.
     pub(super) fn get(&self, field: &Field<'_>) -> Option<&Originator> {
         let is_same = |(one, _): &&(Field<'_>, Originator)| std::ptr::eq(one.raw, field.raw);
@@ -42,8 +48,8 @@ impl Originators<'_> {
 /// Parses the originator fields. `sender` is the envelope sender, which supplies the address if a
 /// field has only a display name.
 ///
-/// A user who resends a message (RFC 5322 §3.6.6) is responsible only for the newest Resent fields.
-/// The rest stays as the author wrote it.
+/// A user who resends a message (RFC 5322 §3.6.6) must own only the addresses in the newest Resent
+/// fields. [`super::CompletedMessage::resender`] tells the caller that From is unverified.
 pub(super) fn read<'a>(
     header: &Header<'a>,
     sender: Option<&str>,
@@ -68,6 +74,12 @@ pub(super) fn read<'a>(
         claims.extend(authors.collect::<Result<Vec<_>, Rejection>>()?);
     }
     Ok(Originators(claims))
+}
+
+/// Returns whether a user may have resent the message, in which case a submission does not verify
+/// its author.
+pub(crate) fn may_be_resent(header: &Header<'_>) -> bool {
+    RESENT_FIELDS.iter().any(|name| header.all(name).next().is_some())
 }
 
 fn is_resent(name: &str) -> bool {
@@ -125,7 +137,7 @@ fn rewrite(list: &[MailAddress], addresses: Vec<String>) -> Option<Originator> {
 }
 
 /// Returns the addresses of a value that is a valid, unambiguous mailbox list.
-fn parse_strict(value: &str) -> Option<Vec<String>> {
+pub(crate) fn parse_strict(value: &str) -> Option<Vec<String>> {
     mailbox_list(value).and_then(|list| canonicalise(&list))
 }
 

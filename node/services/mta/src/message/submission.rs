@@ -13,6 +13,8 @@ use super::{MAX_HEADER, date_time, originator};
 pub struct CompletedMessage {
     /// The originator addresses, each of which must belong to the user.
     pub originators: Vec<String>,
+    /// The originator who resends the message. Its From and Sender are then not among the originators.
+    pub resender: Option<String>,
     /// The message with Date and Message-ID and without Bcc. Long lines have not been wrapped.
     pub message: Vec<u8>,
 }
@@ -60,7 +62,11 @@ pub fn complete_submission(
     let HeaderWriter { mut bytes, .. } = out;
     bytes.extend_from_slice(b"\r\n");
     bytes.extend_from_slice(message.get(header.bytes().len()..).unwrap_or_default());
-    Ok(CompletedMessage { originators: claims.addresses(), message: bytes })
+    Ok(CompletedMessage {
+        originators: claims.addresses(),
+        resender: claims.resender(),
+        message: bytes,
+    })
 }
 
 /// Copies the header fields, removing or repairing those that need it.

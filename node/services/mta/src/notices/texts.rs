@@ -246,10 +246,10 @@ texts! {
         "Confirm your request for {list}", "Bestätigen Sie Ihre Anfrage für {list}";
     ListConfirmSubscribe "list.confirm.subscribe":
         "Someone has asked to subscribe {address} to the mailing list {list}.\n\n\
-         To confirm, reply to this message or open this link within three days:\n{url}\n\n\
+         To confirm, reply with \"Yes\" or open this link within three days:\n{url}\n\n\
          If you did not make this request, ignore this message.",
         "Jemand möchte {address} bei der Mailingliste {list} anmelden.\n\n\
-         Zur Bestätigung antworten Sie innerhalb von drei Tagen auf diese Nachricht oder öffnen \
+         Zur Bestätigung antworten Sie innerhalb von drei Tagen mit „Ja“ oder öffnen \
          diesen Link:\n{url}\n\n\
          Wenn die Anfrage nicht von Ihnen stammt, ignorieren Sie diese Nachricht.";
     ListConfirmUnsubscribe "list.confirm.unsubscribe":
@@ -303,10 +303,10 @@ texts! {
          Von: {address}\nBetreff: {subject}\n\n{text}";
     ListAttachment "list.approval.attachment": "Attachment: {name}", "Anhang: {name}";
     ListUndecided "list.approval.undecided":
-        "The reply from {address} seems to object, so the request for {list} is still open.\n\n\
+        "The reply from {address} is not a clear approval, so the request for {list} is still open.\n\n\
          To approve it, reply with \"Yes\".\n\
          To reject it, send any message to {reject}\nYou can also decide here: {url}",
-        "Die Antwort von {address} enthält offenbar einen Einwand. Die Anfrage für {list} ist \
+        "Die Antwort von {address} ist keine eindeutige Freigabe. Die Anfrage für {list} ist \
          daher noch offen.\n\nZum Freigeben antworten Sie mit „Ja“.\n\
          Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
          Sie können auch hier entscheiden: {url}";

@@ -83,14 +83,11 @@ fn origin(header: &Header<'_>) -> Option<MessageOrigin> {
     let is_authenticated = authenticated_domain.is_some_and(|domain| {
         host == domain || host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'))
     });
-    // The From field of a resent message is not trusted, because submission verifies only its
-    // Resent fields.
-    let is_resent = first("Resent-From").is_some() || first("Resent-Sender").is_some();
     let by_user = is_locally_submitted(header);
     Some(MessageOrigin {
         from,
         sender: named("Sender"),
-        is_internal: by_user && !is_resent,
+        is_internal: by_user && !crate::message::may_be_resent(header),
         is_authenticated: is_authenticated && !by_user,
     })
 }

@@ -98,7 +98,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/filter", title: t("Antivirus and attachment filter"), settings: {
     "filter.scanners": [t("Virus scanners"), t("Enter clamd://host:3310 (ClamAV), icap://host:1344/service or milter://host:7357. The first scanner that responds decides. These scanners are used in addition to the built-in ClamAV.")],
-    "filter.scanner_timeout_minutes": [t("Virus scanner timeout"), t("If no scanner responds within this time, mail is delivered and marked as not scanned. With 0, mail waits until a scanner responds.")],
+    "filter.scanner_timeout_minutes": [t("Virus scanner timeout"), t("If no scanner responds within this time, external mail is held in the quarantine until it has been scanned. With 0, its sender keeps retrying.")],
     "attachments.executables": [t("Executables and scripts"), t("This includes files inside archives.")],
     "attachments.macros": [t("Office files with macros"), ""],
     "attachments.encrypted": [t("Password-protected files"), t("This applies to archives and documents.")],
@@ -107,7 +107,7 @@ export const SECTIONS: Section[] = [
     "attachments.remove_infected": [t("Remove infected attachments and deliver the rest"), t("This applies to external mail. The message is scanned again and is delivered only if it is clean.")],
     "attachments.unpack_tnef": [t("Unpack winmail.dat"), t("The files in winmail.dat (TNEF) become ordinary attachments in the mailbox. Signed and encrypted messages are not changed.")],
     "attachments.unpack_uuencode": [t("Convert uuencoded files"), t("Uuencoded files in the message text become ordinary attachments in the mailbox.")],
-    "attachments.check_sent": [t("Also reject executables from your own users"), t("Mail that an internal host sends without authentication is not checked. Use an outbound and an internal mail flow rule for it.")],
+    "attachments.check_sent": [t("Also reject executables from your own users"), t("Mail from the relay networks is not checked. Use an outbound and an internal mail flow rule for it.")],
     "attachments.exempt": [t("Attachment filter exemptions"), t("Enter addresses or domains. The exemption covers mail that is verified as coming from them, and mail to the local addresses in the list, including groups.")],
   } },
   { at: "/filter", title: t("SMTP client checks"), settings: {
@@ -118,7 +118,7 @@ export const SECTIONS: Section[] = [
     "smtp.client_messages_hourly": [t("Messages per IP address per hour"), t("Further messages are deferred. 0 means unlimited.")],
     "filter.greylist_score": [t("Spam score threshold for greylisting"), t("Mail with at least this score is deferred until its server retries. Known correspondents whose mail is authenticated are never delayed. 0 disables greylisting.")],
     "filter.greylist_delay_seconds": [t("Greylisting delay"), ""],
-    "smtp.exempt_networks": [t("Networks exempt from client checks"), t("These networks are exempt from the checks above. Private addresses, trusted inbound gateways and relay networks are always exempt.")],
+    "smtp.exempt_networks": [t("Networks exempt from client checks"), t("These networks are exempt from the checks above. Trusted inbound gateways and relay networks are always exempt.")],
     "smtp.max_unknown_recipients": [t("Unknown recipients per IP address per hour"), t("An external server that reaches this limit is blocked for the rest of the hour (directory harvest protection).")],
   } },
   { at: "/filter", title: t("Subject tags and external mail"), settings: {
@@ -136,7 +136,7 @@ export const SECTIONS: Section[] = [
     "antivirus.mirror": [t("Private mirror"), t("Enter the HTTP or HTTPS URL of a mirror. If empty, the signatures are downloaded from database.clamav.net.")],
   } },
   { at: "/relay", title: t("Devices and applications"), settings: {
-    "smtp.relay_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
+    "smtp.relay_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication. Their mail counts as internal and is not checked for spam.")],
     "smtp.plaintext_auth_networks": [t("Allow authentication without TLS from"), t("Old devices in these networks may send their password unencrypted on port 587. Give each device an app password that can only send mail.")],
     "smtp.hide_relay_clients": [t("Hide relay clients in the Received header"), t("Recipients then see neither the name nor the IP address of these devices.")],
   } },

@@ -10390,7 +10390,7 @@ export interface components {
          * @description The check that caused a message to be held.
          * @enum {string}
          */
-        HoldReasonKind: "spam" | "dmarc" | "spf" | "rule" | "attachment" | "virus" | "moderation";
+        HoldReasonKind: "spam" | "dmarc" | "spf" | "rule" | "attachment" | "virus" | "moderation" | "unscanned";
         /** @description A hold, which protects mail from being erased. */
         HoldView: {
             /** @description The address whose mail is held; null for all mail. */

@@ -33,6 +33,7 @@ function reasonOf({ reason, detail }: Held): string {
     attachment: t("Attachment {detail}", { detail }),
     virus: t("Virus {detail}", { detail }),
     moderation: t("Moderation of {detail}", { detail }),
+    unscanned: t("Waiting for a virus scan"),
   }[reason];
 }
 

@@ -41,7 +41,7 @@ impl Server {
         fs::write(server.0.path("/root/answers.toml"), answers).unwrap();
         server.shell("systemctl stop posthouse && posthouse setup --answers /root/answers.toml");
         server.shell("systemctl start posthouse");
-        // The attachments of mail from other private addresses are not checked.
+        // As a gateway, the test's host causes no DNS checks, which could time out.
         server.shell("posthouse setting set smtp.trusted_networks 10.0.0.0/8");
         server.shell(MIRROR);
         server.shell("posthouse setting set antivirus.mirror http://127.0.0.1:8080/test.ndb");

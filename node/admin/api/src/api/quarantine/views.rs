@@ -64,6 +64,7 @@ pub(in crate::api) fn view(quarantine: &Quarantine, held: &HeldMessage) -> HeldM
         HoldReason::Attachment(name) => (HoldReasonKind::Attachment, name),
         HoldReason::Virus(name) => (HoldReasonKind::Virus, name),
         HoldReason::Moderation(_) => (HoldReasonKind::Moderation, quarantine.recipient(held)),
+        HoldReason::NotScanned => (HoldReasonKind::Unscanned, String::new()),
     };
     HeldMessageView {
         id: format!("{}-{}", held.mailbox.0.simple(), held.uid),

@@ -25,7 +25,7 @@ async fn denied_post_that_cannot_be_returned_is_held_and_can_be_approved() {
     assert_eq!(site.sent().len(), 0, "no backscatter");
     site.spool(KIM, LIST, &message(KIM, "proven", "X-Posthouse-Proven: far.test\r\n")).await;
     assert_eq!(site.held(site.id).await, ["collected", "null", "spam", "forged", "bulk", "proven"]);
-    site.send("anna@open.test", reply_address(&requests[0]), "Re:", "").await;
+    site.approve("anna@open.test", reply_address(&requests[0])).await;
     assert_eq!(site.subjects("ben").await, ["collected"]);
 }
 

@@ -1,7 +1,8 @@
 //! Mailing lists in combination with disclaimers, calendars and moderators' replies.
 
-use posthouse_directory::Disclaimer;
-use posthouse_store::{MailboxId, ObjectSelector, Response};
+use posthouse_directory::{Disclaimer, GroupFolder};
+use posthouse_mta::{Quarantine, Requester};
+use posthouse_store::{HoldReason, MailboxId, ObjectSelector, Response};
 
 use super::*;
 
@@ -32,7 +33,7 @@ async fn disclaimer_never_names_a_hidden_author() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn moderators_objection_leaves_the_post_held() {
+async fn moderators_question_leaves_the_post_held() {
     let site =
         Site::new(MailingList { member_posts: PostingRule::Moderated, ..options() }, &[PAL]).await;
     site.send(PAL, LIST, "Offer", "Content-Type: text/plain; name=prices.txt\r\n").await;
@@ -41,7 +42,7 @@ async fn moderators_objection_leaves_the_post_held() {
         let reply = message("anna@open.test", "Re:", "").replace("How are you?", text);
         site.relay("anna@open.test", &[reply_address(request)], &reply).await;
     };
-    reply(&request, "No, reject this.").await;
+    reply(&request, "Who is this? Let me ask the lawyer first.").await;
     assert_eq!(site.held(site.id).await, ["Offer"]);
     assert!(request.contains("Attachment: prices[.]txt"), "{request}");
     let [_, question] = site.server.inbox("anna").await.try_into().unwrap();
@@ -93,4 +94,37 @@ async fn event_of(site: &Site, user: &str) -> String {
     let response = site.server.stores.request(request).await.unwrap();
     let Response::Objects { objects, .. } = response else { panic!("{response:?}") };
     String::from_utf8_lossy(objects[0].content.as_deref().unwrap()).into_owned()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn spam_reaches_the_public_folder_of_a_group_only_by_a_release() {
+    let site = Site::new(options(), &[]).await;
+    let (server, ben) = (&site.server, site.server.mailbox("ben"));
+    server.create_mailbox(AccountId(ben.0), None).await;
+    let folder = server.stores.mailbox(ben).folder("Drafts").await.unwrap().id.0;
+    let group = AccountKind::Group(GroupInfo::default());
+    let orders = posthouse_testkit::account(server.domain, "orders", group);
+    let orders = server.put_account(orders).await;
+    server.change(Change::put(orders, &GroupFolder { owner: AccountId(ben.0), folder })).await;
+    site.send(PAL, "orders@example.test", "Order", "").await;
+    let macros = "Content-Type: application/octet-stream; name=prices.xlsm\r\n";
+    site.send(PAL, "orders@example.test", "Prices", macros).await;
+    assert_eq!(server.folder("ben", "Drafts").await.len(), 1);
+
+    let quarantine = Quarantine::new(server.mta.clone());
+    let [held] = quarantine.list(server.mailbox("anna")).await.unwrap().try_into().unwrap();
+    assert_eq!(held.record.reason, HoldReason::Attachment("prices.xlsm".into()));
+    quarantine.release(&held, &Requester::Administrator("anna".into()), false).await.unwrap();
+    server.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(server.folder("ben", "Drafts").await.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn resending_does_not_authenticate_a_member() {
+    let site = Site::new(options(), &[PAL]).await;
+    let post = message(PAL, "Forged", &format!("Resent-From: {BEN}\r\n"));
+    let reply = site.server.authenticated("ben").await.transaction(BEN, &[LIST], &post).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.server.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.held(site.id).await, ["Forged"]);
 }

@@ -4,7 +4,10 @@ use std::net::IpAddr;
 
 use posthouse_mime::Header;
 
-use crate::inbound::{filter::received, networks::is_internal};
+use crate::inbound::{
+    filter::received::{self, Hop},
+    networks::is_internal,
+};
 
 /// Maximum number of Received fields that are searched for the sending server.
 const MAX_PROVIDER_HOPS: usize = 20;
@@ -24,47 +27,6 @@ pub(super) enum Arrival {
     Unknown,
 }
 
-/// A Received field in lower case.
-struct Hop(String);
-
-impl Hop {
-    /// Returns the word after `keyword`. The client chooses the HELO name and parts of the comments,
-    /// so only the words after `by` and outside comments are trusted.
-    fn clause(&self, keyword: &str) -> Option<&str> {
-        let mut words = self.0.split([' ', '\t', ';']).filter(|word| !word.is_empty()).peekable();
-        if words.next_if_eq(&"from").is_some() {
-            words.next();
-        }
-        let mut depth = 0_usize;
-        let outside = words.filter(|word| {
-            let is_outside = depth == 0 && !word.contains('(');
-            depth = (depth + word.matches('(').count()).saturating_sub(word.matches(')').count());
-            is_outside
-        });
-        outside.skip_while(|word| *word != "by").skip_while(|word| *word != keyword).nth(1)
-    }
-
-    fn protocol(&self) -> &str {
-        self.clause("with").unwrap_or_default()
-    }
-
-    /// Returns whether the client has authenticated (RFC 3848).
-    fn is_authenticated(&self) -> bool {
-        ["smtpa", "smtpsa"].iter().any(|suffix| self.protocol().ends_with(suffix))
-    }
-
-    /// Returns whether the field records a connection from another SMTP client.
-    fn has_client(&self) -> bool {
-        self.0.trim_start().starts_with("from") && !self.protocol().starts_with("lmtp")
-    }
-
-    /// Returns the login that Postfix records.
-    fn login(&self) -> Option<String> {
-        let (_, rest) = self.0.rsplit_once("(authenticated sender:")?;
-        Some(rest.split(')').next()?.trim().to_owned())
-    }
-}
-
 /// Returns how a message arrived. `sender_hop` is the position of the sending server among the
 /// public addresses, starting at 1.
 pub(super) fn arrival(header: &Header<'_>, sender_hop: u8) -> Arrival {
@@ -73,7 +35,7 @@ pub(super) fn arrival(header: &Header<'_>, sender_hop: u8) -> Arrival {
     let mut recipients = Vec::new();
     for _ in 0..MAX_PROVIDER_HOPS {
         let Some(text) = fields.next().map(|field| header.text(&field)) else { break };
-        let hop = Hop(text.to_ascii_lowercase());
+        let hop = Hop::new(&text);
         recipients.extend(hop.clause("for").map(|to| to.trim_matches(['<', '>']).to_owned()));
         // A provider's servers may also authenticate to each other, but then more fields follow.
         if hop.is_authenticated() && fields.peek().is_none() {

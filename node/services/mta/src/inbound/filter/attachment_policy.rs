@@ -244,7 +244,7 @@ impl Mta {
         let rules =
             ActiveMailRules::load(&self.directory, true, |group| is_in(group).then_some(true))?;
         let mut policy = self.attachment_policy(transaction);
-        // Devices such as printers are exempt from the check for executables. They have no queue to
+        // Listed devices such as printers are exempt from the check for executables. They have no queue to
         // keep a rejected message, and their file names, such as `log-host.example.com`, can
         // resemble those of executables.
         let is_device = user.is_none() && !self.is_trusted_relay(peer.address);
@@ -311,7 +311,7 @@ fn outbound_result(
             tracing::warn!(target: "security", ?user, from = %client, virus = name, "virus in a message from an internal client; check that computer");
             refused = Some(DecidedBy::Virus(name));
         }
-        ScanResult::Deferred(_) => scanner_unavailable = true,
+        ScanResult::Deferred(_) | ScanResult::Overdue(_) => scanner_unavailable = true,
         ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner responded.")),
         ScanResult::Unchecked(_) => {
             reasons.push(not_scanned("The virus scanner could not scan the whole message."));
@@ -330,6 +330,7 @@ fn outbound_result(
         fields: verdict.header_field(),
         verdict,
         scanner_unavailable,
+        is_scan_overdue: false,
         train_as_spam: None,
         modified: None,
         greylist_source: None,

@@ -198,7 +198,7 @@ impl InboundCheck {
             policy_override: sender.policy_override(
                 &Header::parse(&message),
                 &connection,
-                reputation.has_local_from,
+                &reputation.posted_to,
             ),
             ..FilterResults::default()
         };
@@ -206,7 +206,8 @@ impl InboundCheck {
             let names = opinions.mail_rules.names().chain(&attachments.rules);
             tracker.record_rule_use(names, self.env.clock.now());
         }
-        let scanner_unavailable = matches!(scanned, ScanResult::Deferred(_));
+        let is_scan_overdue = matches!(scanned, ScanResult::Overdue(_));
+        let scanner_unavailable = is_scan_overdue || matches!(scanned, ScanResult::Deferred(_));
         match scanned {
             ScanResult::Infected(name) => opinions.virus = Some(name),
             ScanResult::Skipped(_) => {
@@ -215,7 +216,7 @@ impl InboundCheck {
             ScanResult::Unchecked(reason) => {
                 opinions.attachment = opinions.attachment.max(Some((FilterAction::Junk, reason)))
             }
-            ScanResult::Clean | ScanResult::Deferred(_) => {}
+            ScanResult::Clean | ScanResult::Deferred(_) | ScanResult::Overdue(_) => {}
         }
         let checked = CheckedMessage {
             message: &message,
@@ -235,6 +236,7 @@ impl InboundCheck {
         FilterResult {
             verdict,
             scanner_unavailable,
+            is_scan_overdue,
             fields,
             train_as_spam,
             modified,
@@ -320,12 +322,13 @@ impl InboundCheck {
             authenticated_domain: sender.authenticated_domain(),
         };
         opinions.list_match = policy.senders.check(&who).or_else(|| self.senders.check(&who));
+        let attachment = opinions.attachment.clone();
         let mut verdict = Verdict::decide(sender, opinions, &self.thresholds);
         if self.is_collected {
-            verdict.action = verdict.action.min(FilterAction::Hold);
+            verdict.accept_as(FilterAction::Hold, attachment);
         } else if self.only_role_recipients && !reject::is_virus(&verdict) {
             // A rejected sender must be able to reach postmaster (RFC 5321 §4.5.1).
-            verdict.action = FilterAction::Accept;
+            verdict.accept_as(FilterAction::Junk, attachment);
         }
         let is_ignored = |list: &SenderList| list.allows_only_if_authenticated(&who);
         if verdict.action != FilterAction::Accept

@@ -43,6 +43,7 @@ impl Mta {
             fields: verdict.header_field(),
             verdict,
             scanner_unavailable: false,
+            is_scan_overdue: false,
             train_as_spam: None,
             modified: None,
             greylist_source: None,

@@ -38,6 +38,51 @@ fn bare_address(word: &str) -> Option<IpAddr> {
     word.trim_start_matches('(').strip_suffix(')')?.parse().ok()
 }
 
+/// A Received field in lower case.
+pub(crate) struct Hop(String);
+
+impl Hop {
+    pub(crate) fn new(received: &str) -> Self {
+        Self(received.to_ascii_lowercase())
+    }
+
+    /// Returns the word after `keyword`. The client chooses the HELO name and parts of the comments,
+    /// so only the words after `by` and outside comments are trusted.
+    pub(crate) fn clause(&self, keyword: &str) -> Option<&str> {
+        let mut words = self.0.split([' ', '\t', ';']).filter(|word| !word.is_empty()).peekable();
+        if words.next_if_eq(&"from").is_some() {
+            words.next();
+        }
+        let mut depth = 0_usize;
+        let outside = words.filter(|word| {
+            let is_outside = depth == 0 && !word.contains('(');
+            depth = (depth + word.matches('(').count()).saturating_sub(word.matches(')').count());
+            is_outside
+        });
+        outside.skip_while(|word| *word != "by").skip_while(|word| *word != keyword).nth(1)
+    }
+
+    fn protocol(&self) -> &str {
+        self.clause("with").unwrap_or_default()
+    }
+
+    /// Returns whether the client has authenticated (RFC 3848).
+    pub(crate) fn is_authenticated(&self) -> bool {
+        ["smtpa", "smtpsa"].iter().any(|suffix| self.protocol().ends_with(suffix))
+    }
+
+    /// Returns whether the field records a connection from another SMTP client.
+    pub(crate) fn has_client(&self) -> bool {
+        self.0.trim_start().starts_with("from") && !self.protocol().starts_with("lmtp")
+    }
+
+    /// Returns the login that Postfix records.
+    pub(crate) fn login(&self) -> Option<String> {
+        let (_, rest) = self.0.rsplit_once("(authenticated sender:")?;
+        Some(rest.split(')').next()?.trim().to_owned())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -25,6 +25,7 @@ pub(super) fn rejection(result: &FilterResult) -> Option<Rejection> {
         DecidedBy::Attachment(name) => Rejection::new(Reply::AttachmentBlocked, name.clone()),
         DecidedBy::SenderList | DecidedBy::Rule(_) => Reply::SenderBlocked.into(),
         DecidedBy::SpamTrap => Reply::SpamRejected.into(),
+        DecidedBy::NotScanned => Reply::ScannerUnavailable.into(),
         DecidedBy::SpamScore => {
             let mut reasons = verdict.reasons.clone();
             // The reply must not tell a forger which addresses are on the allow list.

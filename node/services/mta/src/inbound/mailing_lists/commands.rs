@@ -4,16 +4,13 @@ use posthouse_directory::{ListAddress, ListFunction};
 
 use super::{
     List, ListAction, ListError, MailingLists, Result, Trigger,
+    approval::is_approval,
     bounces::parse_failures,
     incoming::{Incoming, Origin},
     notices::Notice,
-    objection::has_objection,
     unavailable,
 };
-use crate::{
-    inbound::{HeldPreview, quarantine::defang},
-    notices::Text,
-};
+use crate::{inbound::quarantine::defang, notices::Text};
 
 impl MailingLists {
     pub(super) async fn command(
@@ -93,7 +90,7 @@ impl MailingLists {
         let accept = to.function == ListFunction::Confirm;
         // "No more mail, please" confirms a request to unsubscribe.
         let is_removal = matches!(request.action, ListAction::Unsubscribe(_));
-        if !accept || is_removal || !self.is_objection(mail).await? {
+        if !accept || is_removal || self.approves(mail).await? {
             self.carry_out(&request, trigger, accept, author).await?;
             return Ok(format!("{} the request", if accept { "carried out" } else { "rejected" }));
         }
@@ -109,12 +106,12 @@ impl MailingLists {
             }
             _ => self.notify_moderators(list, trigger, notice).await?,
         }
-        Ok("left the request open, because the reply seems to object".to_owned())
+        Ok("left the request open, because the reply is no clear approval".to_owned())
     }
 
-    async fn is_objection(&self, mail: &Incoming<'_>) -> Result<bool> {
+    async fn approves(&self, mail: &Incoming<'_>) -> Result<bool> {
         let message = mail.message.clone();
-        let check = move || has_objection(&HeldPreview::new(&message.0).text);
+        let check = move || is_approval(&message.0);
         self.mta.env.blocking(check).await.map_err(unavailable)
     }
 }

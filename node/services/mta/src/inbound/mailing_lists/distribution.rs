@@ -51,7 +51,7 @@ impl MailingLists {
         };
         let (message, relay) = self.mta.env.blocking(prepare).await.map_err(unavailable)??;
         let has_archive = self.mta.directory.contains::<GroupFolder>(list.id);
-        if relay.is_empty() && !has_archive && mail.approval(list).is_none() {
+        if relay.is_empty() && !has_archive && mail.approval(list.id).is_none() {
             return self.hold(list, trigger, mail, "no member can receive it").await;
         }
         let envelope = Envelope {

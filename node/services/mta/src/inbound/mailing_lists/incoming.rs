@@ -1,6 +1,6 @@
 //! Classifies a message for a mailing list and applies the posting rules.
 
-use posthouse_directory::{ListFunction, MemberStatus, PostingRule};
+use posthouse_directory::{AccountId, ListFunction, MemberStatus, PostingRule};
 use posthouse_filter::{auth_results::JUNK_IN_FIELD, verdict::is_junk};
 use posthouse_mime::{Header, MailAddress, decode_words, is_same_organisation};
 use posthouse_smtp_proto::Reply;
@@ -8,7 +8,9 @@ use posthouse_store::{DeliveryId, Envelope, Message};
 
 use super::{List, rewrite::LOOP_FIELD};
 use crate::{
-    folder_selector::FolderSelector, message::Instruction, queue::dkim::is_locally_submitted,
+    folder_selector::FolderSelector,
+    message::{Instruction, may_be_resent},
+    queue::dkim::is_locally_submitted,
 };
 
 /// What happens to a post. Each text completes a sentence after "because".
@@ -58,7 +60,7 @@ impl<'a> Incoming<'a> {
             _ => (None, String::new()),
         };
         let is_authenticated = author.is_some()
-            && (is_locally_submitted(&header)
+            && ((is_locally_submitted(&header) && !may_be_resent(&header))
                 || FolderSelector::new(&message.0).authenticated_author().is_some());
         Self { envelope, recipient, message, author, author_name, is_authenticated }
     }
@@ -154,16 +156,16 @@ impl<'a> Incoming<'a> {
         self.values(LOOP_FIELD).iter().any(|one| one == address)
     }
 
-    /// Returns the message as it is held for moderation.
-    pub(super) fn for_approval(&self, list: &List, delivery: DeliveryId) -> Message {
-        let approval = Instruction::ListApproval { list: list.id, post: delivery };
+    /// Returns the message as it is held for a list or for the public folder of a group.
+    pub(super) fn for_approval(&self, list: AccountId, delivery: DeliveryId) -> Message {
+        let approval = Instruction::ListApproval { list, post: delivery };
         Message(approval.prepend_to(&self.message.0).into())
     }
 
     /// Returns the delivery id of the post if a moderator of this list has approved it.
-    pub(super) fn approval(&self, list: &List) -> Option<DeliveryId> {
+    pub(super) fn approval(&self, list: AccountId) -> Option<DeliveryId> {
         Instruction::all(&self.header()).into_iter().find_map(|one| match one {
-            Instruction::ListApproval { list: id, post } if id == list.id => Some(post),
+            Instruction::ListApproval { list: id, post } if id == list => Some(post),
             _ => None,
         })
     }

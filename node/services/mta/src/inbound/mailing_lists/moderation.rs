@@ -63,7 +63,7 @@ impl MailingLists {
         let hold = QuarantineHold {
             delivery: trigger.derive("hold").delivery,
             copies: vec![(mailbox, record)],
-            message: mail.for_approval(list, trigger.delivery),
+            message: mail.for_approval(list.id, trigger.delivery),
         };
         let held = self.mta.hold_in_store(hold).await;
         if held == Err(Reply::MailboxFull) {

@@ -169,9 +169,10 @@ fn explain_defanged(reason: &HoldReason) -> String {
         HoldReason::Attachment(name) => HoldReason::Attachment(defang(name)),
         // Some scanners include the name of the file or a URL from the message.
         HoldReason::Virus(name) => HoldReason::Virus(defang(name)),
-        HoldReason::SpamScore(_) | HoldReason::MailRule(_) | HoldReason::Moderation(_) => {
-            reason.clone()
-        }
+        HoldReason::SpamScore(_)
+        | HoldReason::MailRule(_)
+        | HoldReason::Moderation(_)
+        | HoldReason::NotScanned => reason.clone(),
     })
 }
 

@@ -1,0 +1,63 @@
+//! Notices the private addresses whose mail the filter keeps from its recipients. They are often
+//! scanners or scripts, which show a refusal to nobody.
+
+use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_filter::verdict::{DecidedBy, FilterAction};
+
+use super::{
+    Mta,
+    mail::InboundMail,
+    networks::{ClientKind, is_internal},
+};
+
+/// How long an address is reported after its last filtered message.
+const WINDOW: Duration = Duration::from_hours(24);
+/// The maximum number of reported addresses.
+const MAX_ADDRESSES: usize = 32;
+
+/// For each address, the monotonic time of its last filtered message.
+#[derive(Debug, Default)]
+pub(super) struct UnlistedDevices(Mutex<BTreeMap<IpAddr, Duration>>);
+
+impl Mta {
+    /// Records the client of a message that the filter has not let through. Listing a device would
+    /// not change the result of a virus scan.
+    pub(super) fn record_if_filtered(&self, mail: &InboundMail<'_>, is_refused: bool) {
+        let is_transfer = mail.user.is_none() && mail.collected.is_none();
+        let Some(verdict) = mail.verdict.as_ref().filter(|_| is_transfer) else { return };
+        if (is_refused || verdict.action != FilterAction::Accept)
+            && !matches!(verdict.decided_by, DecidedBy::Virus(_) | DecidedBy::NotScanned)
+            && let Some((client, _)) = self.original_client(mail.peer, &mail.transaction.message)
+        {
+            self.record_unlisted_device(client);
+        }
+    }
+
+    pub(super) fn record_unlisted_device(&self, client: IpAddr) {
+        if !is_internal(client) {
+            return;
+        }
+        let now = self.env.clock.monotonic();
+        let mut all = self.unlisted_devices.0.lock();
+        all.retain(|_, seen| now.saturating_sub(*seen) < WINDOW);
+        if all.len() < MAX_ADDRESSES || all.contains_key(&client) {
+            all.insert(client, now);
+        }
+    }
+
+    /// Returns the private addresses whose mail this node has recently refused, held or filed as
+    /// junk, unless they have been listed since. Proxies are omitted, because listing one as a
+    /// device would open the relay.
+    pub fn unlisted_devices(&self) -> Vec<IpAddr> {
+        let (now, proxies) = (self.env.clock.monotonic(), self.hidden_proxies());
+        let mut all = self.unlisted_devices.0.lock().clone();
+        all.retain(|address, seen| {
+            now.saturating_sub(*seen) < WINDOW
+                && self.client_kind(*address) == ClientKind::External
+                && !proxies.contains(address)
+        });
+        all.into_keys().collect()
+    }
+}
