@@ -10,6 +10,7 @@ mod discard;
 mod file;
 mod group_use;
 mod reclassify;
+mod subject;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +40,7 @@ use file::TrackingFile;
 pub use discard::DiscardReason;
 pub use group_use::GroupUse;
 pub use reclassify::ReclassifyResult;
+pub use subject::subject_of;
 
 /// Maximum number of records waiting to be written.
 const CHANNEL_CAPACITY: usize = 10_000;
@@ -154,6 +156,7 @@ pub struct TrackingEvent {
     /// The accepted message came from a user or a local device, and not from another server.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub submitted: bool,
+    /// The result of [`subject_of`], or empty if the event has no subject.
     pub subject: String,
     /// The message size in bytes.
     pub size: u64,

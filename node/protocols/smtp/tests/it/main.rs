@@ -28,6 +28,7 @@ mod mailing_lists;
 mod next_hops;
 mod notice_languages;
 mod partner_tls;
+mod private_subjects;
 mod queue;
 mod receiving;
 mod references;

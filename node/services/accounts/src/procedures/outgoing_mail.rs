@@ -12,7 +12,6 @@ use posthouse_store::{
     CallError, CallResult, HeldMessage, HeldSubmission, HoldReason, HoldTarget, Refusal,
     SpoolEntry, SpoolId,
 };
-use serde_json::Value;
 
 use super::{Case, Found, Remedy, Review, remedy::RemedyError};
 
@@ -21,11 +20,15 @@ const PAGE_SIZE: u32 = 1_000;
 
 impl Case<'_> {
     pub(super) async fn review_outgoing_mail(&self, review: &mut Review) {
-        let listing = ScheduledMail::new(self.context.mta.clone()).list().await;
+        let scheduled = ScheduledMail::new(self.context.mta.clone());
+        let listing = scheduled.list().await;
         review.unchecked.extend((!listing.is_complete).then_some(UncheckedPart::Queue));
-        let all = listing.messages.into_iter();
-        let own = all.filter(|(_, held)| held.submission.owner.0 == self.user.id.0);
-        review.found.extend(own.map(|(store, held)| self.scheduled_message(store, held)));
+        for (store, held) in listing.messages {
+            if held.submission.owner.0 == self.user.id.0 {
+                let subject = scheduled.subject(store, &held.submission).await.unwrap_or_default();
+                review.found.push(self.scheduled_message(store, held).named(subject));
+            }
+        }
         // What a leaver has sent is still to be delivered.
         if self.procedure == Procedure::Offboard {
             return;
@@ -49,14 +52,11 @@ impl Case<'_> {
 
     fn scheduled_message(&self, store: GroupId, held: HeldSubmission) -> Found {
         let HeldSubmission { submission, recipients, .. } = held;
-        let note: Value = serde_json::from_str(&submission.note).unwrap_or_default();
         let to = recipients.into_iter().map(|to| to.address).collect();
         let id = submission.id;
         let remedy = Remedy::ScheduledMessage(store, Box::new(submission));
         let found = Found::new(AccessKind::ScheduledMessage, id, remedy);
-        found
-            .named(note["subject"].as_str().unwrap_or_default())
-            .sending_to(&self.admin.directory, to)
+        found.sending_to(&self.admin.directory, to)
     }
 
     fn sender_addresses(&self) -> HashSet<String> {

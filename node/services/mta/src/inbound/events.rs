@@ -7,14 +7,13 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_directory::DeliveryTarget;
-use posthouse_mime::Header;
 use posthouse_smtp_proto::{Rejection, Reply};
 
 use super::{Mta, mail::InboundMail};
 use crate::{
     folder_selector::FolderSelector,
     message::log_id,
-    tracking::{DiscardReason, EventKind, MAX_EVENT_RECIPIENTS, TrackingEvent},
+    tracking::{DiscardReason, EventKind, MAX_EVENT_RECIPIENTS, TrackingEvent, subject_of},
     transaction::{AuthenticatedUser, EarlyRejection, Recipient},
 };
 
@@ -84,7 +83,6 @@ impl Mta {
         let label = event_kind(reply).as_str();
         metrics::counter!("posthouse_smtp_messages_total", "outcome" => label).increment(1);
         let selector = verdict.map(|_| FolderSelector::new(&transaction.message));
-        let header = Header::parse(&transaction.message);
         let (code, _, text) = reply.parts();
         let detail =
             outcome.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
@@ -106,7 +104,7 @@ impl Mta {
                 None => peer.address.to_string(),
             },
             user: name.cloned().unwrap_or_default(),
-            subject: header.subject().unwrap_or_default(),
+            subject: subject_of(&transaction.message),
             size: size as u64,
             text: format!("{code} {text}{detail}"),
             ..TrackingEvent::default()

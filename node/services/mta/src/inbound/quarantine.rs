@@ -398,7 +398,7 @@ impl Quarantine {
         self.0.record(self.log_event(held, EventKind::Discarded, text).discarded(reason));
     }
 
-    /// Writes an event to the log and returns it.
+    /// Writes an event to the log and returns it. It has no subject, which may be private.
     fn log_event(&self, held: &HeldMessage, what: EventKind, text: &str) -> TrackingEvent {
         let (id, to) = (log_id(held.record.release), self.recipients(held));
         tracing::info!(target: "mail", id, ?to, text, "quarantine: message {}", what.as_str());
@@ -408,7 +408,6 @@ impl Quarantine {
             what,
             from: held.record.envelope.sender.clone(),
             to,
-            subject: held.summary.subject.clone(),
             text: text.to_owned(),
             ..TrackingEvent::default()
         }

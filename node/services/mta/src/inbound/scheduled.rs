@@ -11,7 +11,7 @@ use super::Mta;
 use crate::{
     mailboxes::deliver_notice,
     queue::{UnsentReason, unsent_notice},
-    tracking::TrackingEvent,
+    tracking::{TrackingEvent, subject_of},
 };
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,6 +26,13 @@ impl ScheduledMail {
 
     pub async fn list(&self) -> ScheduledListing {
         self.0.stores.scheduled_messages().await
+    }
+
+    /// Returns the subject that administrators may see, or `None` if the message cannot be read.
+    pub async fn subject(&self, store: GroupId, held: &Submission) -> Option<String> {
+        let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
+        let message = stores.in_store(store).submission_body(held.id).await.ok()?;
+        self.0.env.blocking(move || subject_of(&message)).await.ok()
     }
 
     /// Cancels a message and notifies its owner, in whose Sent folder it remains. Returns `false`

@@ -15,7 +15,6 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_mime::Header;
 use posthouse_store::{
     CallError, CallResult, Message, Refusal, SpoolEntry, SpoolId, SpoolRecipient, StoreClient,
     StoreError,
@@ -30,7 +29,7 @@ use super::{
 };
 use crate::{
     message::log_id,
-    tracking::{EventKind, TrackingEvent},
+    tracking::{EventKind, TrackingEvent, subject_of},
 };
 
 /// How long an entry is leased for sending. The lease is renewed early enough that the remaining
@@ -133,7 +132,7 @@ impl<'a> ActiveEntry<'a> {
         let id = self.entry.id;
         match self.context.stores.in_store(self.store).spool_body(id).await {
             Ok(bytes) => {
-                self.subject.get_or_init(|| Header::parse(&bytes).subject().unwrap_or_default());
+                self.subject.get_or_init(|| subject_of(&bytes));
                 let message = Arc::new(Message(bytes));
                 *self.message.lock() = Arc::downgrade(&message);
                 Ok(message)

@@ -10,7 +10,6 @@ use posthouse_mime::fold_case;
 use posthouse_mta::{ScheduledListing, ScheduledMail, message::log_id};
 use posthouse_store::HeldSubmission;
 use serde::Deserialize;
-use serde_json::Value;
 use utoipa::IntoParams;
 
 use super::audit;
@@ -33,16 +32,15 @@ fn message_id(held: &HeldSubmission) -> String {
     format!("{:032x}", held.submission.id.0)
 }
 
-fn view(context: &HttpContext, held: &HeldSubmission) -> ScheduledMessage {
+fn view(context: &HttpContext, held: &HeldSubmission, subject: String) -> ScheduledMessage {
     let submission = &held.submission;
-    let note: Value = serde_json::from_str(&submission.note).unwrap_or_default();
     let owner = context.directory.account(AccountId(submission.owner.0));
     ScheduledMessage {
         id: message_id(held),
         user: owner.and_then(|owner| context.directory.address_of(&owner)).unwrap_or_default(),
         sender: submission.sender.clone(),
         recipients: held.recipients.iter().map(|to| to.address.clone()).collect(),
-        subject: note["subject"].as_str().unwrap_or_default().to_owned(),
+        subject,
         send_at: submission.send_at.0,
     }
 }
@@ -61,8 +59,13 @@ async fn list_scheduled_messages(
     Params(search): Params<ScheduledSearch>,
 ) -> Result<Json<ScheduledMessageList>, Problem> {
     let folded = fold_case(&validate::line("text", &search.text)?);
-    let listing = ScheduledMail::new(context.mta.clone()).list().await;
-    let mut items: Vec<_> = listing.messages.iter().map(|(_, held)| view(&context, held)).collect();
+    let service = ScheduledMail::new(context.mta.clone());
+    let listing = service.list().await;
+    let mut items = Vec::new();
+    for (store, held) in &listing.messages {
+        let subject = service.subject(*store, &held.submission).await;
+        items.push(view(&context, held, subject.unwrap_or_default()));
+    }
     items.retain(|message| is_match(message, &folded));
     let total = items.len();
     items.truncate(MAX_MESSAGES);

@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueMatch, QueueMatches};
 use posthouse_cache::Cache;
-use posthouse_mime::{Header, fold_case};
+use posthouse_mime::fold_case;
+use posthouse_mta::tracking::subject_of;
 use posthouse_store::{SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -44,8 +45,7 @@ pub(crate) struct QueueSearch {
 }
 
 fn parse_subject(message: &[u8]) -> String {
-    let subject = Header::parse(message).subject().unwrap_or_default();
-    subject.chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
+    subject_of(message).chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
 }
 
 async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<String, Problem> {
