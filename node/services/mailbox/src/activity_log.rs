@@ -14,7 +14,7 @@ use crate::team::CLOSED;
 
 /// The text that an entry lists for a message without a Subject header field.
 const NO_SUBJECT: &str = "(no subject)";
-/// The text that the activity log lists for a private message, since non-members may read the log.
+/// The text that logs show instead of the subject of a private message.
 pub const PRIVATE_SUBJECT: &str = "(subject withheld)";
 
 /// An action that the activity log records. Reading a message is not recorded.

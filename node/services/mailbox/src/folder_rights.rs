@@ -34,8 +34,10 @@ impl FolderRights {
     pub(crate) fn from_folders(view: &MailboxView, all: &[Folder]) -> Self {
         let folders: BTreeMap<_, _> =
             all.iter().filter_map(|one| Some((one.id, view.folder_access(one)?))).collect();
-        let reads_all =
-            !view.owner.is_public() && view.granted_access(FolderId(Share::ALL)).is_some();
+        let hides_log = activity_log::is_enabled(&view.owner) && !view.sees_private();
+        let reads_all = !view.owner.is_public()
+            && !hides_log
+            && view.granted_access(FolderId(Share::ALL)).is_some();
         let read_scope = match reads_all {
             true => FolderScope::All,
             false => FolderScope::Only(folders.keys().copied().collect()),

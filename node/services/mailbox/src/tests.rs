@@ -163,7 +163,7 @@ async fn rights_depend_on_mailbox_type_grants_and_folder_name() {
         (user, Shares(&[(ALL, Own)]), "oooooooo yyyyyyyy yyyyyyyy y"),
         (shared, Owner, "ooooorro yyyyy--y yyyyy--y y"),
         (shared, Member, "ooooorro yyyyy--y yyyyy--y y"),
-        (shared, Shares(&[(ALL, Write)]), "wwwwwrrw -------- -------- -"),
+        (shared, Shares(&[(ALL, Write)]), "wwwww--w -------- -------- -"),
         (shared, Shares(&[(TEAM, Read)]), "r------- -------- -------- -"),
         (public, Shares(&[(ALL, Read)]), "----r--- -------- -------- -"),
         (public, Shares(&[(NEWS, Own)]), "----o--- ----y--- ----y--- -"),

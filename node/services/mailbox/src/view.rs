@@ -131,7 +131,11 @@ impl MailboxView {
             return None;
         }
         let granted = self.granted_access(folder.id)?;
-        Some(if self.is_activity_log_folder(&folder.name) { ShareAccess::Read } else { granted })
+        if self.is_activity_log_folder(&folder.name) {
+            // The entries of earlier releases quote the subjects of private messages.
+            return self.sees_private().then_some(ShareAccess::Read);
+        }
+        Some(granted)
     }
 
     /// Returns whether the viewer may add, change and delete the messages of a folder.
