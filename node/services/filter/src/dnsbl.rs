@@ -210,7 +210,7 @@ impl DnsblClient {
             return false;
         }
         if let Some(why) = problem {
-            tracing::warn!(target: "warning", list = zone, why, "DNSBL failed its health check and is not in use");
+            tracing::warn!(target: "warning", list = public_name(zone), why, "DNSBL failed its health check and is not in use");
         }
         let problem = problem.map(str::to_owned);
         let is_healthy = problem.is_none();
@@ -218,12 +218,12 @@ impl DnsblClient {
         is_healthy
     }
 
-    /// Returns the zones that failed their health check, each with the reason.
+    /// Returns the public names of the lists that failed their health check, each with the reason.
     pub fn problems(&self) -> Vec<(String, String)> {
         let cached = self.0.lock();
         cached
             .iter()
-            .filter_map(|(zone, (_, reason))| Some((zone.clone(), reason.clone()?)))
+            .filter_map(|(zone, (_, reason))| Some((public_name(zone).to_owned(), reason.clone()?)))
             .collect()
     }
 }

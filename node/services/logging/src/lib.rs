@@ -5,12 +5,18 @@
 mod buffer;
 mod debug;
 mod files;
+mod redaction;
+mod shareable;
 mod stored;
 mod syslog;
 mod writer;
 
 pub use buffer::{LOG_BUFFER, LogBuffer};
 pub use debug::{debug_topics, set_debug_topics};
+pub use redaction::Redactor;
+#[doc(hidden)]
+pub use shareable::fuzz_shareable;
+pub use shareable::{shareable_output, shareable_text};
 pub use stored::LogRetention;
 pub use syslog::forward_to_syslog;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};

@@ -95,6 +95,8 @@ fn support_bundle_contains_no_secrets_and_no_mail() -> Result<()> {
         let list = format!("{key}.zen.example.test");
         node.json(["setting", "set", "filter.dnsbl", list.as_str()])?;
     }
+    // The audit entry, which is also logged, has this text.
+    node.json(["alert", "silence", "add", "panic", "--subject", "canary-note", "--for", "1h"])?;
 
     let file = node.scratch().join("support.zip");
     let command = ["support-bundle", file.to_str().unwrap()];

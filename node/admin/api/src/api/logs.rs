@@ -12,7 +12,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{DebugLogging, DebugLoggingInput, LogLine, LogSearch};
 use posthouse_control::nodes::{Answers, logs::DebugTopics};
 
-use super::cluster::audit;
+use super::{cluster::audit, settings::redactor_for};
 use crate::{Caller, HttpContext, Input, Problem, problem::Params};
 
 /// The number of lines that are requested from the nodes at a time.
@@ -67,6 +67,17 @@ impl LogExcerpt {
     }
 }
 
+/// Removes the secrets that the caller may not see, and the lines that matched `wanted` only in a
+/// secret.
+pub(super) fn redact(context: &HttpContext, caller: &Caller, wanted: &str, lines: &mut Vec<LogLine>) {
+    let Some(redactor) = redactor_for(context, caller) else { return };
+    let wanted = wanted.to_lowercase();
+    lines.retain_mut(|line| {
+        line.text = redactor.redact(&line.text);
+        line.text.to_lowercase().contains(&wanted)
+    });
+}
+
 /// Returns the `until` of the next page, or `None` after the last page. A full page may end within
 /// a millisecond, so the lines of that millisecond are left to the next page.
 fn end_page(lines: &mut Vec<LogLine>) -> Option<u64> {
@@ -100,9 +111,12 @@ pub(super) fn attachment(
     responses((status = 200, content_type = "text/plain", body = String)))]
 async fn download_log(
     State(context): State<Arc<HttpContext>>,
+    caller: Caller,
     Params(search): Params<LogSearch>,
 ) -> Response {
-    let text = LogExcerpt::collect(&context, search).await.text();
+    let mut log = LogExcerpt::collect(&context, search.clone()).await;
+    redact(&context, &caller, &search.contains, &mut log.lines);
+    let text = log.text();
     attachment(&context, ("log", "txt"), "text/plain; charset=utf-8", text.into_bytes())
 }
 

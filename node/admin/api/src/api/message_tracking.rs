@@ -14,7 +14,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::domains;
+use super::{domains, logs::redact};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -201,9 +201,13 @@ fn unknown_message(silent: &[String]) -> Problem {
 #[operation(GET "/logs", Read, tag = "status")]
 async fn list_log(
     State(context): State<Arc<HttpContext>>,
+    caller: Caller,
     Params(search): Params<LogSearch>,
 ) -> Json<LogLines> {
-    Json(context.nodes.search_logs(LogSearch { limit: search.limit.min(2_000), ..search }).await)
+    let limited = LogSearch { limit: search.limit.min(2_000), ..search.clone() };
+    let mut found = context.nodes.search_logs(limited).await;
+    redact(&context, &caller, &search.contains, &mut found.items);
+    Json(found)
 }
 
 /// Returns the DNS records that a domain needs, compared with their current values.

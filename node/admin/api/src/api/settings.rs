@@ -6,11 +6,23 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_certificates::admin::record_acme_consent;
-use posthouse_directory::{Change, SETTINGS, SettingChange, SettingSpec, SettingType, key};
+use posthouse_directory::{Change, Rights, SETTINGS, SettingChange, SettingSpec, SettingType, key};
 use posthouse_filter::scan::ScannerAddress;
+use posthouse_logging::Redactor;
 use serde_json::Value;
 
 use crate::{Caller, HttpContext, Input, Problem, admin_networks, problem::PathParams};
+
+/// Returns what removes the secrets that are part of settings from a text.
+pub(super) fn redactor(context: &HttpContext) -> Redactor {
+    let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS].map(|name| context.directory.text(name));
+    Redactor::new(&lists.join(","))
+}
+
+/// Returns `None` for a caller who may see those secrets, in order to edit them.
+pub(super) fn redactor_for(context: &HttpContext, caller: &Caller) -> Option<Redactor> {
+    (caller.rights != Rights::Full).then(|| redactor(context))
+}
 
 fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let (kind, min, max) = match spec.kind {
@@ -75,10 +87,19 @@ fn check_local_recipient(context: &HttpContext, address: &str) -> Result<(), Pro
     Err(Problem::invalid("value", text))
 }
 
-/// Lists all settings.
+/// Lists all settings. Only full administrators see the access keys and credentials in values.
 #[operation(GET "/settings", Read, tag = "settings")]
-async fn list_settings(State(context): State<Arc<HttpContext>>) -> Json<Vec<SettingView>> {
-    Json(SETTINGS.iter().map(|spec| view(&context, spec)).collect())
+async fn list_settings(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Json<Vec<SettingView>> {
+    let mut all: Vec<_> = SETTINGS.iter().map(|spec| view(&context, spec)).collect();
+    if let Some(redactor) = redactor_for(&context, &caller) {
+        for setting in &mut all {
+            redactor.redact_json(&mut setting.value);
+        }
+    }
+    Json(all)
 }
 
 /// Changes a setting.

@@ -19,7 +19,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::domains;
+use super::{domains, settings::redactor_for};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -41,8 +41,15 @@ const SUGGESTED_LISTS: [(&str, DnsblKind, &str); 5] = [
 #[operation(GET "/spam-filter", Read, tag = "mail")]
 async fn get_spam_filter(
     State(context): State<Arc<HttpContext>>,
+    caller: Caller,
 ) -> Result<Json<SpamFilterView>, Problem> {
-    view(&context.directory).await.map(Json)
+    let mut view = view(&context.directory).await?;
+    if let Some(redactor) = redactor_for(&context, &caller) {
+        for list in &mut view.lists {
+            list.zone = redactor.redact(&list.zone);
+        }
+    }
+    Ok(Json(view))
 }
 
 /// Changes rule scores, and adds or changes DNS block lists. To remove a list, edit the setting

@@ -1,8 +1,6 @@
 //! The support bundle: a ZIP file with the status, the settings, the log and the protocol traces,
 //! without secrets or mail.
 
-mod redaction;
-
 use std::{
     io::{self, Cursor, Write},
     sync::Arc,
@@ -12,16 +10,17 @@ use axum::{extract::State, response::Response};
 use futures_util::future::join_all;
 use posthouse_api_macros::operation;
 use posthouse_api_types::LogSearch;
-use posthouse_directory::{SETTINGS, key};
+use posthouse_directory::SETTINGS;
+use posthouse_logging::{Redactor, shareable_text};
 use serde::Serialize;
 use serde_json::{Value, json};
 use zip::{ZipWriter, write::SimpleFileOptions};
 
-use self::redaction::Redactor;
 use super::{
     cluster::audit,
     logs::{LogExcerpt, MAX_FILE_LINES, attachment},
     mobile_devices::trace_text,
+    settings::redactor,
     status,
 };
 use crate::{Caller, ClusterError, HttpContext, Problem};
@@ -42,10 +41,10 @@ async fn download_support_bundle(
     let reports = reports(&context).await;
     let search = LogSearch { limit: MAX_FILE_LINES, ..LogSearch::default() };
     let mut log = LogExcerpt::collect(&context, search).await;
-    // `--log-filter` can enable the tracing of libraries, which may print the data that they handle.
-    log.lines.retain(|line| line.level != "trace");
-    let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS].map(|name| context.directory.text(name));
-    let redactor = Redactor::new(&lists.join(","));
+    for line in &mut log.lines {
+        line.text = shareable_text(&line.level, &line.category, &line.text);
+    }
+    let redactor = redactor(&context);
     let traces = traces(&context).await;
     let packed = context.env.blocking(move || pack(reports, &log, &traces, &redactor)).await;
     let bytes = packed

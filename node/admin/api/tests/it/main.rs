@@ -30,6 +30,7 @@ mod persistent_sessions;
 mod procedures;
 mod relay;
 mod scripting;
+mod secrets;
 mod session;
 mod sharing;
 mod sites;

@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context, Result, bail};
+use posthouse_logging::{Redactor, shareable_output};
 
 use super::{encrypt, install, repair, setup, terminal, view::NodePhase};
 use crate::{
@@ -293,7 +294,7 @@ fn write_support_bundle(data: &Path) -> Result<()> {
     ];
     for (name, tool, arguments) in parts {
         let text = system::output(tool, arguments).unwrap_or_else(|error| format!("{error:#}\n"));
-        fs::write(folder.join(name), text)?;
+        fs::write(folder.join(name), shareable(&text))?;
     }
     let now = system::output("date", &["+%Y%m%d-%H%M%S"])?;
     let file = volume.folder().join(format!("posthouse-support-{}.tar.gz", now.trim()));
@@ -309,9 +310,29 @@ fn write_support_bundle(data: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Reduces the node's lines in the journal to their permitted part, and removes secrets from all.
+fn shareable(text: &str) -> String {
+    let reduced = text.lines().map(|line| match line.split_once("]: ") {
+        Some((head, output)) if head.contains(" posthouse[") => {
+            format!("{head}]: {}\n", shareable_output(output))
+        }
+        _ => format!("{line}\n"),
+    });
+    Redactor::default().redact(&reduced.collect::<String>())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn support_bundle_has_neither_users_texts_nor_credentials() {
+        let journal = "08:00 mail posthouse[7]: no folder \"Merger\"\n\
+                       08:01 mail systemd[1]: Started \"x\" at https://me:pw@a.test/\n";
+        let expected = "08:00 mail posthouse[7]: no folder ?\n\
+                        08:01 mail systemd[1]: Started \"x\" at https://[redacted]@a.test/\n";
+        assert_eq!(shareable(journal), expected);
+    }
 
     #[test]
     fn menu_lists_each_entry_once_and_fits_below_setup_details() {

@@ -8,7 +8,8 @@ const REDACTED: &str = "[redacted]";
 /// lists that are no longer configured but still appear in the log.
 const MIN_KEY_CHARS: usize = 24;
 
-pub(super) struct Redactor {
+#[derive(Default)]
+pub struct Redactor {
     /// The first labels of the configured lists that may have an access key.
     keys: Vec<String>,
 }
@@ -16,7 +17,7 @@ pub(super) struct Redactor {
 impl Redactor {
     /// `lists` holds the names of the configured DNSBLs. The access key is a label in front of a
     /// name such as `zen.spamhaus.org`.
-    pub(super) fn new(lists: &str) -> Self {
+    pub fn new(lists: &str) -> Self {
         let names = lists.split(|c: char| c == ',' || c.is_whitespace());
         let keys = names
             .filter(|name| name.matches('.').count() >= 3)
@@ -25,12 +26,12 @@ impl Redactor {
         Self { keys: keys.collect() }
     }
 
-    pub(super) fn redact(&self, text: &str) -> String {
+    pub fn redact(&self, text: &str) -> String {
         let words = text.split_inclusive(|c: char| c.is_whitespace() || c == '"');
         self.redact_keys(&words.map(redact_url).collect::<String>())
     }
 
-    pub(super) fn redact_json(&self, value: &mut Value) {
+    pub fn redact_json(&self, value: &mut Value) {
         match value {
             Value::String(text) => *text = self.redact(text),
             Value::Array(items) => items.iter_mut().for_each(|item| self.redact_json(item)),
