@@ -175,11 +175,11 @@ fn start_jobs(
     tasks.spawn_job("log-retention", parts, log_retention::run);
     let host = node.config.host.clone();
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
-        posthouse_logging::forward_to_syslog(
-            host.clone(),
-            move || directory.text(key::SYSLOG),
-            stop,
-        )
+        let config = move || posthouse_logging::SyslogConfig {
+            server: directory.text(key::SYSLOG),
+            trusted_cas: directory.text(key::TLS_TRUSTED_CAS),
+        };
+        posthouse_logging::forward_to_syslog(host.clone(), config, stop)
     });
     if components.resolver.builtin().is_some() {
         let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);

@@ -5,12 +5,20 @@
 //! would only turn encrypted deliveries into plaintext ones. Handshake signatures are still
 //! verified.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    client::{
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor,
+    },
     crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+    server::ParsedCertificate,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 
@@ -85,16 +93,52 @@ where
 /// Returns a TLS 1.2 and 1.3 configuration that trusts the CAs in `ca`, or the system's CAs if `ca`
 /// is empty.
 pub fn verifying(ca: &str) -> Result<Arc<ClientConfig>, String> {
+    let roots = if ca.trim().is_empty() { system_roots() } else { RootCertStore::empty() };
+    trusting(add_cas(roots, ca)?)
+}
+
+fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
-    if ca.trim().is_empty() {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    } else {
-        for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
-            let certificate =
-                certificate.map_err(|error| format!("invalid CA certificate: {error}"))?;
-            roots.add(certificate).map_err(|error| format!("invalid CA certificate: {error}"))?;
-        }
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+}
+
+fn add_cas(mut roots: RootCertStore, pem: &str) -> Result<RootCertStore, String> {
+    for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+        let certificate =
+            certificate.map_err(|error| format!("invalid CA certificate: {error}"))?;
+        roots.add(certificate).map_err(|error| format!("invalid CA certificate: {error}"))?;
     }
+    Ok(roots)
+}
+
+/// Returns the system's CAs, as they were at the first call, and those in `pem`.
+pub fn system_roots_and(pem: &str) -> Result<RootCertStore, String> {
+    static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(system_roots);
+    if !pem.trim().is_empty() && CertificateDer::pem_slice_iter(pem.as_bytes()).next().is_none() {
+        return Err("the text has no certificate in PEM format".to_owned());
+    }
+    add_cas(SYSTEM.clone(), pem)
+}
+
+/// Checks that a server's chain leads to one of `roots` at a Unix time. Names are not checked.
+pub fn verify_chain(
+    chain: &[CertificateDer<'_>],
+    roots: &RootCertStore,
+    seconds: u64,
+) -> Result<(), Error> {
+    let (end_entity, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+    verify_server_cert_signed_by_trust_anchor(
+        &ParsedCertificate::try_from(end_entity)?,
+        roots,
+        intermediates,
+        UnixTime::since_unix_epoch(Duration::from_secs(seconds)),
+        ring::default_provider().signature_verification_algorithms.all,
+    )
+}
+
+/// Returns a TLS 1.2 and 1.3 configuration that trusts `roots`.
+pub fn trusting(roots: RootCertStore) -> Result<Arc<ClientConfig>, String> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])

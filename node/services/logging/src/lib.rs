@@ -18,7 +18,7 @@ pub use redaction::Redactor;
 pub use shareable::fuzz_shareable;
 pub use shareable::{shareable_output, shareable_text};
 pub use stored::LogRetention;
-pub use syslog::forward_to_syslog;
+pub use syslog::{SyslogConfig, SyslogServer, forward_to_syslog};
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
 /// The log format.

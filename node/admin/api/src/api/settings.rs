@@ -8,7 +8,7 @@ use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_certificates::admin::record_acme_consent;
 use posthouse_directory::{Change, Rights, SETTINGS, SettingChange, SettingSpec, SettingType, key};
 use posthouse_filter::scan::ScannerAddress;
-use posthouse_logging::Redactor;
+use posthouse_logging::{Redactor, SyslogServer};
 use serde_json::Value;
 
 use crate::{Caller, HttpContext, Input, Problem, admin_networks, problem::PathParams};
@@ -62,6 +62,8 @@ fn validate_syntax(name: &str, text: &str) -> Result<(), String> {
             ScannerAddress::parse_list(text).map(drop)
         }
         key::ANTIVIRUS_MIRROR => super::antivirus::check_mirror(text),
+        key::SYSLOG if !text.trim().is_empty() => text.parse::<SyslogServer>().map(drop),
+        key::TLS_TRUSTED_CAS => posthouse_net::tls::system_roots_and(text).map(drop),
         _ => Ok(()),
     }
 }
@@ -85,6 +87,15 @@ fn check_local_recipient(context: &HttpContext, address: &str) -> Result<(), Pro
     }
     let text = format!("{address:?} is not the address of a local user, group or alias");
     Err(Problem::invalid("value", text))
+}
+
+/// Fails for a mode that would have no effect, because the node has no built-in resolver.
+fn check_resolver(context: &HttpContext, mode: &Value) -> Result<(), Problem> {
+    if context.mta.has_builtin_resolver() || (mode != "builtin" && mode != "unvalidated") {
+        return Ok(());
+    }
+    let remedy = "Only the appliance has one. Configure the operating system's resolver instead.";
+    Err(Problem::invalid("value", "this node has no built-in resolver").remedy(remedy))
 }
 
 /// Lists all settings. Only full administrators see the access keys and credentials in values.
@@ -129,6 +140,9 @@ async fn set_setting(
         let list = input.value.as_str().unwrap_or_default();
         super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
         admin_networks::check_new_list(&context.directory, &caller, list)?;
+    }
+    if spec.name == key::DNS_RESOLVER {
+        check_resolver(&context, &input.value)?;
     }
     if spec.name == key::QUOTA_WARNING_COPY {
         check_local_recipient(&context, input.value.as_str().unwrap_or_default().trim())?;

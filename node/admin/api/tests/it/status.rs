@@ -1,7 +1,7 @@
 //! Tests the findings and the go-live checklist of the status.
 
 use posthouse_directory::Rights;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::TestNode;
 
@@ -47,4 +47,24 @@ async fn cluster_warning_is_a_finding_that_links_to_the_cluster_page() {
     let problem = problems.iter().find(|problem| problem["message"] == warning).unwrap();
     assert_eq!(problem["page"], "/cluster");
     assert_eq!([&problem["kind"], &problem["subject"]], ["replica_missing", "1"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn setting_that_would_have_no_effect_is_refused() {
+    let node = TestNode::start().await;
+    for (name, value, status) in [
+        ("dns.resolver", "builtin", 422),
+        ("dns.resolver", "unvalidated", 422),
+        ("dns.resolver", "network", 200),
+        ("log.syslog", "not a server", 422),
+        ("log.syslog", "tls://logs.example.test", 200),
+        ("tls.trusted_cas", "not a certificate", 422),
+    ] {
+        assert_eq!(set(&node, name, value).await, status, "{name} {value}");
+    }
+}
+
+async fn set(node: &TestNode, name: &str, value: &str) -> u16 {
+    let (path, body) = (format!("/api/v1/settings/{name}"), json!({ "value": value }));
+    node.command_line().send("PUT", &path, Some(body)).await.status.as_u16()
 }

@@ -25,6 +25,10 @@ impl Mta {
         prober.send_etrn(poll.server, &poll.domains).await
     }
 
+    pub fn has_builtin_resolver(&self) -> bool {
+        self.resolver.as_ref().is_some_and(|resolver| resolver.builtin().is_some())
+    }
+
     /// Returns `None` unless the built-in resolver is enabled and fails its health check.
     pub fn resolver_outage(&self) -> Option<ResolverOutage> {
         self.dns()?.outage()
