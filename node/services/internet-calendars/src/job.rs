@@ -3,14 +3,22 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use posthouse_directory::{AccountId, Document};
+use posthouse_directory::{AccountId, Directory, Document};
 use posthouse_documents::DocumentSet;
 use posthouse_jobs::{Job, fail_run};
 
-use crate::{InternetCalendars, Subscription, SubscriptionError, subscription::SubscriptionKey};
+use crate::{InternetCalendars, Subscription, SubscriptionError, subscribe::limit, subscription::SubscriptionKey};
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 const CONCURRENT_REFRESHES: usize = 4;
+
+/// Returns whether an account's calendars are refreshed. The mailbox of a removed or disabled user
+/// keeps its subscriptions, but nobody reads them.
+pub fn is_refreshed(directory: &Directory, owner: AccountId) -> bool {
+    let now = directory.environment().clock.now();
+    let owner = directory.account(owner).filter(|owner| owner.is_public() || !owner.has_left(now));
+    owner.is_some_and(|owner| limit(directory, &owner) > 0)
+}
 
 impl InternetCalendars {
     /// Runs until the future is dropped.
@@ -30,7 +38,13 @@ impl InternetCalendars {
             match DocumentSet::of_store(directory, stores, store, Subscription::SPACE).await {
                 Ok(set) => {
                     for (key, subscription) in set.get_all::<Subscription>() {
-                        if self.needs_refresh(key, &subscription) {
+                        if self.needs_sealing(&subscription)
+                            && let Err(error) = self.seal(key).await
+                        {
+                            fail_run(error);
+                        }
+                        let owner = AccountId(key.0);
+                        if subscription.is_due(self.now()) && is_refreshed(directory, owner) {
                             refreshes.push(self.refresh_if_due(key));
                         }
                     }
@@ -47,12 +61,12 @@ impl InternetCalendars {
         }
     }
 
-    /// The mailbox of a removed or disabled user keeps its subscriptions, but nobody reads them.
-    fn needs_refresh(&self, key: SubscriptionKey, subscription: &Subscription) -> bool {
-        let owner = self.calendar.directory.account(AccountId(key.0));
-        let now = self.calendar.env.clock.now();
-        let owner = owner.filter(|owner| owner.is_public() || !owner.has_left(now));
-        subscription.is_due(self.now()) && owner.is_some_and(|owner| self.limit(&owner) > 0)
+    /// Encrypts a URL that was stored in clear text. A write that conflicts with this one does too.
+    async fn seal(&self, key: SubscriptionKey) -> Result<(), SubscriptionError> {
+        if let Some((subscription, version)) = self.load(key).await? {
+            self.save(key, version, Some(&subscription)).await?;
+        }
+        Ok(())
     }
 
     /// Reads the subscription again, because it may have waited for other downloads.

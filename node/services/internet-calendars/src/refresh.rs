@@ -9,7 +9,7 @@ use posthouse_store::{FolderId, MailboxId, ModSeq, ObjectFolder, Refusal};
 use crate::{
     FeedError, InternetCalendar, InternetCalendars, Subscription, SubscriptionError,
     download::Download,
-    feed_url::FeedUrl,
+    subscribe::limit,
     subscription::{SubscriptionKey, Validators},
 };
 
@@ -27,7 +27,7 @@ impl InternetCalendars {
         owner: &Account,
         id: FolderId,
     ) -> Result<InternetCalendar, SubscriptionError> {
-        if self.limit(owner) == 0 {
+        if limit(&self.calendar.directory, owner) == 0 {
             return Err(SubscriptionError::Disabled);
         }
         let folder = self.get(owner.id, id).await?.folder;
@@ -63,7 +63,7 @@ impl InternetCalendars {
         if folder.modseq != subscription.modseq {
             subscription.validators = Validators::default();
         }
-        let download = match FeedUrl::parse(&subscription.url) {
+        let download = match self.url_of(&subscription) {
             Ok(url) => self.download(&url, &subscription.validators).await,
             Err(error) => Err(error),
         };

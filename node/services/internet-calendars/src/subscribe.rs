@@ -6,7 +6,7 @@ use posthouse_calendar::{
     CalendarError, CollectionView, FolderActor, ManagedKind, NewFolder, NotifyScope,
 };
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountId, Document, key};
+use posthouse_directory::{Account, AccountId, Directory, Document, key};
 use posthouse_store::{FolderId, MailboxId, ObjectFolder, Property, Refusal};
 
 use crate::{
@@ -16,6 +16,14 @@ use crate::{
 
 /// The limit for the public folders of a domain, to which the users' limit does not apply.
 const MAX_PER_DOMAIN: u64 = 100;
+
+/// Returns the maximum number of an account's subscriptions. With 0, none is refreshed either.
+pub(crate) fn limit(directory: &Directory, owner: &Account) -> u64 {
+    match owner.is_public() {
+        true => MAX_PER_DOMAIN,
+        false => directory.integer(key::INTERNET_CALENDARS_PER_USER),
+    }
+}
 
 /// A subscription to add.
 pub struct NewSubscription {
@@ -38,10 +46,10 @@ pub struct InternetCalendar {
     pub skipped: u32,
 }
 
-impl InternetCalendar {
-    fn new(folder: ObjectFolder, subscription: Option<&Subscription>) -> Self {
-        let url = subscription.and_then(|one| FeedUrl::parse(&one.url).ok());
-        Self {
+impl InternetCalendars {
+    fn describe(&self, folder: ObjectFolder, subscription: Option<&Subscription>) -> InternetCalendar {
+        let url = subscription.and_then(|one| self.url_of(one).ok());
+        InternetCalendar {
             folder,
             host: url.map(|url| url.host().to_owned()).unwrap_or_default(),
             refreshed: subscription.and_then(|one| one.refreshed),
@@ -65,7 +73,7 @@ impl InternetCalendars {
     /// Returns the Internet calendars of an account, in the order of their creation.
     pub async fn list(&self, owner: AccountId) -> Result<Vec<InternetCalendar>, SubscriptionError> {
         let all = self.with_subscriptions(owner).await?.into_iter();
-        Ok(all.map(|(folder, one)| InternetCalendar::new(folder, one.as_ref())).collect())
+        Ok(all.map(|(folder, one)| self.describe(folder, one.as_ref())).collect())
     }
 
     pub(crate) async fn get(
@@ -139,7 +147,7 @@ impl InternetCalendars {
     }
 
     async fn check_may_add(&self, owner: &Account, url: &FeedUrl) -> Result<(), SubscriptionError> {
-        let limit = self.limit(owner);
+        let limit = limit(&self.calendar.directory, owner);
         let existing = self.with_subscriptions(owner.id).await?;
         if limit == 0 {
             return Err(SubscriptionError::Disabled);
@@ -147,19 +155,11 @@ impl InternetCalendars {
         if existing.len() as u64 >= limit {
             return Err(SubscriptionError::LimitReached(limit));
         }
-        let mut urls = existing.iter().filter_map(|(_, one)| Some(one.as_ref()?.url.as_str()));
-        if urls.any(|known| known == url.as_str()) {
+        let mut urls = existing.iter().filter_map(|(_, one)| self.url_of(one.as_ref()?).ok());
+        if urls.any(|known| known.as_str() == url.as_str()) {
             return Err(SubscriptionError::Duplicate);
         }
         Ok(())
-    }
-
-    /// Returns the maximum number of an account's subscriptions. With 0, none is refreshed either.
-    pub(crate) fn limit(&self, owner: &Account) -> u64 {
-        match owner.is_public() {
-            true => MAX_PER_DOMAIN,
-            false => self.calendar.directory.integer(key::INTERNET_CALENDARS_PER_USER),
-        }
     }
 
     /// Removes a calendar of the actor's account with its URL, and returns the calendar.

@@ -13,6 +13,8 @@ use crate::{FeedError, InternetCalendars};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const RETRY: Backoff = Backoff::from_secs(15 * 60, 24 * 3600);
+/// The number of attempts with [`RETRY`] that spans a day.
+const LASTING_FAILURES: u32 = 8;
 /// The time after which a refresh that has not ended counts as interrupted.
 const CLAIM_TIME: Duration = Duration::from_secs(10 * 60);
 
@@ -29,7 +31,11 @@ pub(crate) struct Validators {
 /// A subscription. This type holds a secret, so it must not implement `Debug`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Subscription {
+    /// The URL in clear text, until [`InternetCalendars::save`] can encrypt it.
     pub(crate) url: String,
+    /// The URL, encrypted by the vault, in base64.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) sealed_url: String,
     pub(crate) validators: Validators,
     /// The calendar's modseq when it had the version that `validators` identify.
     pub(crate) modseq: ModSeq,
@@ -71,6 +77,11 @@ impl Subscription {
         Duration::from_millis(now.0.abs_diff(self.attempted.0)) >= delay
     }
 
+    /// Returns whether the refreshes have been failing for a day.
+    pub fn keeps_failing(&self) -> bool {
+        self.failures >= LASTING_FAILURES
+    }
+
     /// Records the end of a refresh.
     pub(crate) fn finish(&mut self, result: Result<(), FeedError>) {
         self.is_claimed = false;
@@ -105,7 +116,7 @@ impl InternetCalendars {
             space: Subscription::SPACE,
             key: key.encode(),
             version,
-            value: subscription.map(|one| serde_json::json!(one).to_string()),
+            value: subscription.map(|one| serde_json::json!(self.sealed(one)).to_string()),
             expires: None,
         };
         self.documents(AccountId(key.0)).write_if(write).await

@@ -150,11 +150,12 @@ pub(super) fn api_context(
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     let calendar = calendar_service(node, &components.mta);
     let transport = Arc::new(HttpTransport::new(components.resolver.clone()));
+    let internet_calendars = InternetCalendars::new(calendar.clone(), auth.clone(), transport);
     Ok(HttpContext {
         directory,
         auth,
         stores,
-        internet_calendars: Arc::new(InternetCalendars::new(calendar.clone(), transport)),
+        internet_calendars: Arc::new(internet_calendars),
         calendar,
         usage_cache: Default::default(),
         tls: tls.clone(),

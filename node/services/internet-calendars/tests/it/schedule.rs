@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_calendar::NotifyScope;
 use posthouse_directory::{DocumentSpace, key};
-use posthouse_documents::MailboxDocuments;
+use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_internet_calendars::InternetCalendars;
 
 use crate::support::{Fixture, URL, holiday};
@@ -48,7 +48,7 @@ async fn calendar_of_a_disabled_user_is_not_refreshed() {
 async fn two_nodes_download_a_calendar_once() {
     let it = Fixture::start().await;
     it.subscribe(URL).await.unwrap();
-    let other = Arc::new(InternetCalendars::new(it.calendar.clone(), it.web.clone()));
+    let other = Arc::new(InternetCalendars::new(it.calendar.clone(), it.node.auth.clone(), it.web.clone()));
     it.node.advance_clock(Duration::from_secs(7 * 3600));
     tokio::join!(it.service.refresh_due(), other.refresh_due());
     assert_eq!(it.web.count(), 2);
@@ -68,4 +68,30 @@ async fn url_is_erased_with_its_calendar() {
     assert!(!stored().await.unwrap().is_empty());
     assert_eq!(requests_after(&it, 360).await, 0);
     assert!(stored().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn url_is_encrypted_even_if_an_earlier_release_has_stored_it() {
+    let it = Fixture::start().await;
+    it.subscribe(URL).await.unwrap();
+    let space = DocumentSpace::InternetCalendar;
+    let documents = MailboxDocuments::new(&it.node.directory, &it.node.stores, it.anna.id);
+    let stored = async || {
+        let set = documents.load(space).await.unwrap();
+        let (key, document) = set.iter().next().unwrap();
+        (key.clone(), document.version, document.text.to_string())
+    };
+    let (key, version, text) = stored().await;
+    assert!(!text.contains("secret.ics"), "{text}");
+
+    let mut earlier: serde_json::Value = serde_json::from_str(&text).unwrap();
+    earlier.as_object_mut().unwrap().remove("sealed_url");
+    earlier["url"] = URL.into();
+    let value = Some(earlier.to_string());
+    let write = ConditionalWrite { space, key, version, value, expires: None };
+    assert!(documents.write_if(write).await.unwrap());
+    assert_eq!(requests_after(&it, 1).await, 0);
+    assert!(!stored().await.2.contains("secret.ics"));
+    assert_eq!(requests_after(&it, 360).await, 1);
+    assert_eq!(it.list().await[0].error, None);
 }
