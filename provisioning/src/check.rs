@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
+use posthouse_datadir::TimeSync;
 use posthouse_net::BindDiagnosis;
 use serde::Serialize;
 
@@ -155,10 +156,8 @@ fn check_clock() -> PreflightCheck {
             "set the clock or enable NTP; Kerberos tolerates at most 5 minutes of clock skew",
         );
     }
-    let timesyncd = Path::new("/run/systemd/timesync");
-    let synchronized =
-        timesyncd.join("synchronized").exists() || Path::new("/run/chrony/chronyd.pid").exists();
-    if synchronized {
+    let state = TimeSync::check();
+    if state == TimeSync::Synchronised {
         return PreflightCheck::new(
             "clock",
             CheckOutcome::Ok,
@@ -166,9 +165,7 @@ fn check_clock() -> PreflightCheck {
             "",
         );
     }
-    // The remedy depends on whether systemd-timesyncd is running. On an appliance, where nobody can
-    // enable NTP by hand, it is already running and only needs a reachable time server.
-    let (found, remedy) = match timesyncd.exists() {
+    let (found, remedy) = match state != TimeSync::Unknown {
         true => (
             "no time server has responded yet",
             "configure a time server that this network can reach; Kerberos tolerates at most 5 \

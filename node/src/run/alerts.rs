@@ -6,7 +6,7 @@ use posthouse_alerts::{AlertMail, Alerts, AlertsContext, Dispatcher, Observation
 use posthouse_directory::Directory;
 use posthouse_health::{
     Health,
-    findings::{findings, queue_summary},
+    findings::{check_clock, findings, queue_summary, scan_mailboxes},
 };
 use posthouse_jobs::{Job, Leadership, NodeState, ServiceTasks};
 use posthouse_mta::{Mta, QueueContext};
@@ -16,6 +16,7 @@ use super::services::PublicUrl;
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The queue is scanned less often and in its own task, because a scan waits for other nodes.
 const QUEUE_SCAN_INTERVAL: Duration = Duration::from_secs(60);
+const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// Creates the alert service. `data_dir` is the data directory of the node `host`.
 pub(super) fn service(
@@ -68,6 +69,18 @@ pub(super) fn start(
     tasks: &mut ServiceTasks,
 ) {
     tasks.spawn_job("queue-scan", health, scan_queue);
+    tasks.spawn_job("clock-check", health, |health| async move {
+        let mut job = Job::every(SLOW_CHECK_INTERVAL, &health.env).start_immediately();
+        while job.next_run().await {
+            check_clock(&health).await;
+        }
+    });
+    tasks.spawn_job("mailbox-check", health, |health| async move {
+        let mut job = Job::every(SLOW_CHECK_INTERVAL, &health.env);
+        while job.next_run().await {
+            scan_mailboxes(&health).await;
+        }
+    });
     tasks.spawn_job("alerts", health, move |health| {
         dispatch(health, alerts.clone(), public_url.clone())
     });
@@ -87,6 +100,7 @@ async fn dispatch(health: Arc<Health>, alerts: Alerts, public_url: PublicUrl) {
     let mut job = Job::every(CHECK_INTERVAL, env);
     while job.next_run().await {
         let findings = findings(&health).await;
+        health.nodes.publish_findings(&findings);
         let reachable = cluster.peers().into_iter().filter(|peer| peer.reachable);
         let observation = Observation {
             uptime: env.clock.monotonic().saturating_sub(started),

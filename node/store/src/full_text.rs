@@ -24,7 +24,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
@@ -97,6 +97,8 @@ pub(crate) struct FullTextIndexes {
     /// The mailboxes that may have unexamined attachments, each with the document below which the
     /// extraction continues.
     extraction_queue: Mutex<VecDeque<(MailboxId, database::DocumentId)>>,
+    /// When a damaged index was last found.
+    pub(crate) damaged: Mutex<Option<Instant>>,
 }
 
 /// An open index with a dedicated connection to the store's database, so that long index operations
@@ -121,6 +123,7 @@ impl FullTextIndexes {
             slots: Mutex::default(),
             requested: Mutex::default(),
             extraction_queue: Mutex::default(),
+            damaged: Mutex::default(),
         }
     }
 
@@ -268,6 +271,9 @@ impl FullTextIndexes {
             && database::is_corruption(error)
         {
             tracing::warn!(target: "warning", mailbox = %mailbox.0, %error, "rebuilding a search index");
+            if !database::is_of_other_release(error) {
+                *self.damaged.lock() = Some(Instant::now());
+            }
             self.remove(mailbox);
             self.requested.lock().insert(mailbox);
             outcome = attempt();

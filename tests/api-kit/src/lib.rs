@@ -76,7 +76,7 @@ impl ApiParts<'_> {
         }
     }
 
-    fn health(&self, nodes: &Nodes) -> Health {
+    fn health(&self, nodes: &Arc<Nodes>) -> Health {
         let NodeState { directory, auth, stores, env, node } = self.state.clone();
         let groups = directory.clone();
         Health {
@@ -100,7 +100,9 @@ impl ApiParts<'_> {
             mta: self.mta.clone(),
             dns: DnsCheck::new(self.mta.clone()),
             antivirus: nodes.antivirus.clone(),
+            nodes: nodes.clone(),
             queue_backlog: Default::default(),
+            checks: Default::default(),
             groups: Arc::new(move || vec![groups.status()]),
             ready: Arc::new(|| Ok(())),
             unbound_ports: Arc::new(Vec::new),
@@ -127,6 +129,7 @@ impl ApiParts<'_> {
             tracker: self.mta.tracker().cloned(),
             antivirus: Antivirus::new(self.state.clone(), host.clone(), self.mta.clone()),
             services: Arc::new(Vec::new),
+            findings: Default::default(),
             host,
         }
     }

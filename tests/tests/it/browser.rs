@@ -87,7 +87,9 @@ fn web_ui_manages_disclaimers_and_notice_languages() -> Result<()> {
 #[test]
 fn dashboard_shows_health_and_go_live_checklist() -> Result<()> {
     let node = TestNode::start()?;
-    let target = node.scratch().join("backups");
+    // A backup on the data disk would not complete its task.
+    let other_disk = tempfile::tempdir_in("/dev/shm")?;
+    let target = other_disk.path().join("backups");
     fs::create_dir(&target)?;
     let mut command = scenarios("dash.test.js");
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);

@@ -1,7 +1,7 @@
 //! The stored configuration: channels and silences.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Document, DocumentSpace};
+use posthouse_directory::{Directory, Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -62,6 +62,25 @@ impl Channel {
             sealed_url: Vec::new(),
             disabled: false,
         }
+    }
+
+    /// Returns a channel that mails all alerts to one address.
+    pub fn mail(name: &str, address: &str) -> Self {
+        Self { name: name.to_owned(), addresses: vec![address.to_owned()], ..Self::built_in() }
+    }
+
+    /// Returns whether the channel delivers alerts while the local mailboxes receive no mail.
+    pub fn is_independent(&self, directory: &Directory) -> bool {
+        let is_external = |address: &String| {
+            let domain = address.rsplit_once('@').map(|(_, domain)| domain);
+            domain.is_some_and(|domain| directory.domain_by_name(domain).is_none())
+        };
+        !self.disabled
+            && match self.kind {
+                ChannelKind::Mail => self.addresses.iter().any(is_external),
+                ChannelKind::Teams | ChannelKind::Slack | ChannelKind::Json => true,
+                ChannelKind::Heartbeat => false,
+            }
     }
 
     /// Returns one destination for each address, or the only destination of the channel.

@@ -21,6 +21,13 @@ pub struct Kind {
     pub(crate) causes: &'static [&'static Kind],
 }
 
+impl Kind {
+    /// Returns whether other nodes may not observe a finding of this kind.
+    pub fn is_local(&self) -> bool {
+        self.visibility == Visibility::Local
+    }
+}
+
 impl PartialEq for Kind {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
@@ -164,18 +171,24 @@ kinds! {
         Warning, Local, HOUR, &[];
     DNS_RECORDS: "dns_records", "DNS records missing or wrong", "/records",
         Warning, Shared, DAY, &[];
+    DNS_UNCHECKED: "dns_unchecked", "DNS records not checked", "/records",
+        Warning, Shared, DAY, &[];
     CERTIFICATE_EXPIRY: "certificate_expiry", "Mail server certificate expiry", "/certificate",
         Warning, Local, AT_ONCE, &[];
     CERTIFICATE_NOT_YET_VALID: "certificate_not_yet_valid", "Certificate is not yet valid", "/certificate",
         Warning, Local, FIVE_MINUTES, &[CLOCK_JUMP];
     CA_EXPIRY: "ca_expiry", "Built-in CA certificate expiry", "/certificate",
         Warning, Shared, HOUR, &[CLOCK_JUMP];
+    CERTIFICATE_UNTRUSTED: "certificate_untrusted", "Clients do not trust the certificate", "/certificate",
+        Warning, Local, DAY, &[];
     CERTIFICATE_NAME: "certificate_name", "Certificate lacks the client host name", "/certificate",
         Warning, Local, HOUR, &[];
     ACME_FAILED: "acme_failed", "Certificate order failed", "/certificate",
         Warning, Shared, HOUR, &[];
     BACKUP_FAILED: "backup_failed", "Backup failed", "/backup",
         Critical, Shared, AT_ONCE, &[NO_QUORUM];
+    BACKUP_MISSING: "backup_missing", "No recent backup", "/backup",
+        Warning, Shared, DAY, &[BACKUP_FAILED];
     BACKUP_REPOSITORY: "backup_repository", "Backup destination has a problem", "/backup",
         Warning, Shared, AT_ONCE, &[];
     RESTORE_TEST_FAILED: "restore_test_failed", "Restore test failed", "/backup",
@@ -198,6 +211,8 @@ kinds! {
         Warning, Local, FIVE_MINUTES, &[];
     SECURITY_UPDATE_AVAILABLE: "security_update_available", "Security update available", "/updates",
         Warning, Local, AT_ONCE, &[];
+    UPDATES_UNCHECKED: "updates_unchecked", "Updates not checked", "/updates",
+        Warning, Shared, DAY, &[];
     UPDATE_CHECK_FAILING: "update_check_failing", "Check for updates keeps failing", "/updates",
         Warning, Local, DAY, &[];
     AUTOMATIC_UPDATE_FAILED: "automatic_update_failed", "Automatic update failed", "/updates",
@@ -208,6 +223,16 @@ kinds! {
         Warning, Local, AT_ONCE, &[];
     TRACKING_REPLACED: "tracking_replaced", "Message tracking data lost", "/log",
         Warning, Local, AT_ONCE, &[];
+    SEARCH_INDEX_DAMAGED: "search_index_damaged", "Search index damaged", "/log",
+        Warning, Local, AT_ONCE, &[];
+    MAILBOX_RULES_UNREADABLE: "mailbox_rules_unreadable", "Rules of a mailbox unreadable", "/users",
+        Warning, Shared, QUARTER_HOUR, &[];
+    INTERNET_CALENDAR_FAILING: "internet_calendar_failing", "Internet calendar not refreshed", "/users",
+        Warning, Shared, HOUR, &[];
+    ALERTS_LOCAL_ONLY: "alerts_local_only", "Alerts reach only local mailboxes", "/alerts",
+        Warning, Shared, DAY, &[];
+    NOT_CHECKED: "not_checked", "A check could not run", "/cluster",
+        Warning, Local, DAY, LOST_NODE;
     JOB_FAILED: "job_failed", "Background job keeps failing", "/jobs",
         Warning, Local, FIVE_MINUTES, LOST_NODE_OR_DISK;
     LOG_ENTRY_FAILED: "log_entry_failed", "Log entry cannot be applied", "/cluster",

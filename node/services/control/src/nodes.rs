@@ -4,6 +4,7 @@
 
 pub mod connections;
 pub mod diagnostics;
+pub mod findings;
 pub mod group_use;
 pub mod logs;
 pub mod message_tracking;
@@ -41,6 +42,7 @@ const HANDLERS: &[(&str, Handler)] = &[
     handler::<diagnostics::Jobs>(),
     handler::<diagnostics::Services>(),
     handler::<diagnostics::VirusScanners>(),
+    handler::<findings::Findings>(),
     handler::<group_use::GroupUse>(),
     handler::<logs::DebugTopics>(),
     handler::<logs::Log>(),
@@ -102,6 +104,7 @@ pub struct Nodes {
     pub antivirus: Arc<Antivirus>,
     /// Returns the services of this node with their listening addresses.
     pub services: Arc<dyn Fn() -> Vec<ServiceStatus> + Send + Sync>,
+    pub findings: findings::LocalFindings,
 }
 
 impl Nodes {

@@ -1,9 +1,10 @@
 //! The go-live checklist: the tasks that remain between setup and production use.
 
+use posthouse_alerts::{Finding, kind};
 use posthouse_api_types::{ChecklistItem, ChecklistState};
 use posthouse_auth::CertificateInfo;
 use posthouse_certificates::{INTERNAL_CA_SECRET, KeyPair};
-use posthouse_directory::{AccountFilter, AccountState, Directory, key, parse_hosts};
+use posthouse_directory::{AccountFilter, AccountState, Directory};
 use posthouse_filter::{dnsbl::DnsblKind, spam_score::ScoringConfig};
 
 use crate::Health;
@@ -11,8 +12,10 @@ use crate::Health;
 /// The number of user accounts that are examined to find two that can sign in.
 const USER_SAMPLE: usize = 50;
 
-/// Evaluates the checklist. It uses only local state, because the dashboard polls it.
-pub fn items(health: &Health) -> Vec<ChecklistItem> {
+/// Evaluates the checklist. It uses only local state and the current findings, because the dashboard
+/// polls it.
+pub fn items(health: &Health, findings: &[Finding]) -> Vec<ChecklistItem> {
+    let lacks = |kind: &kind::Kind| findings.iter().all(|finding| finding.kind != kind);
     let item = |name: &str, page: &str, state: ChecklistState, task: &str| ChecklistItem {
         name: name.to_owned(),
         task: task.to_owned(),
@@ -30,7 +33,7 @@ pub fn items(health: &Health) -> Vec<ChecklistItem> {
         item(
             "certificate",
             "/certificate",
-            done_if(has_own_certificate(health)),
+            done_if(lacks(kind::CERTIFICATE_UNTRUSTED) && is_certificate_current(health)),
             "Install a TLS certificate for the server name",
         ),
         item(
@@ -39,7 +42,7 @@ pub fn items(health: &Health) -> Vec<ChecklistItem> {
             done_if(has_decided_on_lists(&health.directory)),
             "Choose DNS block lists and review their terms of use",
         ),
-        item("backup", "/backup", done_if(has_backup(health)), "Create and run a backup job"),
+        item("backup", "/backup", done_if(lacks(kind::BACKUP_MISSING)), "Create and run a backup job"),
     ]
 }
 
@@ -67,16 +70,10 @@ fn dns_state(health: &Health) -> ChecklistState {
     }
 }
 
-/// Returns whether this node presents a certificate that is valid now, covers a name of the
-/// server, and does not come from the internal CA. The node cannot know which CAs clients trust.
-fn has_own_certificate(health: &Health) -> bool {
-    let Some(presented) = health.tls.certificate_info() else { return false };
-    let now = (health.env.clock.now().0 / 1000) as i64;
-    let ordered = parse_hosts(&health.directory.text(key::ACME_NAMES)).unwrap_or_default();
-    let names = [vec![health.host.clone()], health.directory.shared_certificate_names(), ordered];
-    (presented.validity.0..presented.validity.1).contains(&now)
-        && names.iter().flatten().any(|name| presented.matches_host(name))
-        && internal_ca_name(health).is_none_or(|name| name != presented.issuer)
+fn is_certificate_current(health: &Health) -> bool {
+    let now = health.env.clock.now().seconds() as i64;
+    let validity = health.tls.certificate_info().map(|presented| presented.validity);
+    validity.is_some_and(|(start, end)| (start..end).contains(&now))
 }
 
 pub(crate) fn internal_ca_name(health: &Health) -> Option<String> {
@@ -84,12 +81,6 @@ pub(crate) fn internal_ca_name(health: &Health) -> Option<String> {
     let pair = KeyPair::from_bytes(&stored).ok()?;
     let info = CertificateInfo::from_pem(pair.certificate.as_bytes()).ok()?;
     Some(info.issuer)
-}
-
-/// Returns whether a scheduled job has completed a backup. A download protects only the past.
-fn has_backup(health: &Health) -> bool {
-    let plans = health.plans.list();
-    plans.iter().any(|plan| !plan.paused && !plan.foreign && plan.last_good.is_some())
 }
 
 /// Returns whether a list is in use, or an administrator has decided against lists.

@@ -2,6 +2,8 @@
 //! `posthouse_alert` all render. Computing it does not wait for a node that is known to be down.
 
 mod antivirus;
+mod backup;
+mod certificate;
 mod client_host_name;
 mod devices;
 mod directory;
@@ -9,25 +11,57 @@ mod floating_address;
 mod host;
 mod jobs;
 mod mail_flow;
+mod mailboxes;
 mod queue;
 mod releases;
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
-use posthouse_alerts::{Finding, kind};
+use parking_lot::Mutex;
+use posthouse_alerts::{Channel, Finding, kind};
 use posthouse_api_types::{ClusterStatus, UnreachableSites};
 use posthouse_certificates::admin::CertificateContext;
+use posthouse_cluster::GroupId;
 use posthouse_control::interface::PeerHealth;
+use posthouse_datadir::TimeSync;
 use posthouse_directory::UnreadableDocument;
 
 use crate::Health;
-pub use host::expiry_paused;
+pub use host::{check_clock, expiry_paused};
+pub use mailboxes::scan_mailboxes;
 pub use queue::{QueueBacklog, QueueSummary, queue_summary};
 
 /// Free space below which the administrator is warned, in bytes.
 const LOW_DISK_BYTES: u64 = 2 << 30;
 const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. The \
     node then accepts mail again automatically, and sending servers retry.";
+
+/// The last results of the checks that jobs perform, because they take long.
+#[derive(Default)]
+pub struct SlowChecks {
+    clock: Mutex<Option<TimeSync>>,
+    mailboxes: Mutex<BTreeMap<GroupId, Vec<Finding>>>,
+}
+
+/// Returns the problems that any reachable node observes, critical ones first.
+pub async fn findings_of_cluster(health: &Health) -> Vec<Finding> {
+    let (mut all, reports) = tokio::join!(findings(health), health.nodes.findings_of_others());
+    for finding in reports.iter().flat_map(|report| report.findings()) {
+        if all.iter().all(|known| known.key() != finding.key()) {
+            all.retain(|known| !repeats(known, &finding));
+            all.push(finding);
+        }
+    }
+    for PeerHealth { id, host, reachable, .. } in health.cluster.peers() {
+        if reachable && reports.iter().all(|report| report.node != id) {
+            let message = format!("the health of {host} was not checked, because it did not report");
+            let remedy = "Run posthouse status on that node, or open its dashboard.";
+            all.push(Finding::new(kind::NOT_CHECKED, &host, message, remedy).on_node(id));
+        }
+    }
+    all.sort_by_key(|finding| Reverse(finding.severity));
+    all
+}
 
 /// Returns the problems that this node observes, critical ones first.
 pub async fn findings(health: &Health) -> Vec<Finding> {
@@ -48,13 +82,18 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(antivirus::findings(health));
     all.extend(health.queue_backlog.finding());
     all.extend(health.queue_backlog.journal_finding());
+    all.extend(health.queue_backlog.unchecked_finding());
     all.extend(mail_flow::hold(health));
-    all.extend(backups(health));
+    all.extend(backup::alerts(health));
+    all.extend(backup::missing(health).await);
+    all.extend(mailboxes::findings(health));
+    all.extend(local_alerts(health));
     all.extend(unreadable_documents(health));
     all.extend(expiry_paused(health));
     all.extend(host::clock(health));
     all.extend(host::resolver(health));
     all.extend(certificates(health));
+    all.extend(certificate::untrusted(health));
     all.extend(client_host_name::finding(health));
     all.extend(mail_flow::hidden_proxies(health));
     all.extend(mail_flow::unlisted_devices(health));
@@ -185,7 +224,11 @@ fn peer(PeerHealth { id, host, reachable, disk_full }: PeerHealth) -> Option<Fin
 }
 
 async fn low_disk(health: &Health) -> Option<Finding> {
-    let is_low = health.free_space().await? < LOW_DISK_BYTES;
+    let Some(free) = health.free_space().await else {
+        let message = "the free disk space was not checked, because it cannot be read";
+        return Some(own(health, kind::NOT_CHECKED, "disk", message, "Check the data disk."));
+    };
+    let is_low = free < LOW_DISK_BYTES;
     let remedy = "Free up disk space. When the disk is full, the node stops accepting mail.";
     (is_low && health.disk_full().is_none())
         .then(|| own(health, kind::DISK_LOW, "", "the disk is nearly full", remedy))
@@ -201,22 +244,14 @@ fn certificates(health: &Health) -> Vec<Finding> {
     })
 }
 
-fn backups(health: &Health) -> Vec<Finding> {
-    let mut all = Vec::new();
-    for plan in health.plans.list() {
-        for alert in plan.alerts {
-            let (kind, subject) = match alert.cause() {
-                "rehearsal" => (kind::RESTORE_TEST_FAILED, plan.name.clone()),
-                "damaged" => (kind::BACKUP_REPOSITORY, format!("{} damaged", plan.name)),
-                "lacking" => (kind::BACKUP_REPOSITORY, format!("{} incomplete", plan.name)),
-                "untidy" => (kind::BACKUP_REPOSITORY, format!("{} retention", plan.name)),
-                _ => (kind::BACKUP_FAILED, plan.name.clone()),
-            };
-            let finding = Finding::new(kind, &subject, alert.message, &alert.remedy);
-            all.push(Finding { title: alert.title, ..finding.critical_if(alert.grave) });
-        }
+fn local_alerts(health: &Health) -> Option<Finding> {
+    let channels = health.directory.get_all::<Channel>();
+    if channels.iter().any(|(_, channel)| channel.is_independent(&health.directory)) {
+        return None;
     }
-    all
+    let message = "alerts reach only local mailboxes, which receive nothing during an outage";
+    let remedy = "Add an external address or a webhook under System › Alerts.";
+    Some(Finding::new(kind::ALERTS_LOCAL_ONLY, "", message, remedy))
 }
 
 fn unreadable_documents(health: &Health) -> Vec<Finding> {

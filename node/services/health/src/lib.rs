@@ -16,6 +16,7 @@ use posthouse_control::{
     dns_check::DnsCheck,
     interface::{ClusterControl, UpdateControl},
     listen::UnboundPort,
+    nodes::Nodes,
 };
 use posthouse_devices::DeviceService;
 use posthouse_directory::Directory;
@@ -43,6 +44,8 @@ pub struct Health {
     pub plans: BackupPlans,
     /// The delayed mail that the last scan of the queue found.
     pub queue_backlog: findings::QueueBacklog,
+    pub checks: findings::SlowChecks,
+    pub nodes: Arc<Nodes>,
     /// Returns the status of all Raft groups on this node.
     pub groups: Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>,
     /// Returns whether the node can serve requests, or the reason why it cannot.

@@ -106,6 +106,7 @@ impl ServiceComponents {
             tracker: mta.tracker().cloned(),
             antivirus: Antivirus::new(node.open.parts.clone(), host.clone(), mta.clone()),
             services: Arc::new(move || listening.services(&config, &unbound)),
+            findings: Default::default(),
         });
         Ok(Self {
             cluster,
@@ -150,7 +151,9 @@ impl ServiceComponents {
             dns: self.dns.clone(),
             antivirus: self.nodes.antivirus.clone(),
             devices: self.devices.clone(),
+            nodes: self.nodes.clone(),
             queue_backlog: Default::default(),
+            checks: Default::default(),
             ready: ready(parts, except_directory_on_full_disk(groups.clone())),
             groups,
             unbound_ports: Arc::new(move || unbound.problems()),

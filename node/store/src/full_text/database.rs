@@ -51,7 +51,7 @@ pub(super) fn open(path: &Path) -> Result<Connection> {
         let other = ffi::Error::new(ffi::SQLITE_NOTADB);
         return Err(rusqlite::Error::SqliteFailure(
             other,
-            Some("created by another release".into()),
+            Some(OTHER_RELEASE.into()),
         ));
     }
     db.execute_batch(
@@ -85,6 +85,13 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+const OTHER_RELEASE: &str = "created by another release";
+
+/// Returns whether an index is intact, but has another format.
+pub(super) fn is_of_other_release(error: &rusqlite::Error) -> bool {
+    matches!(error, rusqlite::Error::SqliteFailure(_, Some(text)) if text == OTHER_RELEASE)
 }
 
 /// Returns whether rebuilding the index would help, because the error is not caused by the

@@ -84,6 +84,11 @@ impl Store {
         self.query_index(mailbox, move |indexes, context| indexes.matches(context, &query)).await
     }
 
+    /// Returns how long ago this process found a damaged search index, and began to rebuild it.
+    pub fn since_index_damage(&self) -> Option<Duration> {
+        self.inner.full_text.indexes.damaged.lock().map(|found| found.elapsed())
+    }
+
     /// Discards this replica's search index of a mailbox, which is then rebuilt in the background.
     pub async fn rebuild_search_index(&self, mailbox: MailboxId) -> Result<(), StoreError> {
         let removed = self.with_indexes(move |indexes| indexes.rebuild(mailbox)).await?;

@@ -204,3 +204,46 @@ fn lost_node_and_lost_quorum_are_reported_once_and_resolved() {
         assert!(!cluster.node(number).log().contains(TOKEN));
     }
 }
+
+#[test]
+fn problem_of_one_node_is_listed_on_the_other() {
+    let mut cluster = TestCluster::start(2).unwrap();
+    cluster.kill(2).unwrap();
+    let folder = cluster.node(2).data().join("history");
+    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::create_dir(&folder).unwrap();
+    std::fs::write(folder.join("history.sqlite"), "not a database ".repeat(500)).unwrap();
+    cluster.restart(2).unwrap();
+    for number in [2, 1] {
+        let is_wanted = |it: &Value| it["kind"] == "tracking_replaced" && it["node"] == 2;
+        expect_entry(cluster.node(number), "alert list", is_wanted);
+    }
+}
+
+#[test]
+fn only_a_scheduled_backup_to_another_disk_ends_its_finding() {
+    let node = TestNode::start().unwrap();
+    let reason = || {
+        let list = run(&node, "alert list");
+        let found = list.as_array().unwrap().iter().find(|it| it["kind"] == "backup_missing");
+        found.map(|it| it["message"].to_string()).unwrap_or_default()
+    };
+    let passphrase = node.scratch().join("passphrase");
+    std::fs::write(&passphrase, "a long passphrase\n").unwrap();
+    let add_job = |name: &str, target: &std::path::Path| {
+        let (to, file) = (target.display(), passphrase.display());
+        run(&node, &format!("backup plan add {name} --to {to} --passphrase-file {file}"));
+    };
+    assert!(reason().contains("no backup job"));
+    let near = tempfile::tempdir_in(node.scratch()).unwrap();
+    add_job("near", near.path());
+    run(&node, "backup run near");
+    assert!(reason().contains("writes to the data disk"));
+    let far = tempfile::tempdir_in("/dev/shm").unwrap();
+    add_job("far", far.path());
+    assert!(reason().contains("no backup from the last week"));
+    run(&node, "backup run far");
+    assert_eq!(reason(), "");
+    run(&node, "backup plan set far --paused true");
+    assert!(reason().contains("is paused"));
+}

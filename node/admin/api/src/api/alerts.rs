@@ -14,7 +14,7 @@ use posthouse_alerts::{
 use posthouse_api_macros::operation;
 use posthouse_api_types::AlertView;
 use posthouse_directory::{Change, new_id};
-use posthouse_health::findings::findings;
+use posthouse_health::findings::findings_of_cluster;
 use uuid::Uuid;
 
 use super::{
@@ -26,7 +26,7 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 const MAX_ADDRESSES: usize = 20;
 const MAX_SILENCE_MINUTES: u32 = 365 * 24 * 60;
 
-/// Lists the findings that this node observes, critical ones first.
+/// Lists the findings of all reachable nodes, critical ones first.
 #[operation(GET "/alerts", Read, tag = "status")]
 async fn list_alerts(State(context): State<Arc<HttpContext>>) -> Json<Vec<AlertView>> {
     let (silences, now) = (context.alerts.silences(), context.env.clock.now());
@@ -34,7 +34,7 @@ async fn list_alerts(State(context): State<Arc<HttpContext>>) -> Json<Vec<AlertV
         silenced: silences.iter().any(|(_, silence)| silence.covers(&finding, now)),
         problem: status_problem(finding),
     };
-    Json(findings(&context.health).await.into_iter().map(view).collect())
+    Json(findings_of_cluster(&context.health).await.into_iter().map(view).collect())
 }
 
 /// Lists the kinds of findings.

@@ -9,7 +9,7 @@ use posthouse_api_types::{Counts, RaftGroup, Status, StatusProblem};
 use posthouse_directory::AccountFilter;
 use posthouse_health::{
     checklist,
-    findings::{findings, outages, queue_summary},
+    findings::{findings_of_cluster, outages, queue_summary},
 };
 
 use crate::HttpContext;
@@ -19,7 +19,8 @@ use crate::HttpContext;
 pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     // The queue is read first, because the findings use the result.
     let queued = queue_summary(&context.health).await;
-    let problems = findings(&context.health).await.into_iter().map(status_problem).collect();
+    let findings = findings_of_cluster(&context.health).await;
+    let checklist = checklist::items(&context.health, &findings);
     let certificate = context.tls.certificate_info();
     Json(Status {
         version: context.version.clone(),
@@ -30,8 +31,8 @@ pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Stat
         disk_free: context.health.free_space().await,
         counts: counts(&context, queued.count),
         groups: (context.health.groups)().into_iter().map(RaftGroup::from).collect(),
-        problems,
-        checklist: checklist::items(&context.health),
+        problems: findings.into_iter().map(status_problem).collect(),
+        checklist,
         oldest_queued: queued.oldest,
         queue_incomplete: queued.is_incomplete,
         last_backup: last_backup(&context),

@@ -1,6 +1,9 @@
 //! Tests the findings and the go-live checklist of the status.
 
-use posthouse_directory::Rights;
+use posthouse_alerts::Channel;
+use posthouse_directory::{Change, DocumentSpace, Rights};
+use posthouse_documents::{ConditionalWrite, MailboxDocuments};
+use posthouse_health::findings::scan_mailboxes;
 use serde_json::{Value, json};
 
 use crate::support::TestNode;
@@ -22,8 +25,6 @@ async fn checklist_marks_only_verified_tasks_as_done() {
     assert_eq!(task_state(&node, "users").await, "open");
     assert_eq!(task_state(&node, "dns").await, "unchecked");
     assert_eq!(task_state(&node, "backup").await, "open");
-    // The test node's certificate covers its host name and is not from an internal CA.
-    assert_eq!(task_state(&node, "certificate").await, "done");
     node.user("anna", Rights::Full, node.domain).await;
     assert_eq!(task_state(&node, "users").await, "done");
 }
@@ -67,4 +68,68 @@ async fn setting_that_would_have_no_effect_is_refused() {
 async fn set(node: &TestNode, name: &str, value: &str) -> u16 {
     let (path, body) = (format!("/api/v1/settings/{name}"), json!({ "value": value }));
     node.command_line().send("PUT", &path, Some(body)).await.status.as_u16()
+}
+
+async fn has_finding(node: &TestNode, kind: &str) -> bool {
+    status(node).await["problems"].as_array().unwrap().iter().any(|one| one["kind"] == kind)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_node_reports_what_is_missing_or_unchecked() {
+    let node = TestNode::start().await;
+    for kind in ["backup_missing", "alerts_local_only", "dns_unchecked", "updates_unchecked"] {
+        assert!(has_finding(&node, kind).await, "{kind}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn certificate_needs_a_trusted_ca_and_a_name_of_the_server() {
+    let node = TestNode::start().await;
+    for (name, is_entered, is_trusted) in [
+        ("mail.example.test", false, false),
+        ("other.example.test", true, false),
+        ("mail.example.test", true, true),
+    ] {
+        let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+        let (pem, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+        node.context.tls.replace(pem.as_bytes(), key.as_bytes()).unwrap();
+        assert_eq!(set(&node, "tls.trusted_cas", if is_entered { &pem } else { "" }).await, 200);
+        assert_eq!(has_finding(&node, "certificate_untrusted").await, !is_trusted, "{name}");
+        assert_eq!(task_state(&node, "certificate").await == "done", is_trusted, "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_enabled_channel_to_the_outside_ends_the_finding_about_alerts() {
+    let node = TestNode::start().await;
+    for (address, disabled, is_reported) in
+        [("a@example.test", false, true), ("a@out.test", true, true), ("a@out.test", false, false)]
+    {
+        let channel = Channel { disabled, ..Channel::mail("on call", address) };
+        node.change(Change::put(Channel::BUILT_IN, &channel)).await;
+        assert_eq!(has_finding(&node, "alerts_local_only").await, is_reported, "{address}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn scan_reports_unreadable_rules_and_failing_calendars() {
+    let node = TestNode::start().await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let documents = MailboxDocuments::new(&node.context.directory, &node.context.stores, anna);
+    let failing = json!({
+        "url": "https://feeds.test/a.ics", "validators": {}, "modseq": 0, "attempted": 0,
+        "is_claimed": false, "failures": 8, "error": "not_found", "skipped": 0,
+    });
+    for (space, value, kind) in [
+        (DocumentSpace::SieveScript, json!(7), "mailbox_rules_unreadable"),
+        (DocumentSpace::InternetCalendar, failing, "internet_calendar_failing"),
+    ] {
+        scan_mailboxes(&node.context.health).await;
+        assert!(!has_finding(&node, kind).await, "{kind}");
+        let (key, value) = (anna.0.as_bytes().repeat(2), Some(value.to_string()));
+        let write = ConditionalWrite { space, key, version: 0, value, expires: None };
+        assert!(documents.write_if(write).await.unwrap());
+        scan_mailboxes(&node.context.health).await;
+        assert!(has_finding(&node, kind).await, "{kind}");
+    }
 }

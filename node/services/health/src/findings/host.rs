@@ -1,50 +1,41 @@
 //! Findings about the machine's clock and its built-in DNS resolver.
 
-use std::{
-    fs,
-    path::Path,
-    time::{Duration, SystemTime},
-};
-
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::Timestamp;
+use posthouse_datadir::TimeSync;
 use posthouse_mime::utc;
 use posthouse_mta::ResolverOutage;
 
 use super::own;
 use crate::Health;
 
-/// The node's unit sets this variable to the runtime directory of systemd-timesyncd.
-const TIMESYNC_VARIABLE: &str = "POSTHOUSE_TIMESYNC_DIRECTORY";
-/// How long the first synchronisation may take after systemd-timesyncd has started.
-const STARTUP_GRACE: Duration = Duration::from_secs(10 * 60);
-/// This is about five times the longest polling interval of systemd-timesyncd.
-const MAX_SYNC_AGE: Duration = Duration::from_secs(3 * 3600);
+/// Reads the state of the time service, which [`clock`] then reports.
+pub async fn check_clock(health: &Health) {
+    let state = tokio::task::spawn_blocking(TimeSync::check).await;
+    *health.checks.clock.lock() = Some(state.unwrap_or(TimeSync::Unknown));
+}
 
 pub(super) fn clock(health: &Health) -> Option<Finding> {
-    let directory = std::env::var_os(TIMESYNC_VARIABLE)?;
-    if !is_sync_overdue(Path::new(&directory), SystemTime::now()) {
-        return None;
+    let state = *health.checks.clock.lock();
+    match state? {
+        TimeSync::Synchronised | TimeSync::Starting => None,
+        TimeSync::Unsynchronised => Some(unsynchronised(health)),
+        TimeSync::Unknown => {
+            let host = &health.host;
+            let message = format!("the clock of {host} was not checked: no time service was found");
+            let remedy = "Enable systemd-timesyncd or chrony. In a container, mount the host's \
+                /run/systemd/timesync, or monitor the host's clock and silence this alert.";
+            Some(own(health, kind::NOT_CHECKED, "clock", message, remedy))
+        }
     }
+}
+
+fn unsynchronised(health: &Health) -> Finding {
     let message = format!("the clock of {} is not synchronised with a time server", health.host);
     let remedy = "Allow outbound UDP port 123, or configure a reachable time server, such as a \
         domain controller. On an appliance, use its console. Kerberos fails if clocks differ by \
         more than 5 minutes.";
-    Some(own(health, kind::CLOCK_UNSYNCHRONISED, "", message, remedy))
-}
-
-/// systemd-timesyncd touches the file `synchronized` after each synchronisation. The directory is
-/// missing on a machine with another time service, whose state is unknown.
-fn is_sync_overdue(directory: &Path, now: SystemTime) -> bool {
-    let age = |path: &Path| {
-        let modified = fs::metadata(path).ok()?.modified().ok()?;
-        // A time in the future means that the clock has been set back since.
-        Some(now.duration_since(modified).unwrap_or_else(|error| error.duration()))
-    };
-    match age(&directory.join("synchronized")) {
-        Some(since_sync) => since_sync > MAX_SYNC_AGE,
-        None => age(directory).is_some_and(|since_start| since_start > STARTUP_GRACE),
-    }
+    own(health, kind::CLOCK_UNSYNCHRONISED, "", message, remedy)
 }
 
 /// Reports that no data expires, because the clock has jumped.
@@ -79,26 +70,4 @@ pub(super) fn resolver(health: &Health) -> Option<Finding> {
         clock. Alternatively, select the network's DNS servers under Mail flow › DNS records.";
     let finding = own(health, kind::RESOLVER_FAILED, "", message, remedy);
     Some(finding.critical_if(outage == ResolverOutage::NoFallback))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn missing_or_old_time_synchronisation_is_overdue() {
-        const HOUR: Duration = Duration::from_secs(3600);
-        let folder = tempfile::tempdir().unwrap();
-        let directory = folder.path().join("timesync");
-        let now = SystemTime::now();
-        let overdue = || {
-            [now, now + HOUR, now + HOUR * 4, now - HOUR * 4]
-                .map(|time| is_sync_overdue(&directory, time))
-        };
-        assert_eq!(overdue(), [false; 4]);
-        fs::create_dir(&directory).unwrap();
-        assert_eq!(overdue(), [false, true, true, true]);
-        fs::write(directory.join("synchronized"), "").unwrap();
-        assert_eq!(overdue(), [false, false, true, true]);
-    }
 }

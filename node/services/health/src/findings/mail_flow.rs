@@ -33,7 +33,17 @@ pub(super) fn filters_and_dns(health: &Health) -> Vec<Finding> {
             the message names.";
         all.push(Finding::new(kind::FILTER_FAILED, &component, message, remedy));
     }
-    for (domain, message) in health.dns.missing_records() {
+    let missing = health.dns.missing_records();
+    for domain in health.directory.domains().iter() {
+        let name = &domain.name;
+        if !health.dns.has_verified_records(domain.id) && missing.iter().all(|one| one.0 != *name) {
+            let message = format!("the DNS records of {name} were not checked");
+            let remedy = "Open Mail flow › DNS records, which checks them. If a lookup fails, \
+                check the node's DNS servers.";
+            all.push(Finding::new(kind::DNS_UNCHECKED, name, message, remedy));
+        }
+    }
+    for (domain, message) in missing {
         let remedy = "Open Mail flow › DNS records, and add the records at your DNS provider. \
             Change the MX record last, when all users and aliases exist.";
         all.push(Finding::new(kind::DNS_RECORDS, &domain, message, remedy));

@@ -1,6 +1,10 @@
 //! Scans the queue, and reports mail that has been waiting for long.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
@@ -25,6 +29,8 @@ pub struct QueueBacklog {
     delayed: Mutex<BTreeMap<GroupId, usize>>,
     /// The last error of the oldest journal report that could not be delivered.
     journal_errors: Mutex<BTreeMap<GroupId, Option<String>>>,
+    /// Whether a store did not respond to the last scan.
+    is_incomplete: AtomicBool,
 }
 
 impl QueueBacklog {
@@ -48,6 +54,13 @@ impl QueueBacklog {
         let message = format!("Journal reports cannot be delivered and stay in the queue: {error}");
         let remedy = "Check the archive and the address under Archive › Journaling.";
         Some(Finding::new(kind::JOURNAL_UNDELIVERED, "", message, remedy))
+    }
+
+    pub(super) fn unchecked_finding(&self) -> Option<Finding> {
+        let message = "a part of the queue was not checked, because a store did not respond";
+        let remedy = "Check the stores under System › Cluster.";
+        let finding = Finding::new(kind::NOT_CHECKED, "queue", message, remedy);
+        self.is_incomplete.load(Ordering::Relaxed).then_some(finding)
     }
 
     pub(super) fn finding(&self) -> Option<Finding> {
@@ -94,6 +107,7 @@ pub async fn queue_summary(health: &Health) -> QueueSummary {
         summary.count = (summary.count + entries.len()).min(MAX_COUNTED_QUEUE as usize);
         summary.oldest = entries.iter().map(|entry| entry.accepted.0).chain(summary.oldest).min();
     }
+    backlog.is_incomplete.store(summary.is_incomplete, Ordering::Relaxed);
     summary
 }
 

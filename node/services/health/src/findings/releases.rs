@@ -10,6 +10,7 @@ const INSTALL_REMEDY: &str = "On an appliance, install it under System › Updat
 const WINDOW_REMEDY: &str = "Remove the cause, and install the release under System › Updates.";
 const CHECK_REMEDY: &str = "Check the URL under System › Updates, the node's connection to that \
     server, and its clock. If the index is still refused, contact its publisher.";
+const UNCHECKED_REMEDY: &str = "Enter the URL of the release index under System › Updates.";
 const IMAGE_REMEDY: &str =
     "Install a current release, which includes the security fixes of the operating system.";
 
@@ -24,6 +25,10 @@ pub(super) fn findings(check: &UpdateCheck, host: &str, node: u64) -> Vec<Findin
             let message = format!("release {version} was not installed automatically: {reason}");
             all.push(Finding::new(kind::AUTOMATIC_UPDATE_FAILED, version, message, WINDOW_REMEDY));
         }
+    }
+    if check.checked.is_none() {
+        let message = "the server has not checked for security updates";
+        all.push(Finding::new(kind::UPDATES_UNCHECKED, "", message, UNCHECKED_REMEDY));
     }
     if !check.problem.is_empty() {
         let message = format!("the check for updates fails on {host}: {}", check.problem);
@@ -53,13 +58,15 @@ mod tests {
 
     #[test]
     fn each_result_of_a_check_has_its_finding() {
-        let aged = |days| UpdateCheck { image_age_days: Some(days), ..UpdateCheck::default() };
+        let checked = || UpdateCheck { checked: Some(1), ..UpdateCheck::default() };
+        let aged = |days| UpdateCheck { image_age_days: Some(days), ..checked() };
         let offering = |security| UpdateCheck {
             available: Some(AvailableRelease { version: "2".into(), security, notes_url: None }),
-            ..UpdateCheck::default()
+            ..checked()
         };
         for (check, expected) in [
-            (UpdateCheck::default(), ""),
+            (UpdateCheck::default(), "updates_unchecked/"),
+            (checked(), ""),
             (aged(89), ""),
             (aged(90), "image_outdated/mail"),
             (offering(false), "update_available/2"),

@@ -150,6 +150,8 @@ fn corrupt_missing_or_incompatible_index_is_rebuilt() {
         indexes.close_idle(IDLE_TIMEOUT);
         corrupt(&indexes.path(ADA));
         assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "two")), (vec![2], true), "{number}");
+        // A missing index and one of another release are not damaged.
+        assert_eq!(indexes.damaged.lock().take().is_some(), (1..=3).contains(&number), "{number}");
     }
 }
 

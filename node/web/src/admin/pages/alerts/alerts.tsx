@@ -22,7 +22,7 @@ export function AlertsPage(): ReactNode {
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Active alerts")}</Title>
         <Loaded query={alerts}>
-          {(found) => found.length === 0 ? <Text c="dimmed">{t("This node observes no problems.")}</Text> : (
+          {(found) => found.length === 0 ? <Text c="dimmed">{t("No problems detected")}</Text> : (
             <Listing label={t("Active alerts")} rows={found} rowKey={(one) => `${one.kind} ${one.subject} ${one.message}`}
               columns={[
                 { title: t("Problem"), cell: (one) => said(sentence(one.message)) },

@@ -17,8 +17,8 @@ const TASK_SEVERITIES: Record<ChecklistItem["state"], Severity> = { done: "ok", 
 const TASK_HINTS: Record<string, string> = {
   users: t("Create users, import them from a file, or connect a directory."),
   dns: t("Other servers need these records to deliver your mail and to trust it."),
-  certificate: t("Mail clients warn about the built-in certificate."),
-  backup: t("No backup runs until you create a backup job."),
+  certificate: t("Mail clients warn about a certificate whose CA they do not trust."),
+  backup: t("Schedule a job that writes to another machine or disk."),
 };
 
 const openTasks = (status: Status) => (status.checklist ?? []).filter((item) => item.state !== "done");

@@ -1,0 +1,88 @@
+//! The findings about the rules, Internet calendars and search indexes of mailboxes.
+
+use std::time::Duration;
+
+use posthouse_accounts::account::qualified_name;
+use posthouse_alerts::{Finding, kind};
+use posthouse_cluster::GroupId;
+use posthouse_directory::{AccountId, Document, DocumentKey};
+use posthouse_documents::DocumentSet;
+use posthouse_filter::rules::{SenderList, StoredScript};
+use posthouse_internet_calendars::{Subscription, is_refreshed};
+use posthouse_jobs::fail_run;
+use posthouse_store::{CallResult, Store};
+
+use super::own;
+use crate::Health;
+
+/// How long a damaged search index is reported.
+const INDEX_DAMAGE_PERIOD: Duration = Duration::from_secs(24 * 3600);
+/// The maximum number of mailboxes that a finding names.
+const MAX_NAMES: usize = 5;
+
+/// The findings of several stores share a subject, so they raise one alert.
+pub(super) fn findings(health: &Health) -> Vec<Finding> {
+    let mut all: Vec<_> = health.checks.mailboxes.lock().values().flatten().cloned().collect();
+    let stores = health.stores.local();
+    if stores.iter().filter_map(Store::since_index_damage).any(|age| age < INDEX_DAMAGE_PERIOD) {
+        let message = format!("a search index on {} was damaged and is rebuilt", health.host);
+        let remedy = "No mail is affected, but searches may be incomplete for a while. Check the \
+            node's data disk.";
+        all.push(own(health, kind::SEARCH_INDEX_DAMAGED, "", message, remedy));
+    }
+    all
+}
+
+/// Examines the mailboxes of all stores. A store that does not respond keeps its findings, and fails
+/// the job's run.
+pub async fn scan_mailboxes(health: &Health) {
+    let stores = health.stores.all();
+    health.checks.mailboxes.lock().retain(|store, _| stores.contains(store));
+    for store in stores {
+        match scan_store(health, store).await {
+            Ok(found) => {
+                health.checks.mailboxes.lock().insert(store, found);
+            }
+            Err(error) => fail_run(error),
+        }
+    }
+}
+
+async fn scan_store(health: &Health, store: GroupId) -> CallResult<Vec<Finding>> {
+    let load = |space| DocumentSet::of_store(&health.directory, &health.stores, store, space);
+    let mut unreadable = owners_of_unreadable::<StoredScript>(&load(StoredScript::SPACE).await?);
+    unreadable.extend(owners_of_unreadable::<SenderList>(&load(SenderList::SPACE).await?));
+    let rules = names(health, unreadable).map(|names| {
+        let message = format!("mail rules or sender lists are unreadable and skipped for {names}");
+        let remedy = "Have them saved again in webmail.";
+        Finding::new(kind::MAILBOX_RULES_UNREADABLE, "", message, remedy)
+    });
+    let subscriptions = load(Subscription::SPACE).await?.get_all::<Subscription>();
+    let failing = subscriptions.iter().filter(|(_, subscription)| subscription.keeps_failing());
+    let mut owners: Vec<_> = failing.map(|(key, _)| AccountId(key.0)).collect();
+    owners.retain(|owner| is_refreshed(&health.directory, *owner));
+    let calendars = names(health, owners).map(|names| {
+        let message = format!("Internet calendars have not been refreshed for a day for {names}");
+        let remedy = "See the reason in the user's or the domain's list of Internet calendars. \
+            Correct it, or unsubscribe.";
+        Finding::new(kind::INTERNET_CALENDAR_FAILING, "", message, remedy)
+    });
+    Ok(rules.into_iter().chain(calendars).collect())
+}
+
+/// Decodes the documents itself, because a read of the set would log each failure at every scan.
+fn owners_of_unreadable<T: Document>(set: &DocumentSet) -> Vec<AccountId> {
+    let unreadable = set.iter().filter(|(_, one)| serde_json::from_str::<T>(&one.text).is_err());
+    unreadable.filter_map(|(key, _)| AccountId::decode(key.get(..16)?)).collect()
+}
+
+/// Names the first of the accounts that exist, or returns `None` if there is none.
+fn names(health: &Health, owners: Vec<AccountId>) -> Option<String> {
+    let accounts = owners.into_iter().filter_map(|id| health.directory.account(id));
+    let mut names: Vec<_> = accounts.map(|one| qualified_name(&health.directory, &one)).collect();
+    names.sort();
+    names.dedup();
+    let more = if names.len() > MAX_NAMES { " and others" } else { "" };
+    names.truncate(MAX_NAMES);
+    (!names.is_empty()).then(|| names.join(", ") + more)
+}
