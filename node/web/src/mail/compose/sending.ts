@@ -83,7 +83,7 @@ function returnDraft(writing: Writing): void {
 }
 
 /** In the user's own mailbox, the keyword alone usually means that the sent copy was deleted. */
-async function hasReplyElsewhere(thread: ThreadState, replied: RepliedMessage): Promise<boolean> {
+async function hasReplyElsewhere(thread: ThreadState, replied: RepliedMessage): Promise<boolean | undefined> {
   if (replied.accountId !== ownAccount() && hasHiddenReply(thread, replied)) return true;
   return hasPendingReplyByColleague(replied.accountId, answeredOriginal(thread, replied)?.messageId?.[0], patience());
 }
@@ -97,7 +97,9 @@ async function stopIfAnswered(writing: Writing): Promise<void> {
   const team = repliesTo.accountId === ownAccount() ? undefined : await setMark(repliesTo, { state: "sending", seconds });
   const thread = await loadThread(repliesTo.accountId, repliesTo.threadId, patience());
   const isNew = hasNewReply(thread, repliesTo, !!source);
-  const hidden = !isNew && (await hasReplyElsewhere(thread, repliesTo)) ? t("This message already has a reply, which is scheduled or stored in another mailbox. Yours has not been sent.") : undefined;
+  const isElsewhere = !isNew && (await hasReplyElsewhere(thread, repliesTo));
+  const unchecked = isElsewhere === undefined ? t("The server could not check whether this message already has a reply. Yours has not been sent.") : undefined;
+  const hidden = isElsewhere ? t("This message already has a reply, which is scheduled or stored in another mailbox. Yours has not been sent.") : unchecked;
   const warning = (team && colleagueWarning(team, repliesTo, ownAccount())) ?? hidden;
   if (writing.draft.sending !== sending || !(warning || isNew)) return;
   // Without `source`, undoing this reply leaves the mark of the other one.
@@ -189,7 +191,7 @@ export async function cancel(accountId: string, { id }: Submission) {
 async function unmark(draft: Draft): Promise<void> {
   const { source, repliesTo, inReplyTo } = draft;
   const isAnswered = source && repliesTo && (await hasPendingReplyByColleague(repliesTo.accountId, inReplyTo?.[0]).catch(() => false));
-  if (!isAnswered) mark(draft, false);
+  if (!source || !repliesTo || isAnswered === false) mark(draft, false);
 }
 
 function tellOf(submission: Submission, { draft, bytes }: Writing) {

@@ -59,7 +59,7 @@ async function clearAnsweredMark(accountId: string, draftId: string): Promise<vo
   if (!original?.messageId) return;
   const [messageId] = original.messageId;
   if (await hasPendingReplyByUser(messageId)) return;
-  if (await hasPendingReplyByColleague(accountId, messageId)) return;
+  if ((await hasPendingReplyByColleague(accountId, messageId)) !== false) return;
   await set("Email", { accountId, update: { [original.id]: { "keywords/$answered": null } } });
 }
 
