@@ -6,11 +6,11 @@ use uuid::Uuid;
 
 use crate::{Document, DocumentSpace, LocalTime, TimeSchedule};
 
-/// The cluster's update settings. Without this document, no node checks for releases.
+/// The cluster's update settings. Without this document, the nodes check the publisher's index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UpdateConfig {
-    /// The URL of the signed release index.
+    /// The URL of the signed release index, or empty if checks are off.
     pub index_url: String,
     /// The maintenance window, in the syntax of [`TimeSchedule::parse`].
     pub window: Option<String>,
@@ -19,6 +19,13 @@ pub struct UpdateConfig {
 impl UpdateConfig {
     /// The key of the only document.
     pub const KEY: Uuid = Uuid::nil();
+
+    /// Returns the settings that apply, or `None` if checks are off. `preset` is the URL of the
+    /// publisher's index.
+    pub fn effective(stored: Option<Self>, preset: Option<String>) -> Option<Self> {
+        let preset = preset.map(|index_url| Self { index_url, window: None });
+        stored.or(preset).filter(|config| !config.index_url.is_empty())
+    }
 
     /// Returns whether `at` is within the maintenance window, in the local time of this machine.
     pub fn is_in_window(&self, at: Timestamp) -> bool {
@@ -37,6 +44,20 @@ impl Document for UpdateConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn publishers_index_applies_until_an_administrator_decides() {
+        for (stored, preset, expected) in [
+            (None, None, None),
+            (None, Some("preset"), Some("preset")),
+            (Some("own"), Some("preset"), Some("own")),
+            (Some(""), Some("preset"), None),
+        ] {
+            let stored = stored.map(|url: &str| UpdateConfig { index_url: url.into(), window: None });
+            let config = UpdateConfig::effective(stored, preset.map(str::to_owned));
+            assert_eq!(config.map(|config| config.index_url).as_deref(), expected);
+        }
+    }
 
     #[test]
     fn missing_or_invalid_window_is_never_open() {

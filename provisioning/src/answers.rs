@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use posthouse_cluster::join::InviteCode;
+use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 
 use crate::Password;
@@ -33,6 +34,9 @@ pub struct Answers {
     /// Whether the spam filter uses the Spamhaus block lists, which accepts their terms of use.
     #[serde(default)]
     pub block_lists: bool,
+    /// An address at another provider that receives the alerts, or empty for none.
+    #[serde(default)]
+    pub alert_address: String,
     /// The first administrator, who is an ordinary user with full rights.
     #[serde(default)]
     pub administrator: UserAnswers,
@@ -255,6 +259,13 @@ fn redact_value(message: &str) -> String {
     }
 }
 
+/// Returns whether an alert can be sent to `address` without this server's mailboxes.
+fn is_external(address: &str, domain: &str) -> bool {
+    address.is_ascii()
+        && Address::parse_without_literal(address).is_some()
+        && address.rsplit_once('@').is_some_and(|(_, host)| !host.eq_ignore_ascii_case(domain))
+}
+
 impl Answers {
     /// The maximum size of an answers file, in bytes.
     pub const MAX_FILE_SIZE: usize = 1 << 20;
@@ -342,6 +353,7 @@ impl Answers {
         check("administrator", self.administrator.name.is_empty(), from_cluster);
         check("directory", self.directory.is_none(), from_cluster);
         check("block_lists", !self.block_lists, from_cluster);
+        check("alert_address", self.alert_address.is_empty(), from_cluster);
         check("users", self.users.is_empty(), from_cluster);
         check("groups", self.groups.is_empty(), from_cluster);
         check("aliases", self.aliases.is_empty(), from_cluster);
@@ -363,6 +375,11 @@ impl Answers {
             "a mail domain is required, such as example.test",
         );
         check("links", self.links.is_empty(), "links apply only when joining a cluster");
+        check(
+            "alert_address",
+            self.alert_address.is_empty() || is_external(&self.alert_address, &self.domain),
+            "enter an address outside the mail domain, such as admin@example.net",
+        );
         check_user("administrator", &self.administrator, &mut check);
         for (position, user) in self.users.iter().enumerate() {
             check_user(&format!("users[{position}]"), user, &mut check);

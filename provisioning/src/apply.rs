@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use posthouse_alerts::Channel;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
@@ -215,6 +216,10 @@ impl<'a> DomainBuilder<'a> {
         if answers.block_lists {
             self.set(key::FILTER_DNSBLS, "zen.spamhaus.org");
             self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");
+        }
+        if !answers.alert_address.is_empty() {
+            let channel = Channel::mail("External address", &answers.alert_address);
+            self.changes.push(Change::put(new_id(), &channel));
         }
         self.add_user(&answers.administrator, Rights::Full, &answers.domain).await;
         for user in &answers.users {

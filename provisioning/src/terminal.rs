@@ -93,6 +93,7 @@ fn prompt_new_domain(
     let password = prompt_new_password(console)?;
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
+    answers.alert_address = prompt_alert_address(console, &answers.domain)?;
     answers.block_lists = prompt_block_lists(console)?;
     answers.directory = directory::prompt_directory(console, &answers, probe_directory)?;
     console.print_line("")?;
@@ -109,6 +110,18 @@ fn prompt_new_domain(
     } else {
         Err(SetupAbortedError::EndOfInput)
     }
+}
+
+fn prompt_alert_address(
+    console: &mut dyn Console,
+    domain: &str,
+) -> Result<String, SetupAbortedError> {
+    console.print_line("During an outage, alerts cannot reach the mailboxes of this server.")?;
+    let set = |answers: &mut Answers, address| {
+        answers.domain = domain.to_owned();
+        answers.alert_address = address;
+    };
+    prompt_field(console, "External address for alerts (empty: none)", "", "alert_address", set)
 }
 
 fn prompt_block_lists(console: &mut dyn Console) -> Result<bool, SetupAbortedError> {
@@ -238,7 +251,7 @@ fn prompt_field(
     text: &str,
     suggestion: &str,
     name: &str,
-    set: fn(&mut Answers, String),
+    set: impl Fn(&mut Answers, String),
 ) -> Result<String, SetupAbortedError> {
     loop {
         let value = prompt_with_default(console, text, suggestion)?.to_ascii_lowercase();

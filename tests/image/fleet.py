@@ -405,7 +405,7 @@ def join_directory(node, facts, time_server="", options=()):
         ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", ""), ("Gateway", ""), ("DNS servers", ""),
         ("Time zone", ""), ("Time servers", time_server), ("Setup type", "1"), ("Host name", facts["mail_host"]),
         ("Mail domain", "example.test"), ("Login name", "admin"), ("Display name of the first", ""), ("Password", PASSWORD),
-        ("Confirm password", PASSWORD), ("Use the Spamhaus", "n"),
+        ("Confirm password", PASSWORD), ("External address for alerts", ""), ("Use the Spamhaus", "n"),
         ("Active Directory", "y"), ("Directory domain", facts["dns_domain"]),
         ("Domain controllers", ""), ("Join the Active Directory domain", ""), ("Active Directory administrator", "Administrator"),
         ("Password of this account", facts["admin_password"]),

@@ -202,6 +202,7 @@ def wizard(image, work, uefi=False):
         node.answer("Display name of the first", "")
         node.answer("Password", PASSWORD)
         node.answer("Confirm password", PASSWORD)
+        node.answer("External address for alerts", "")
         node.answer("Use the Spamhaus", "n")
         node.answer("Active Directory", "n")
         node.screen("questions")

@@ -54,6 +54,8 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
         "other",
         "long-enough-1",
         "long-enough-1",
+        "boss@example.test",
+        "boss@example.net",
         "y",
         "",
         "",
@@ -63,6 +65,7 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
     assert_eq!(answers.domain, "example.test");
     assert_eq!(answers.administrator.name, "boss");
     assert!(answers.block_lists && shown.contains("misses most spam"), "{shown}");
+    assert_eq!(answers.alert_address, "boss@example.net");
     assert!(answers.problems().is_empty());
     assert!(shown.contains("the passwords do not match"), "{shown}");
     assert!(!shown.contains("long-enough-1"), "{shown}");
@@ -111,7 +114,7 @@ fn join_prompts_until_code_is_valid() {
 #[test]
 fn end_of_input_and_final_no_abort_setup() {
     for answers in
-        [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "n"]]
+        [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "", "n"]]
     {
         assert!(matches!(run(answers).0, Err(SetupAbortedError::EndOfInput)), "{answers:?}");
     }
@@ -119,7 +122,7 @@ fn end_of_input_and_final_no_abort_setup() {
 
 /// Surrounds the replies to the directory prompts with the rest of the setup input.
 fn with_directory(answers: &[&'static str]) -> Vec<&'static str> {
-    let before = ["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "y"];
+    let before = ["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "y"];
     [&before[..], answers, &[""]].concat()
 }
 

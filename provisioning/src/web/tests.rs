@@ -382,3 +382,17 @@ async fn new_installation_differs_from_the_defaults_only_by_its_answers() {
         assert_eq!(Vec::from_iter(changed), expected);
     }
 }
+
+#[tokio::test]
+async fn alert_address_becomes_a_channel() {
+    let node = TestNode::new().await;
+    let request = json!({
+        "mail_domain": "example.test", "host": "mail.example.test", "alert_address": "a@out.test",
+        "administrator": { "name": "admin", "password": PASSWORD },
+    });
+    let request: types::SetupRequest = serde_json::from_value(request).unwrap();
+    crate::apply(&request.into_answers(), &node.parts).await.unwrap();
+    let channels = node.parts.directory.get_all::<posthouse_alerts::Channel>();
+    assert_eq!(channels[0].1.addresses, ["a@out.test"]);
+    assert!(channels[0].1.is_independent(&node.parts.directory));
+}

@@ -238,6 +238,8 @@ pub(super) struct SetupRequest {
     #[serde(default)]
     block_lists: bool,
     #[serde(default)]
+    alert_address: String,
+    #[serde(default)]
     directory: Option<DirectoryRequest>,
 }
 
@@ -248,6 +250,7 @@ impl SetupRequest {
             domain: self.mail_domain.trim().to_ascii_lowercase(),
             site: "main".to_owned(),
             block_lists: self.block_lists,
+            alert_address: self.alert_address.trim().to_owned(),
             administrator: UserAnswers {
                 name: self.administrator.name,
                 display_name: self.administrator.display_name,

@@ -19,3 +19,9 @@ pub use version::{compare_versions, is_valid_version};
 
 /// The length of a day in the unit of the index's times.
 pub const DAY_SECONDS: u64 = 24 * 3600;
+
+/// Returns the URL of the release index in the folder that the publisher of this build has named.
+pub fn publisher_index_url() -> Option<String> {
+    let folder = option_env!("POSTHOUSE_DOWNLOAD_URL").filter(|url| !url.is_empty())?;
+    Some(format!("{}/releases.index", folder.trim_end_matches('/')))
+}

@@ -10,6 +10,7 @@ use axum::{
 use posthouse_api_macros::operation;
 use posthouse_api_types::{InstallReleaseInput, UpdateCheck, UpdateSettings};
 use posthouse_directory::{Change, TimeSchedule, UpdateConfig};
+use posthouse_releases::publisher_index_url;
 
 use super::{relay::apply_audited, updates::audit};
 use crate::{Caller, HttpContext, Input, Problem, validate};
@@ -55,7 +56,8 @@ fn validate_settings(input: &UpdateSettings) -> Result<Option<UpdateConfig>, Pro
 async fn get_update_settings(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<UpdateSettings>, Problem> {
-    Ok(view(context.directory.get(UpdateConfig::KEY)?))
+    let stored = context.directory.get(UpdateConfig::KEY)?;
+    Ok(view(UpdateConfig::effective(stored, publisher_index_url())))
 }
 
 /// Sets the URL of the release index and the maintenance window.
@@ -73,7 +75,9 @@ async fn put_update_settings(
         ),
         None => "turned off the check for updates".to_owned(),
     };
-    let change = Change::put_or_remove(UpdateConfig::KEY, config.as_ref());
+    // Without a document, the publisher's index would apply again.
+    let stored = config.clone().or_else(|| publisher_index_url().map(|_| UpdateConfig::default()));
+    let change = Change::put_or_remove(UpdateConfig::KEY, stored.as_ref());
     apply_audited(&context, caller, change, text).await?;
     Ok(view(config))
 }

@@ -108,6 +108,7 @@ export interface SetupAnswers {
   administrator: { name: string; display_name: string; password: string };
   directory: SetupDirectory | SetupDirectoryJoin | null;
   block_lists: boolean;
+  alert_address: string;
 }
 
 /** POST /api/v1/setup/join-code with SetupCode → what is in an invitation, without asking anybody. 422 {field:"join"} if it was altered. */

@@ -6,7 +6,7 @@ use posthouse_api_types::UpdateCheck;
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{DirectoryUpdate, DocumentSpace, NodeInfo, UpdateConfig};
 use posthouse_jobs::{Job, fail_run};
-use posthouse_releases::{Release, compare_versions};
+use posthouse_releases::{Release, compare_versions, publisher_index_url};
 
 use super::{UpdateManager, peers::NodeUpdateState};
 use crate::interface::ClusterError;
@@ -48,7 +48,8 @@ pub(super) fn require_responses(
 impl UpdateManager {
     /// Returns the update settings. Unreadable ones turn checks off, and have their own finding.
     pub(super) fn config(&self) -> Option<UpdateConfig> {
-        self.cluster.directory().get(UpdateConfig::KEY).ok().flatten()
+        let stored = self.cluster.directory().get(UpdateConfig::KEY).ok()?;
+        UpdateConfig::effective(stored, publisher_index_url())
     }
 
     pub(super) fn now(&self) -> Timestamp {

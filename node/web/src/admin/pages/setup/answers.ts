@@ -38,6 +38,7 @@ export interface Answers {
   display_name: string;
   password: string;
   again: string;
+  alert_address: string;
   block_lists: boolean;
   /** No directory, or later; as a member of it; or only with an account that may read it. */
   directoryBy: "none" | "join" | "read";
@@ -84,6 +85,7 @@ export function firstAnswers(state: SetupState): Answers {
     display_name: "",
     password: "",
     again: "",
+    alert_address: "",
     block_lists: false,
     directoryBy: "none",
     directory: newDirectory,
@@ -179,6 +181,7 @@ export function toApi(answers: Answers): SetupAnswers {
     mail_domain: answers.mail_domain.trim(),
     host: answers.host.trim(),
     administrator: { name: answers.name.trim(), display_name: answers.display_name.trim(), password: answers.password },
+    alert_address: answers.alert_address.trim(),
     block_lists: answers.block_lists,
     directory: DIRECTORY[answers.directoryBy](answers),
   };

@@ -111,7 +111,7 @@ function directoryLabel({ directoryBy, directory }: StepProps["answers"]): strin
   return directoryBy === "join" ? t("Join {domain}", { domain }) : t("Synchronise accounts from {domain}", { domain });
 }
 
-export function SummaryStep({ answers, set }: StepProps) {
+export function SummaryStep({ answers, set, error }: StepProps) {
   const rows: [string, string][] = [
     [t("Mail domain"), answers.mail_domain.trim()],
     [t("Host name"), answers.host.trim()],
@@ -128,6 +128,8 @@ export function SummaryStep({ answers, set }: StepProps) {
           ))}
         </Table.Tbody>
       </Table>
+      <TextInput type="email" label={t("External address for alerts")} description={t("During an outage, alerts cannot reach the mailboxes of this server.")}
+        value={answers.alert_address} onChange={(e) => set({ ...answers, alert_address: e.currentTarget.value })} error={fieldError(error, "alert_address")} />
       <BlockListQuestion checked={answers.block_lists} onChange={(block_lists) => set({ ...answers, block_lists })} />
     </>
   );
