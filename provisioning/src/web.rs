@@ -48,6 +48,8 @@ pub struct WebSetup {
     restore_progress: tokio::sync::watch::Sender<RestoreProgress>,
     version: &'static str,
     suggested_host: String,
+    /// Whether the disk could be encrypted at the appliance console, which the wizard then asks about.
+    can_encrypt: bool,
     done: watch::Sender<Option<String>>,
     applying: Arc<tokio::sync::Mutex<()>>,
     /// The current stage while the answers are being applied.
@@ -62,6 +64,7 @@ impl WebSetup {
         opener: Arc<dyn NodeOpener>,
         version: &'static str,
         suggested_host: String,
+        can_encrypt: bool,
     ) -> Arc<Self> {
         let clock = Box::new(std::time::Instant::now);
         Arc::new(Self {
@@ -74,6 +77,7 @@ impl WebSetup {
             upload: tokio::sync::Mutex::default(),
             version,
             suggested_host,
+            can_encrypt,
             done: watch::Sender::new(None),
             applying: Arc::default(),
             progress: parking_lot::Mutex::default(),
@@ -210,7 +214,8 @@ async fn get_state(State(setup): SetupState, headers: HeaderMap) -> Json<StateRe
         (Some(host), _) => StateResponse::done(setup.version, &host),
         (None, true) => {
             let progress = *setup.progress.lock();
-            StateResponse::form(setup.version, &setup.suggested_host, &setup.checker.data, progress)
+            let (host, data) = (&setup.suggested_host, &setup.checker.data);
+            StateResponse::form(setup.version, host, data, progress, setup.can_encrypt)
         }
         (None, false) => StateResponse::code(setup.version, setup.session.lockout_seconds()),
     })

@@ -46,7 +46,7 @@ impl TestNode {
         let checker = PreflightChecker { data: folder.path().to_owned(), listen: vec![] };
         let opener = Arc::new(parts.clone());
         let host = "mail.example.test".to_owned();
-        let setup = WebSetup::new(CODE.into(), checker, opener, "test", host);
+        let setup = WebSetup::new(CODE.into(), checker, opener, "test", host, false);
         Self { _folder: folder, parts, setup }
     }
 

@@ -46,6 +46,8 @@ pub(super) struct StateResponse {
     wait_seconds: Option<u64>,
     #[serde(skip_serializing_if = "str::is_empty")]
     progress: &'static str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    can_encrypt: bool,
 }
 
 impl StateResponse {
@@ -58,6 +60,7 @@ impl StateResponse {
         host: &str,
         data: &Path,
         progress: &'static str,
+        can_encrypt: bool,
     ) -> Self {
         let HostnameSuggestion { host, domain, computer } = HostnameSuggestion::new(host);
         let suggestions = Suggestions {
@@ -67,7 +70,7 @@ impl StateResponse {
             data_folder: data.display().to_string(),
         };
         let suggestions = Some(suggestions);
-        Self { stage: "form", version, suggestions, progress, ..Self::default() }
+        Self { stage: "form", version, suggestions, progress, can_encrypt, ..Self::default() }
     }
 
     pub(super) fn done(version: &'static str, host: &str) -> Self {

@@ -40,14 +40,25 @@ pub(super) fn lacks_recovery_key() -> bool {
     device().is_some() && !Path::new(STATE_DIR).join(RECOVERY_KEY_MARKER).exists()
 }
 
+fn has_tpm() -> bool {
+    fs::read_dir("/sys/class/tpmrm").is_ok_and(|mut all| all.next().is_some())
+}
+
+/// Returns whether this machine is an appliance whose disk is not encrypted, but could be. It needs
+/// no privileges.
+pub fn can_encrypt_disk() -> bool {
+    let runtime = Path::new(RUNTIME_DIR);
+    let is_appliance = fs::File::open(runtime.join("boot")).is_ok();
+    is_appliance && device().is_none() && has_tpm() && !runtime.join(ERROR_FILE).exists()
+}
+
 /// Reboots the machine so that the data partition is recreated with encryption.
 pub(super) fn enable(data: &Path) -> Result<()> {
     if let Ok(problem) = fs::read_to_string(Path::new(RUNTIME_DIR).join(ERROR_FILE)) {
         bail!("the disk cannot be encrypted: {}", problem.trim());
     }
-    let tpm = fs::read_dir("/sys/class/tpmrm").is_ok_and(|mut all| all.next().is_some());
     ensure!(
-        tpm,
+        has_tpm(),
         "the disk cannot be encrypted: this machine has no TPM 2.0 to store the key. On a \
          physical machine, check that the TPM is enabled in the firmware; on a virtual machine, \
          add one in the hypervisor"

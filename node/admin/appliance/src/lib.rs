@@ -16,6 +16,7 @@ mod system;
 mod update;
 
 pub use console::run as console;
+pub use encryption::can_encrypt_disk;
 pub use update::{UpdateCommand, command as update};
 
 use std::{

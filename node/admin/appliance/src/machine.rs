@@ -31,7 +31,7 @@ pub(super) struct MachineSettings {
     /// Whether to encrypt the disk before any data is stored. This is only read from an answers
     /// file; the disk itself shows whether it is encrypted.
     #[serde(skip_serializing)]
-    pub(super) encrypt: bool,
+    pub(super) encrypt: Option<bool>,
     /// Whether to store the node's data on the only blank disk. This is only read from an answers
     /// file.
     #[serde(skip_serializing)]

@@ -58,7 +58,7 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     let source = found.source.clone();
     let named = || format!("answers file from {source}");
     let validated = validate(&found.text).with_context(named)?;
-    if validated.machine.as_ref().is_some_and(|machine| machine.encrypt)
+    if validated.wants_encryption(encryption::can_encrypt_disk()).with_context(named)?
         && encryption::device().is_none()
     {
         // Encrypting the disk requires a reboot, so the answers file is left in place and imported
@@ -176,6 +176,19 @@ struct ValidatedAnswers {
     machine: Option<MachineSettings>,
     /// The answers for the node, if any.
     node: Option<String>,
+}
+
+impl ValidatedAnswers {
+    /// Fails if the answers would set up the node without deciding on an encryption that is
+    /// possible now, and never again.
+    fn wants_encryption(&self, is_possible: bool) -> Result<bool> {
+        let choice = self.machine.as_ref().and_then(|machine| machine.encrypt);
+        anyhow::ensure!(
+            choice.is_some() || !is_possible || self.node.is_none(),
+            "this machine has a TPM, so [machine] must have encrypt = true or encrypt = false"
+        );
+        Ok(choice == Some(true))
+    }
 }
 
 fn validate(text: &str) -> Result<ValidatedAnswers> {
@@ -310,6 +323,22 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(from_user_data(text).as_deref(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn answers_for_a_machine_with_a_tpm_must_decide_on_encryption() {
+        let node = Some(String::new());
+        for (encrypt, node, is_possible, expected) in [
+            (None, node.clone(), true, None),
+            (None, node.clone(), false, Some(false)),
+            (None, None, true, Some(false)),
+            (Some(false), node.clone(), true, Some(false)),
+            (Some(true), node, true, Some(true)),
+        ] {
+            let machine = Some(MachineSettings { encrypt, ..MachineSettings::default() });
+            let answers = ValidatedAnswers { machine, node };
+            assert_eq!(answers.wants_encryption(is_possible).ok(), expected, "{answers:?}");
         }
     }
 

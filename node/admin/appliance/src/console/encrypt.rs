@@ -33,17 +33,25 @@ pub(super) fn configure(data: &Path) -> Result<()> {
         println!("The disk of this machine is encrypted.\n");
         return create_recovery_key();
     }
-    println!("{UNENCRYPTED_TEXT}");
-    if !terminal::confirm("Encrypt the disk", false)? {
+    if !offer(data)? {
         println!("\nNothing was changed.");
-        return Ok(());
+    }
+    Ok(())
+}
+
+/// Asks whether to encrypt the disk, and returns true if the machine is restarting to do so. There
+/// is no default, because the choice cannot be changed later.
+pub(super) fn offer(data: &Path) -> Result<bool> {
+    println!("{UNENCRYPTED_TEXT}");
+    if !terminal::decide("Encrypt the disk (yes or no)", "")? {
+        return Ok(false);
     }
     // The node may have been set up in the web UI while the prompt was waiting.
     let is_unconfigured = node_config(data).is_ok_and(|config| config.host.is_empty());
     ensure!(is_unconfigured, "the disk cannot be encrypted after the node has been set up");
     encryption::enable(data)?;
     println!("\nRestarting now to encrypt the disk.");
-    Ok(())
+    Ok(true)
 }
 
 /// Offers to create a recovery key if the encrypted disk has none. One should exist before any data

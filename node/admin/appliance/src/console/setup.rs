@@ -49,6 +49,9 @@ pub(super) fn restart_after_aborted_setup(data: &Path) {
 pub(super) fn run_setup(data: &Path) -> Result<()> {
     let _lock = lock_data_directory()?;
     println!("Press Enter to accept the value in brackets. Ctrl-C cancels the setup.\n");
+    if crate::can_encrypt_disk() && encrypt::offer(data)? {
+        return Ok(());
+    }
     encrypt::ensure_recovery_key()?;
     let mut machine = MachineSettings::load();
     ask_keyboard(&mut machine)?;

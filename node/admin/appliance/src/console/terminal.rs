@@ -81,10 +81,14 @@ pub(super) fn ask(
 
 /// Asks a yes/no question.
 pub(super) fn confirm(question: &str, default: bool) -> Result<bool> {
-    let hint = if default { "yes" } else { "no" };
+    decide(question, if default { "yes" } else { "no" })
+}
+
+/// Asks a yes/no question. If `default` is empty, an answer is required.
+pub(super) fn decide(question: &str, default: &str) -> Result<bool> {
     let validate = |answer: &str| {
         (!"yn".contains(answer.chars().next().unwrap_or('?').to_ascii_lowercase()))
             .then_some("yes or no")
     };
-    Ok(ask(question, hint, validate)?.to_ascii_lowercase().starts_with('y'))
+    Ok(ask(question, default, validate)?.to_ascii_lowercase().starts_with('y'))
 }

@@ -26,6 +26,8 @@ export interface SetupState {
   wait_seconds?: number;
   /** While the answers are applied: what is being done, in words. */
   progress?: string;
+  /** Whether the disk is not encrypted, but could be until the node is set up. */
+  can_encrypt?: boolean;
 }
 
 /** POST /api/v1/setup/code  → 204 and cookie; 403 {code:"wrong_code"}, 409 {code:"in_use"} when another browser has the session, 429. */

@@ -38,6 +38,7 @@ export interface Answers {
   display_name: string;
   password: string;
   again: string;
+  encrypt: "yes" | "no" | null;
   alert_address: string;
   block_lists: boolean;
   /** No directory, or later; as a member of it; or only with an account that may read it. */
@@ -85,6 +86,7 @@ export function firstAnswers(state: SetupState): Answers {
     display_name: "",
     password: "",
     again: "",
+    encrypt: null,
     alert_address: "",
     block_lists: false,
     directoryBy: "none",

@@ -9,6 +9,7 @@ import { ProblemAlert } from "../../../shared/parts/feedback";
 import { AdministratorStep, ChecksStep, ChoiceStep, NamesStep, SummaryStep } from "./steps";
 import { type Answers, firstAnswers, missing, toApi, toJoin } from "./answers";
 import { DirectoryStep } from "./directory";
+import { EncryptionStep, missingEncryptionChoice } from "./encryption";
 import { JoinStep, JoinSummaryStep } from "./join";
 import { Doing } from "./progress";
 import { restore, RestoreStep, Restoring } from "./restore";
@@ -27,6 +28,7 @@ export interface StepProps {
 }
 
 const CHOICE: Step = { title: t("Setup type"), missing: () => "", content: (props) => <ChoiceStep {...props} /> };
+const ENCRYPTION: Step = { title: t("Disk encryption"), missing: missingEncryptionChoice, content: (props) => <EncryptionStep {...props} /> };
 const CHECKS: Step = { title: t("Checks"), missing: missing.checks, content: (props) => <ChecksStep {...props} /> };
 
 const NEW_DOMAIN: Step[] = [
@@ -65,7 +67,8 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
   const [complaint, setComplaint] = useState("");
   const heading = useRef<HTMLHeadingElement>(null);
   const [percent, setPercent] = useState(0);
-  const { steps, action, send } = WAYS[answers.choice];
+  const { steps: chosen, action, send } = WAYS[answers.choice];
+  const steps = state.can_encrypt ? [ENCRYPTION, ...chosen] : chosen;
   const apply = useMutation({
     mutationFn: (answers: Answers) => send(answers, setPercent),
     onSuccess: onDone,
