@@ -53,7 +53,8 @@ mod tests {
             (Some("own"), Some("preset"), Some("own")),
             (Some(""), Some("preset"), None),
         ] {
-            let stored = stored.map(|url: &str| UpdateConfig { index_url: url.into(), window: None });
+            let stored =
+                stored.map(|url: &str| UpdateConfig { index_url: url.into(), window: None });
             let config = UpdateConfig::effective(stored, preset.map(str::to_owned));
             assert_eq!(config.map(|config| config.index_url).as_deref(), expected);
         }

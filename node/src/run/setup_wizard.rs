@@ -36,7 +36,8 @@ pub(super) async fn run(
     let code = WebSetup::generate_code();
     let host = system_hostname();
     let opener = Arc::new(SetupOpener(lazy.clone()));
-    let (checks, can_encrypt) = (checker(&layout.data, config), posthouse_appliance::can_encrypt_disk());
+    let (checks, can_encrypt) =
+        (checker(&layout.data, config), posthouse_appliance::can_encrypt_disk());
     let setup = WebSetup::new(code.clone(), checks, opener, VERSION, host, can_encrypt);
     setup.set_joiner(Arc::new(joiner.clone()));
     setup.set_restorer(Arc::new(DataDirRestorer::new(layout, config, lazy)));

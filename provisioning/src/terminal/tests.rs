@@ -113,9 +113,10 @@ fn join_prompts_until_code_is_valid() {
 
 #[test]
 fn end_of_input_and_final_no_abort_setup() {
-    for answers in
-        [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "", "n"]]
-    {
+    for answers in [
+        &["1", "", ""][..],
+        &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "", "n"],
+    ] {
         assert!(matches!(run(answers).0, Err(SetupAbortedError::EndOfInput)), "{answers:?}");
     }
 }

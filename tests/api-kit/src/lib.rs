@@ -46,7 +46,8 @@ impl ApiParts<'_> {
         let health = Arc::new(self.health(&nodes));
         let Self { state, data_dir, mta, calendar, sources, cluster, .. } = self;
         let NodeState { directory, auth, stores, env, .. } = state;
-        let internet_calendars = InternetCalendars::new(calendar.clone(), auth.clone(), Arc::new(NoTransport));
+        let internet_calendars =
+            InternetCalendars::new(calendar.clone(), auth.clone(), Arc::new(NoTransport));
         HttpContext {
             alerts,
             devices: health.devices.clone(),

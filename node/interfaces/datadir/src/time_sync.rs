@@ -75,6 +75,9 @@ mod tests {
         fs::create_dir(&directory).unwrap();
         assert_eq!(states(), [Starting, Unsynchronised, Unsynchronised, Unsynchronised].map(Some));
         fs::write(directory.join("synchronized"), "").unwrap();
-        assert_eq!(states(), [Synchronised, Synchronised, Unsynchronised, Unsynchronised].map(Some));
+        assert_eq!(
+            states(),
+            [Synchronised, Synchronised, Unsynchronised, Unsynchronised].map(Some)
+        );
     }
 }

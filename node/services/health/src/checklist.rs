@@ -42,7 +42,12 @@ pub fn items(health: &Health, findings: &[Finding]) -> Vec<ChecklistItem> {
             done_if(has_decided_on_lists(&health.directory)),
             "Choose DNS block lists and review their terms of use",
         ),
-        item("backup", "/backup", done_if(lacks(kind::BACKUP_MISSING)), "Create and run a backup job"),
+        item(
+            "backup",
+            "/backup",
+            done_if(lacks(kind::BACKUP_MISSING)),
+            "Create and run a backup job",
+        ),
     ]
 }
 

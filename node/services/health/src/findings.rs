@@ -54,7 +54,8 @@ pub async fn findings_of_cluster(health: &Health) -> Vec<Finding> {
     }
     for PeerHealth { id, host, reachable, .. } in health.cluster.peers() {
         if reachable && reports.iter().all(|report| report.node != id) {
-            let message = format!("the health of {host} was not checked, because it did not report");
+            let message =
+                format!("the health of {host} was not checked, because it did not report");
             let remedy = "Run posthouse status on that node, or open its dashboard.";
             all.push(Finding::new(kind::NOT_CHECKED, &host, message, remedy).on_node(id));
         }

@@ -7,7 +7,10 @@ use posthouse_directory::{AccountId, Directory, Document};
 use posthouse_documents::DocumentSet;
 use posthouse_jobs::{Job, fail_run};
 
-use crate::{InternetCalendars, Subscription, SubscriptionError, subscribe::limit, subscription::SubscriptionKey};
+use crate::{
+    InternetCalendars, Subscription, SubscriptionError, subscribe::limit,
+    subscription::SubscriptionKey,
+};
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 const CONCURRENT_REFRESHES: usize = 4;

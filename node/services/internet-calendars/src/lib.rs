@@ -46,7 +46,11 @@ pub struct InternetCalendars {
 }
 
 impl InternetCalendars {
-    pub fn new(calendar: Arc<CalendarService>, auth: Authenticator, transport: Arc<dyn FeedTransport>) -> Self {
+    pub fn new(
+        calendar: Arc<CalendarService>,
+        auth: Authenticator,
+        transport: Arc<dyn FeedTransport>,
+    ) -> Self {
         Self { calendar, auth, transport, timeout: DOWNLOAD_TIMEOUT, subscribing: Mutex::default() }
     }
 

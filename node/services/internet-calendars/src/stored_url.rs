@@ -19,7 +19,8 @@ impl InternetCalendars {
 
     /// Returns whether a URL is in clear text although all nodes can read an encrypted one.
     pub(crate) fn needs_sealing(&self, subscription: &Subscription) -> bool {
-        !subscription.url.is_empty() && self.calendar.directory.supports(Feature::SealedCalendarUrls)
+        !subscription.url.is_empty()
+            && self.calendar.directory.supports(Feature::SealedCalendarUrls)
     }
 
     /// Returns the form of a subscription that is stored.

@@ -47,7 +47,11 @@ pub struct InternetCalendar {
 }
 
 impl InternetCalendars {
-    fn describe(&self, folder: ObjectFolder, subscription: Option<&Subscription>) -> InternetCalendar {
+    fn describe(
+        &self,
+        folder: ObjectFolder,
+        subscription: Option<&Subscription>,
+    ) -> InternetCalendar {
         let url = subscription.and_then(|one| self.url_of(one).ok());
         InternetCalendar {
             folder,

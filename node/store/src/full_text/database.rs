@@ -49,10 +49,7 @@ pub(super) fn open(path: &Path) -> Result<Connection> {
         db.execute_batch("PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL")?;
     } else if found != version() {
         let other = ffi::Error::new(ffi::SQLITE_NOTADB);
-        return Err(rusqlite::Error::SqliteFailure(
-            other,
-            Some(OTHER_RELEASE.into()),
-        ));
+        return Err(rusqlite::Error::SqliteFailure(other, Some(OTHER_RELEASE.into())));
     }
     db.execute_batch(
         "PRAGMA synchronous = NORMAL; PRAGMA secure_delete = FAST; PRAGMA temp_store = MEMORY;

@@ -69,7 +69,12 @@ impl LogExcerpt {
 
 /// Removes the secrets that the caller may not see, and the lines that matched `wanted` only in a
 /// secret.
-pub(super) fn redact(context: &HttpContext, caller: &Caller, wanted: &str, lines: &mut Vec<LogLine>) {
+pub(super) fn redact(
+    context: &HttpContext,
+    caller: &Caller,
+    wanted: &str,
+    lines: &mut Vec<LogLine>,
+) {
     let Some(redactor) = redactor_for(context, caller) else { return };
     let wanted = wanted.to_lowercase();
     lines.retain_mut(|line| {

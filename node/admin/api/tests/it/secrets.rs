@@ -18,6 +18,9 @@ async fn read_only_administrator_sees_no_access_key() {
     for path in ["/api/v1/settings", "/api/v1/spam-filter"] {
         assert!(full.get(path).await.text().contains("canary.zen.dq.example.net"), "{path}");
         let text = reader.get(path).await.text();
-        assert!(text.contains("[redacted].zen.dq.example.net") && !text.contains("canary"), "{text}");
+        assert!(
+            text.contains("[redacted].zen.dq.example.net") && !text.contains("canary"),
+            "{text}"
+        );
     }
 }

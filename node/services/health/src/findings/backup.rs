@@ -44,7 +44,8 @@ pub(super) async fn missing(health: &Health) -> Option<Finding> {
         true => "there is no backup job".to_owned(),
         false => format!("there is no recent backup outside this server: {}", reasons.join("; ")),
     };
-    let remedy = "Under System › Backup, schedule and run a job that writes to another machine or disk.";
+    let remedy =
+        "Under System › Backup, schedule and run a job that writes to another machine or disk.";
     Some(Finding::new(kind::BACKUP_MISSING, "", message, remedy))
 }
 

@@ -28,7 +28,8 @@ async fn download_has_limits_and_needs_the_setting_for_loopback() {
     let name_server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let resolver = Resolver::with_server(name_server.local_addr().unwrap()).unwrap();
     let transport = Arc::new(HttpTransport::new(resolver));
-    let service = || InternetCalendars::new(it.calendar.clone(), it.node.auth.clone(), transport.clone());
+    let service =
+        || InternetCalendars::new(it.calendar.clone(), it.node.auth.clone(), transport.clone());
     let impatient = Arc::new(service().with_timeout(Duration::from_millis(100)));
     it.service = Arc::new(service());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

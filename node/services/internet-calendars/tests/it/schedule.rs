@@ -48,7 +48,8 @@ async fn calendar_of_a_disabled_user_is_not_refreshed() {
 async fn two_nodes_download_a_calendar_once() {
     let it = Fixture::start().await;
     it.subscribe(URL).await.unwrap();
-    let other = Arc::new(InternetCalendars::new(it.calendar.clone(), it.node.auth.clone(), it.web.clone()));
+    let other =
+        Arc::new(InternetCalendars::new(it.calendar.clone(), it.node.auth.clone(), it.web.clone()));
     it.node.advance_clock(Duration::from_secs(7 * 3600));
     tokio::join!(it.service.refresh_due(), other.refresh_due());
     assert_eq!(it.web.count(), 2);

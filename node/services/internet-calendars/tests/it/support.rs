@@ -123,7 +123,8 @@ impl Fixture {
         let web = Arc::new(FakeWeb::default());
         web.name("feeds.test", &[&[PUBLIC]]);
         web.serve(holiday());
-        let service = Arc::new(InternetCalendars::new(calendar.clone(), node.auth.clone(), web.clone()));
+        let service =
+            Arc::new(InternetCalendars::new(calendar.clone(), node.auth.clone(), web.clone()));
         let anna = node.directory.user_by_login("anna").unwrap();
         Self { node, calendar, service, web, anna }
     }
