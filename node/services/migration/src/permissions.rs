@@ -50,7 +50,7 @@ fn access_level(entry: &AclEntry, role: FolderRole) -> Option<(ShareAccess, &'st
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Grantee {
     User(AccountId),
-    /// A group, a domain or all users.
+    /// A group or a domain.
     Several(AccountId),
 }
 
@@ -70,9 +70,8 @@ fn resolve(run: &MigrationRun, owner: &Account, entry: &AclEntry) -> Option<Gran
     scope.include_hidden = true;
     let (name, is_group) = match entry.subject() {
         AclSubject::Owner => return Some(Grantee::User(owner.id)),
-        AclSubject::Anyone => {
-            return directory.resolve_sharee("anyone", scope).ok().map(Grantee::Several);
-        }
+        // The users of this server's other domains may not have been users of the source.
+        AclSubject::Anyone => return Some(Grantee::Several(Share::domain(owner.domain))),
         AclSubject::Group(name) => (name, true),
         AclSubject::Name(name) => (name, false),
     };

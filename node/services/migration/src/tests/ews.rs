@@ -322,7 +322,12 @@ async fn public_folders_arrive_with_their_permissions() {
     put(&old, source, holidays, HOLIDAY).await;
     for folder in [news, holidays] {
         old.node
-            .change(Share::set(source, folder.0, Share::EVERYBODY, Some(ShareAccess::Read)))
+            .change(Share::set(
+                source,
+                folder.0,
+                Share::domain(old.node.domain),
+                Some(ShareAccess::Read),
+            ))
             .await;
         old.node.change(Share::set(source, folder.0, old.id("anna"), Some(ShareAccess::Own))).await;
     }

@@ -96,16 +96,11 @@ pub(super) fn fill(old: &TestNode) -> Result<()> {
         "anna Calendar bob --access write",
         "anna Trips chen --access busy",
         "anna Contacts chen --access read",
-        "public-folders Holidays anyone --access read",
-        "public-folders News anyone --access read",
         "public-folders Holidays chen --access own",
         "public-folders News chen --access own",
     ] {
         cli(old, &format!("folder share {share}"))?;
     }
-    // EWS has one entry for the whole organisation, and none for a domain.
-    cli(old, "folder unshare public-folders Holidays @example.test")?;
-    cli(old, "folder unshare public-folders News @example.test")?;
     cli(old, "delegate add anna bob --private-items true")?;
     let rule = json!({
         "name": "Offers",
