@@ -197,6 +197,10 @@ pub enum Change {
 
     /// Adds an audit entry with objects and values, for a change outside the directory.
     AuditAction(Box<AuditAction>),
+
+    /// A precondition that fails the enclosing [`Change::All`] unless the document has this text,
+    /// or is absent for `None`.
+    IfDocument { space: DocumentSpace, key: Vec<u8>, value: Option<String> },
 }
 
 impl Change {
@@ -389,7 +393,7 @@ pub enum ChangeRefusedError {
     /// The state transition is not valid for a mailbox move.
     #[error("a mailbox move cannot change from {from} to {to}")]
     InvalidMoveTransition { from: String, to: String },
-    /// The account has been modified since the caller read it.
+    /// The account or document has been modified since the caller read it.
     #[error("this item was modified by another request in the meantime")]
     ConcurrentModification,
 }

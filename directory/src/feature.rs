@@ -15,8 +15,12 @@ pub enum Feature {
     AccountStates,
     /// A registered certificate records that its issuer was trusted.
     CertificateIssuer,
+    /// [`Change::IfDocument`].
+    DocumentConditions,
     /// The [`crate::ForcedRemoval`] record.
     ForcedRemoval,
+    /// The [`crate::Inheritance`] of shares.
+    InheritedShares,
     /// Sources that use [`crate::SourceTls::Kerberos`].
     KerberosSealing,
     /// The separate NTLM channel binding setting for mail clients.
@@ -70,6 +74,7 @@ impl Change {
                 (source.tls == SourceTls::Kerberos).then_some(Feature::KerberosSealing)
             }
             Self::Set(setting) => settings::required_feature(setting),
+            Self::IfDocument { .. } => Some(Feature::DocumentConditions),
             Self::PutDocument { space, .. } => space.required_feature(),
             _ => None,
         }
@@ -80,6 +85,7 @@ impl DocumentSpace {
     fn required_feature(self) -> Option<Feature> {
         match self {
             Self::AccountStates => Some(Feature::AccountStates),
+            Self::Inheritance | Self::CopiedShares => Some(Feature::InheritedShares),
             Self::SyncOmissions => Some(Feature::SyncOmissions),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             _ => None,

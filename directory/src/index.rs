@@ -4,6 +4,7 @@ mod addresses;
 mod conflicts;
 mod dynamic_groups;
 mod former_addresses;
+mod inheritance;
 mod mail_limits;
 mod mailing_lists;
 mod names;
@@ -422,6 +423,10 @@ impl Index {
                 // An unreadable share grants nothing.
                 let access = text.as_ref().and_then(|text| self.decode(&key, text).ok());
                 self.sharing.set_share(&key, access);
+            }
+            DocumentSpace::Inheritance => {
+                let inheritance = text.as_ref().and_then(|text| self.decode(&key, text).ok());
+                self.sharing.set_inheritance(&key, inheritance);
             }
             DocumentSpace::DynamicGroup => match (AccountId::decode(&key), &text) {
                 (Some(group), Some(text)) => {

@@ -32,6 +32,7 @@ mod former_address;
 mod guarded_time;
 mod http_proxy;
 mod index;
+mod inheritance;
 mod leaver;
 mod linear_model;
 mod machine;
@@ -83,7 +84,9 @@ pub use change::*;
 pub use cluster::*;
 pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use directory::{
-    AccountFilter, Directory, DirectoryOptions, PersonQuery, level::UpgradeBlocker,
+    AccountFilter, Directory, DirectoryOptions, PersonQuery,
+    copied_shares::{Adoption, RevokedShares},
+    level::UpgradeBlocker,
     proxies::proxy_services,
 };
 pub use disclaimer::Disclaimer;
@@ -102,6 +105,7 @@ pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddr
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
+pub use inheritance::{CopiedShares, Inheritance};
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use linear_model::{LinearModel, LinearTotals, LinearWeight};
 pub use machine::{

@@ -294,6 +294,9 @@ impl CommandContext<'_> {
                 keys.into_iter().try_for_each(|key| self.write_document(space, key, None))
             }
             Change::IfUnchanged { account, changed } => self.check_unchanged(account, changed),
+            Change::IfDocument { space, key, value } => {
+                self.check_document(space, &key, value.as_deref())
+            }
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
@@ -378,6 +381,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::Train(_)
         | Change::CountSpamMarkings { .. }
         | Change::IfUnchanged { .. }
+        | Change::IfDocument { .. }
         | Change::IfWatermark { .. }
         | Change::IfUsersAtMost { .. }
         | Change::Audit(_)

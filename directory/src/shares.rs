@@ -89,15 +89,20 @@ pub(crate) fn key_prefix(first: AccountId, folder: u64) -> Vec<u8> {
     [first.0.as_bytes().as_slice(), &folder.to_be_bytes()].concat()
 }
 
-fn key(first: AccountId, folder: u64, second: AccountId) -> Vec<u8> {
+pub(crate) fn key(first: AccountId, folder: u64, second: AccountId) -> Vec<u8> {
     [&key_prefix(first, folder), second.0.as_bytes().as_slice()].concat()
 }
 
-pub(crate) fn parse_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
+/// Splits a key into the parts of [`key_prefix`] and the rest.
+pub(crate) fn parse_prefix(key: &[u8]) -> Option<(AccountId, u64, &[u8])> {
     let (first, rest) = key.split_first_chunk::<16>()?;
-    let (folder, second) = rest.split_first_chunk::<8>()?;
-    let (first, second) = (Uuid::from_bytes(*first), Uuid::from_slice(second).ok()?);
-    Some((AccountId(first), u64::from_be_bytes(*folder), AccountId(second)))
+    let (folder, rest) = rest.split_first_chunk::<8>()?;
+    Some((AccountId(Uuid::from_bytes(*first)), u64::from_be_bytes(*folder), rest))
+}
+
+pub(crate) fn parse_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
+    let (first, folder, second) = parse_prefix(key)?;
+    Some((first, folder, AccountId(Uuid::from_slice(second).ok()?)))
 }
 
 /// A user's access to another mailbox: through shares, as a member of a shared mailbox, or as a

@@ -81,6 +81,7 @@ pub(super) fn public(space: DocumentSpace) -> &'static [&'static str] {
         Space::Hold => &["address", "reason", "by"],
         Space::HttpProxy => &["host", "user", "bypass_networks"],
         Space::Identity => &["name", "email", "replyTo", "bcc"],
+        Space::Inheritance => &["access"],
         Space::Journaling => &["address", "scopes"],
         Space::LeaverPolicy => &["mail", "to"],
         Space::MachineAccount => &["account", "dn", "domain", "names", "hosts", "services"],

@@ -1,28 +1,39 @@
 //! Looks up shares, published calendars, delegates and booking policies.
 
+use std::collections::BTreeSet;
+
 use super::Directory;
 use crate::{
-    Account, AccountId, BookingPolicy, Change, Delegate, DelegateOptions, DocumentSpace,
+    AccountId, BookingPolicy, Change, Delegate, DelegateOptions, DocumentSpace, Inheritance,
     MailboxAccess, Publication, Share, ShareAccess, ShareChange,
     shares::{key_prefix, parse_key},
 };
 
 impl Directory {
-    fn shares(&self, prefix: &[u8]) -> Vec<Share> {
+    /// Returns the shares of a folder, including those that it inherits, sorted by grantee.
+    pub fn folder_shares(&self, owner: AccountId, folder: u64) -> Vec<Share> {
+        let all = self.read(|index| {
+            let mut all = index.passed_shares(owner, folder);
+            all.extend(index.own_shares(owner, folder));
+            all
+        });
+        all.into_iter().map(|(grantee, access)| Share { owner, folder, grantee, access }).collect()
+    }
+
+    /// Returns all shares that `owner` has granted, without those that folders inherit from them.
+    pub fn shares_of(&self, owner: AccountId) -> Vec<Share> {
         let share = |(key, access): (Vec<u8>, ShareAccess)| {
             let (owner, folder, grantee) = parse_key(&key)?;
             Some(Share { owner, folder, grantee, access })
         };
-        self.get_prefixed(prefix).into_iter().filter_map(share).collect()
+        self.get_prefixed(owner.0.as_bytes()).into_iter().filter_map(share).collect()
     }
 
-    pub fn folder_shares(&self, owner: AccountId, folder: u64) -> Vec<Share> {
-        self.shares(&key_prefix(owner, folder))
-    }
-
-    /// Returns all shares that `owner` has granted.
-    pub fn shares_of(&self, owner: AccountId) -> Vec<Share> {
-        self.shares(owner.0.as_bytes())
+    /// Returns the [`Self::folder_shares`] of all folders, sorted by folder.
+    pub fn all_folder_shares(&self, owner: AccountId) -> Vec<Share> {
+        let mut folders = BTreeSet::from_iter(self.inheriting_folders(owner));
+        folders.extend(self.shares_of(owner).iter().map(|share| share.folder));
+        folders.into_iter().flat_map(|folder| self.folder_shares(owner, folder)).collect()
     }
 
     /// Returns the other mailboxes to which `user` has any access, sorted by id.
@@ -35,56 +46,55 @@ impl Directory {
         self.read(|index| index.accessible_mailboxes(user, Some(owner))).pop()
     }
 
-    /// Returns the changes that give a new folder the shares of its parent (RFC 4314 §4). A
-    /// top-level public folder is readable by its domain.
-    pub fn initial_shares(&self, owner: &Account, parent: Option<u64>, folder: u64) -> Vec<Change> {
-        let set = |grantee, access| Share::set(owner.id, folder, grantee, Some(access));
-        match parent {
-            Some(parent) => self
-                .folder_shares(owner.id, parent)
-                .iter()
-                .map(|one| set(one.grantee, one.access))
-                .collect(),
-            None if owner.is_public() => vec![set(Share::domain(owner.domain), ShareAccess::Read)],
-            None => Vec::new(),
-        }
-    }
-
     /// Returns the changes that grant and revoke access to a folder of any kind, or `None` if the
-    /// folder would have more than [`Share::MAX`] shares.
+    /// folder would have more than [`Share::MAX`] shares. An inherited share that is lowered still
+    /// ends with that of the parent. Any other grant is the folder's own.
     pub fn share_changes(
         &self,
         owner: AccountId,
         folder: u64,
         requested: &[ShareChange],
     ) -> Option<Vec<Change>> {
-        let before: Vec<AccountId> =
-            self.folder_shares(owner, folder).iter().map(|share| share.grantee).collect();
-        let mut grantees = before.clone();
-        let mut changes = Vec::new();
+        let before = self.folder_shares(owner, folder);
+        let inheriting = self.inheriting_grantees(owner, folder);
+        let mut grantees: Vec<_> = before.iter().map(|share| share.grantee).collect();
+        let (mut changes, mut restrictions) = (Vec::new(), Vec::new());
         for &(id, access) in requested {
             grantees.retain(|other| *other != id);
             grantees.extend(access.map(|_| id));
-            changes.push(Share::set(owner, folder, id, access));
+            let current = before.iter().find(|share| share.grantee == id).map(|share| share.access);
+            let lowers_inherited = inheriting.contains(&id) && access < current;
+            if lowers_inherited || access.is_none() {
+                restrictions.push((id, access));
+            }
+            if !lowers_inherited {
+                changes.push(Share::set(owner, folder, id, access));
+            }
             // A newly invited user sees the folder again, even after unsubscribing from it earlier.
-            let is_new = access.is_some() && !before.contains(&id);
+            let is_new = access.is_some() && current.is_none();
             if is_new && folder != Share::ALL && self.account(id).is_some() {
                 changes.push(Share::subscribe(id, owner, folder, None));
             }
         }
+        changes.extend(self.restrict_inheritance(owner, folder, &restrictions));
         // A folder that already exceeds the limit can still lose shares.
         let limit = before.len().max(Share::MAX);
         (grantees.len() <= limit && requested.len() <= 2 * limit).then_some(changes)
     }
 
-    /// Returns the changes that remove the shares and the publication of a folder that is being
-    /// deleted.
+    /// Returns the changes that remove the shares, the inheritance and the publication of a folder
+    /// that is being deleted.
     pub fn unshare(&self, owner: AccountId, folder: u64) -> Vec<Change> {
         let prefix = key_prefix(owner, folder);
         let shares = self.scan::<ShareAccess>(&prefix).into_iter();
-        let shares = shares.map(|(key, _)| Change::remove::<ShareAccess>(key));
-        let is_published = self.contains::<Publication>(prefix);
-        shares.chain(is_published.then(|| Publication::set(owner, folder, None))).collect()
+        let mut all: Vec<_> = shares.map(|(key, _)| Change::remove::<ShareAccess>(key)).collect();
+        if self.contains::<Publication>(prefix.clone()) {
+            all.push(Publication::set(owner, folder, None));
+        }
+        if self.contains::<Inheritance>(prefix.clone()) {
+            all.push(Change::remove::<Inheritance>(prefix));
+        }
+        all
     }
 
     /// Returns the publication of a calendar, or `None` if it is not published. An unreadable

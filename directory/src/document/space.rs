@@ -254,6 +254,10 @@ document_spaces! {
     SyncOmissions: "sync omissions", "list of skipped directory entries", Source;
     /// The [`crate::ForcedRemoval`]. Key: the nil UUID.
     ForcedRemoval: "forced removal", "record of a forced removal", Nothing;
+    /// The [`crate::Inheritance`] of a mail folder. Key: owner, then folder id (8 bytes).
+    Inheritance: "inheritance", "inheritance of shares", Account;
+    /// The [`crate::CopiedShares`] mark of a mailbox. Key: account.
+    CopiedShares: "copied shares", "mark for copied shares", Account;
 }
 
 impl DocumentSpace {
@@ -273,7 +277,7 @@ impl DocumentSpace {
     pub(crate) const fn is_client_state(self) -> bool {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
-            || matches!(self, Self::GuardedTime | Self::RemovalProgress)
+            || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
     }
 

@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use posthouse_cluster::Timestamp;
 use uuid::Uuid;
 
-use super::Index;
+use super::{Index, inheritance::FolderTree};
 use crate::{
     AccountId, AccountKindView, AccountStateView, BookingPolicy, Delegate, DocumentSpace,
-    MailboxAccess, Share, ShareAccess, key, shares::parse_key,
+    Inheritance, MailboxAccess, Share, ShareAccess, key,
+    shares::{parse_key, parse_prefix},
 };
 
 const MIN_ID: AccountId = AccountId(Uuid::nil());
@@ -20,6 +21,8 @@ const MAX_ID: AccountId = AccountId(Uuid::max());
 pub(super) struct SharingIndex {
     /// Keyed by grantee, owner and folder.
     shares: BTreeMap<(AccountId, AccountId, u64), ShareAccess>,
+    /// Keyed by owner.
+    pub(super) trees: BTreeMap<AccountId, FolderTree>,
     /// Locally configured pairs of delegate and owner.
     delegates: BTreeSet<(AccountId, AccountId)>,
     /// Those of `delegates` in which the delegate may see private items.
@@ -38,6 +41,26 @@ impl SharingIndex {
             Some(access) => self.shares.insert((grantee, owner, folder), access),
             None => self.shares.remove(&(grantee, owner, folder)),
         };
+    }
+
+    pub(super) fn set_inheritance(&mut self, key: &[u8], inheritance: Option<Inheritance>) {
+        let Some((owner, folder, _)) = parse_prefix(key) else { return };
+        let tree = self.trees.entry(owner).or_default();
+        tree.set(folder, inheritance);
+        if tree.is_empty() {
+            self.trees.remove(&owner);
+        }
+    }
+
+    /// Returns the folders that inherit a share, each with the access to it.
+    fn inheriting(
+        &self,
+        &(grantee, owner, folder): &(AccountId, AccountId, u64),
+        access: ShareAccess,
+    ) -> Vec<(u64, ShareAccess)> {
+        let Some(tree) = self.trees.get(&owner) else { return Vec::new() };
+        let has_own = |folder| self.shares.contains_key(&(grantee, owner, folder));
+        tree.descendants((folder, access), grantee, has_own)
     }
 
     pub(super) fn set_delegate(&mut self, key: &[u8], document: Option<&str>) {
@@ -109,6 +132,9 @@ impl Index {
                 sharing.shares.range((grantee, first, 0)..=(grantee, last, u64::MAX))
             {
                 grant(key.1, key.2, *access);
+                for (folder, access) in sharing.inheriting(key, *access) {
+                    grant(key.1, folder, access);
+                }
             }
             let pairs = (grantee, first)..=(grantee, last);
             let members = sharing

@@ -56,6 +56,19 @@ impl CommandContext<'_> {
         self.resize_stores(resized)
     }
 
+    /// Applies [`crate::Change::IfDocument`].
+    pub(super) fn check_document(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        expected: Option<&str>,
+    ) -> CommandResult<()> {
+        match rows::document(self.db, space, key)?.as_deref() == expected {
+            true => Ok(()),
+            false => Err(ChangeRefusedError::ConcurrentModification.into()),
+        }
+    }
+
     /// Writes or removes a document, without limits and without an audit entry.
     pub(super) fn write_document(
         &mut self,

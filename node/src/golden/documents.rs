@@ -94,6 +94,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::FloatingAddress => vec![json::<directory::FloatingAddresses>("")],
         DocumentSpace::ServiceOverride => vec![json::<directory::ServiceOverride>("")],
         DocumentSpace::Share => vec![json::<directory::ShareAccess>("")],
+        DocumentSpace::Inheritance => vec![json::<directory::Inheritance>("")],
+        DocumentSpace::CopiedShares => vec![json::<directory::CopiedShares>("")],
         DocumentSpace::RoomStore => vec![json::<directory::StoreId>("")],
         DocumentSpace::Subscription | DocumentSpace::NotSwitched => vec![json::<bool>("")],
         // The server has no types for these documents.

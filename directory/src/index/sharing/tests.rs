@@ -1,6 +1,9 @@
+use posthouse_cluster::{LEVEL, MIN_LEVEL};
+
 use crate::{
-    AccountId, AccountKind, AccountState, BookingPolicy, Change, Delegate, ResourceInfo, Share,
-    ShareAccess, SourceAttributes,
+    AccountId, AccountKind, AccountState, BookingPolicy, Change, CopiedShares, Delegate,
+    Inheritance, ResourceInfo, Share, ShareAccess, SourceAttributes,
+    shares::key_prefix,
     testing::{DOMAIN, NOW, OTHER, TestDirectory, alias, group, id, user},
 };
 
@@ -134,4 +137,32 @@ fn room_is_visible_to_subscribers_who_may_book_it() {
     room.kind = AccountKind::Resource(ResourceInfo::default());
     fixture.put(room);
     assert_eq!(access(&fixture, ANNA, ROOM, 1), None);
+}
+
+#[test]
+fn cycle_of_parents_passes_on_only_what_one_of_its_folders_has() {
+    let mut fixture = fixture();
+    for (folder, parent) in [(1, 2), (2, 1), (3, 2)] {
+        let inheritance = Inheritance { parent: Some(parent), only: None };
+        fixture.ok(Change::put(key_prefix(id(ANNA), folder), &inheritance));
+    }
+    for granted in [Some(ShareAccess::Read), None] {
+        fixture.ok(Share::set(id(ANNA), 1, id(BOB), granted));
+        assert_eq!(access(&fixture, BOB, ANNA, 3), granted);
+        let passed = fixture.shared.index.read().passed_shares(id(ANNA), 3);
+        assert_eq!(passed.get(&id(BOB)).copied(), granted);
+    }
+}
+
+#[test]
+fn update_marks_the_mailboxes_that_have_shares() {
+    let mut fixture = TestDirectory::at_level_1();
+    fixture.ok(Change::SetLevel(MIN_LEVEL));
+    for account in [user(ANNA, "anna", &[]), user(BOB, "bob", &[])] {
+        fixture.put(account);
+    }
+    fixture.ok(Share::set(id(ANNA), 1, id(BOB), Some(ShareAccess::Read)));
+    fixture.ok(Change::SetLevel(LEVEL));
+    let marks = [ANNA, BOB].map(|one| fixture.shared.index.read().get::<CopiedShares>(id(one)));
+    assert_eq!(marks, [Ok(Some(CopiedShares {})), Ok(None)]);
 }

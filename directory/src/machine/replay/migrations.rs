@@ -6,8 +6,8 @@ use serde::Deserialize;
 
 use super::Rule;
 use crate::{
-    Account, AccountStates, AddressHistory, DocumentSpace, Feature, FormerOwner, RetainedMailbox,
-    SourceKind, SourceSpec, SourceState,
+    Account, AccountStates, AddressHistory, CopiedShares, DocumentSpace, Feature, FormerOwner,
+    RetainedMailbox, SourceKind, SourceSpec, SourceState,
     claim::{
         ClaimSpace, ParsedAddress, assigned_addresses, implicit_address, mail_key, name_address,
         parse_address,
@@ -37,6 +37,9 @@ impl CommandContext<'_> {
         if gains(Feature::AccountStates) {
             self.migrate_scim_states()?;
             self.migrate_disconnected_states()?;
+        }
+        if gains(Feature::InheritedShares) {
+            self.mark_copied_shares()?;
         }
         if gains(Feature::SettingDefaults) {
             self.migrate_setting_defaults()?;
@@ -131,6 +134,17 @@ impl CommandContext<'_> {
                     self.save_account(Some(&before), Account { state, ..before.clone() })?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Marks the owners of shares. Only their stores know which of the folders are subfolders.
+    fn mark_copied_shares(&mut self) -> CommandResult<()> {
+        let sql = "select distinct substr(key, 1, 16) from document \
+            where space = ? and length(key) = 40 and substr(key, 1, 16) in (select id from account) \
+            order by 1";
+        for owner in rows::query_ids(self.db, sql, [DocumentSpace::Share.key()])? {
+            self.save_document(owner, Some(&CopiedShares {}))?;
         }
         Ok(())
     }

@@ -24,12 +24,13 @@ const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const UPDATE_DELAY: Duration = Duration::from_millis(250);
 /// The documents of a user on which a subscription or a state string depends, as far as they are in
 /// the directory.
-const SPACES: [DocumentSpace; 6] = [
+const SPACES: [DocumentSpace; 7] = [
     DocumentSpace::PushSubscription,
     DocumentSpace::Identity,
     DocumentSpace::SieveScript,
     DocumentSpace::Preferences,
     DocumentSpace::Share,
+    DocumentSpace::Inheritance,
     DocumentSpace::Delegate,
 ];
 

@@ -65,6 +65,7 @@ const ACCESS_NAMES: &[&str] = &[
     "Delegate { owner",
     "Share::set",
     "Share::subscribe",
+    "directory.parent_change",
     "directory.share_changes",
     "directory.unshare",
     "initial_shares",

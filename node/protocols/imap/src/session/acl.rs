@@ -121,7 +121,9 @@ impl<P: SessionBackend> ImapSession<P> {
                 "rights are granted in levels: lr (read), lrswite (edit), lrswitekxa (manage)";
             return Err(CommandError::no(ResponseCode::Cannot, text));
         }
-        if after != before {
+        // Granting the inherited rights makes them the folder's own.
+        let inheriting = self.directory()?.inheriting_grantees(owner, folder);
+        if after != before || (rights.grants_any() && inheriting.contains(&identifier)) {
             let writer = self.backend.writer(opened.location.view()?);
             writer.change_shares(&opened.folder, &[(identifier, after)]).await?;
         }

@@ -164,7 +164,30 @@ async fn reader_gets_updates_cannot_write_and_gets_bye_on_revocation() {
     .await;
     run_script(&mut ada, &[("SETACL Team bob -w", " OK"), ("DELETE Team/A/B", " OK")]).await;
     run_script(&mut bob, &[("STORE 1 +FLAGS (\\Deleted)", "[READ-ONLY]")]).await;
-    assert_eq!(server.directory.shares_of(AccountId(server.ada.0)).len(), 3);
+    assert_eq!(server.directory.all_folder_shares(AccountId(server.ada.0)).len(), 3);
+}
+
+#[tokio::test]
+async fn inherited_rights_end_with_a_move_or_with_those_of_the_parent() {
+    for ending in ["DELETEACL Team bob", "RENAME Team/Merger Merger"] {
+        let (_server, mut ada, mut bob) = setup_team_folder().await;
+        run_script(
+            &mut ada,
+            &[
+                ("SETACL Team bob lr", " OK"),
+                ("CREATE Team/Merger", " OK"),
+                ("CREATE Team/Chosen", " OK"),
+                ("SETACL Team/Chosen bob lr", " OK"),
+                ("GETACL Team/Merger", r#""bob@example.test" "lr""#),
+            ],
+        )
+        .await;
+        run_script(&mut bob, &[("SELECT Shared/ada/Team/Merger", "[READ-ONLY]")]).await;
+        run_script(&mut ada, &[(ending, " OK")]).await;
+        bob.send(b"n SEARCH ALL\r\n").await;
+        assert!(bob.read_to_end().await.contains("no longer shared with you"), "{ending}");
+        run_script(&mut ada, &[("GETACL Team/Chosen", "bob@example.test")]).await;
+    }
 }
 
 #[tokio::test]

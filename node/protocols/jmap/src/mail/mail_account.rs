@@ -119,7 +119,7 @@ impl MailAccount {
     /// Returns a suffix that invalidates Mailbox state strings when the rights or shares that the
     /// records report change.
     fn folders_state_suffix(&self) -> String {
-        let shares = self.context.directory.shares_of(self.account.owner.id);
+        let shares = self.context.directory.all_folder_shares(self.account.owner.id);
         let is_visible =
             |share: &&Share| self.rights.access(FolderId(share.folder)) == Some(ShareAccess::Own);
         let shares: Vec<_> = shares.iter().filter(is_visible).collect();

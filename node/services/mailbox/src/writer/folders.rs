@@ -9,7 +9,7 @@ use posthouse_store::{CallError, Folder, FolderId, FolderUse, Refusal};
 
 use super::MailboxWriter;
 use crate::{
-    MailboxBackend, MailboxError,
+    MailboxBackend, MailboxError, ShareInheritance,
     activity_log::ActivityLogAction,
     ancestors,
     error::{Result, require},
@@ -52,13 +52,13 @@ pub struct CreatedFolder {
 struct Placement<'a> {
     /// The nearest existing ancestor, other than the root of the public folders.
     parent: Option<FolderId>,
-    /// The ancestors that the store will create.
+    /// The ancestors that the store will create, nearest first.
     missing: Vec<&'a str>,
 }
 
 impl MailboxWriter<'_> {
-    /// Creates a folder and its missing ancestors, which all inherit the shares of the nearest
-    /// existing ancestor. The writer's view does not know these shares.
+    /// Creates a folder and its missing ancestors, which all inherit if the nearest existing
+    /// ancestor is shared. The writer's view does not know these shares.
     pub fn add_folder<'a>(
         &'a self,
         name: &'a str,
@@ -87,8 +87,8 @@ impl MailboxWriter<'_> {
         })
     }
 
-    /// Gives a folder other than the INBOX a new full name. Its subfolders move with it, and all
-    /// keep their shares. Returns the [`CreatedFolder::sharing_error`] of its new ancestors.
+    /// Gives a folder other than the INBOX a new full name. Its subfolders move with it. If it
+    /// inherits, it then follows its new parent. Returns a [`CreatedFolder::sharing_error`].
     pub fn move_folder<'a>(
         &'a self,
         id: FolderId,
@@ -103,7 +103,17 @@ impl MailboxWriter<'_> {
                 return Err(MailboxError::InvalidParent);
             }
             require(self.view.may_rename(&folder, &descendants))?;
-            self.rename(&folder.name, to).await
+            let placement = self.place(to).await?;
+            if ancestors(to).next() != ancestors(&folder.name).next() {
+                self.leave_parent(id).await?;
+            }
+            let renamed = self.rename(&folder.name, to, &placement).await;
+            // After any other error the store may still move the folder.
+            if matches!(renamed, Ok(_) | Err(MailboxError::Refused(_))) {
+                let error = self.log_failure(self.follow_parents().await);
+                return Ok(renamed?.or(error));
+            }
+            renamed
         })
     }
 
@@ -116,7 +126,7 @@ impl MailboxWriter<'_> {
     ) -> BoxFuture<'a, Result<Option<MailboxError>>> {
         Box::pin(async move {
             require(self.view.is_own())?;
-            self.rename("INBOX", to).await
+            self.rename("INBOX", to, &self.place(to).await?).await
         })
     }
 
@@ -193,25 +203,49 @@ impl MailboxWriter<'_> {
     ) -> Result<()> {
         let Some(directory) = self.backend.directory() else { return Ok(()) };
         let owner = &self.view.owner;
-        let parent = placement.parent.map(|id| id.0);
-        let mut changes = Vec::new();
-        for name in &placement.missing {
-            let ancestor = self.client().folder(name).await?;
-            changes.extend(directory.initial_shares(owner, parent, ancestor.id.0));
+        let mut new = Vec::new();
+        for name in placement.missing.iter().rev() {
+            new.push(self.client().folder(name).await?.id);
         }
-        if let Some(id) = created {
-            changes.extend(directory.initial_shares(owner, parent, id.0));
-            changes.extend(self.share_changes(id, requested)?);
+        let mut parent = placement.parent;
+        let mut is_shared = false;
+        for id in new.into_iter().chain(created) {
+            let mut changes = directory.initial_shares(owner, parent.map(|id| id.0), id.0);
+            is_shared |= !changes.is_empty();
+            if created == Some(id) {
+                changes.extend(self.share_changes(id, requested)?);
+            }
+            self.change_directory(changes).await?;
+            parent = Some(id);
         }
-        self.change_directory(changes).await
+        // Another client may have moved a new folder already.
+        if is_shared { self.follow_parents().await } else { Ok(()) }
     }
 
-    async fn rename(&self, from: &str, to: &str) -> Result<Option<MailboxError>> {
-        let placement = self.place(to).await?;
+    /// Ends the shares that a folder inherits. This precedes a move, so that no failure can leave
+    /// them on a folder that is elsewhere.
+    async fn leave_parent(&self, id: FolderId) -> Result<()> {
+        let Some(directory) = self.backend.directory() else { return Ok(()) };
+        let change = directory.parent_change(self.view.owner.id, id.0, None);
+        self.change_directory(Vec::from_iter(change)).await
+    }
+
+    async fn follow_parents(&self) -> Result<()> {
+        let Some(directory) = self.backend.directory() else { return Ok(()) };
+        let (client, actor) = (self.client(), self.actor.clone());
+        ShareInheritance { directory, client, view: self.view, actor }.follow_parents().await
+    }
+
+    async fn rename(
+        &self,
+        from: &str,
+        to: &str,
+        placement: &Placement<'_>,
+    ) -> Result<Option<MailboxError>> {
         self.client().rename_folder(from, to).await?;
         self.record(ActivityLogAction::FolderRenamed { from, to }.entry()).await;
         self.log_failure(self.update_rules(from, to).await);
-        Ok(self.log_failure(self.share_new_folders(&placement, None, &[]).await))
+        Ok(self.log_failure(self.share_new_folders(placement, None, &[]).await))
     }
 
     /// Makes the owner's rules follow a renamed folder.

@@ -41,7 +41,7 @@ async fn only_a_manager_changes_folders() {
 }
 
 #[tokio::test]
-async fn new_folders_inherit_shares_and_moved_folders_keep_theirs() {
+async fn new_folders_inherit_shares_and_a_moved_private_folder_does_not() {
     let test = Fixture::start(AccountState::SharedMailbox).await;
     test.grant(test.create("Work").await.id.0, Some(Write)).await;
     let view = test.owner_view(test.team);

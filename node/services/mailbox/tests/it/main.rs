@@ -3,6 +3,7 @@
 
 mod access_update;
 mod folders;
+mod inheritance;
 mod messages;
 mod news;
 mod private_mail;

@@ -80,6 +80,18 @@ texts! {
         "Ihre Nachricht an {recipient} wurde verarbeitet oder gelöscht. Sie wurde möglicherweise \
          nicht gelesen.\n\nBetreff: {subject}";
 
+    CopiedSharesSubject "copied_shares.subject":
+        "Shares of your subfolders have changed", "Freigaben Ihrer Unterordner wurden geändert";
+    CopiedShares "copied_shares.text":
+        "Until now, a subfolder stayed shared after you had stopped sharing its parent folder. \
+         These shares may have been left over, so they now give no more access than the parent \
+         folder:\n\n{shares}\n\n\
+         If you had chosen one of them, share that folder again.",
+        "Bisher blieb ein Unterordner freigegeben, nachdem Sie die Freigabe des übergeordneten \
+         Ordners beendet hatten. Diese Freigaben könnten übrig geblieben sein und gewähren daher \
+         nicht mehr Zugriff als der übergeordnete Ordner:\n\n{shares}\n\n\
+         Falls Sie eine davon selbst gewählt hatten, geben Sie den Ordner erneut frei.";
+
     QuotaSubject "quota.subject": "Your mailbox is almost full", "Ihr Postfach ist fast voll";
     Quota "quota.text":
         "Your mailbox is {percent}% full ({usage}). When it is full, you cannot receive mail.\n\n\
