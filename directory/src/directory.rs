@@ -8,6 +8,7 @@ mod clock;
 pub(crate) mod copied_shares;
 mod documents;
 mod former_addresses;
+mod former_grants;
 mod inheritance;
 pub(crate) mod level;
 mod local_blocks;

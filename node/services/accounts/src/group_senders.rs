@@ -158,14 +158,3 @@ fn describe(directory: &Directory, restrictions: &SenderRestrictions) -> String 
     let names: Vec<String> = names.chain(restrictions.external.iter().cloned()).collect();
     if names.is_empty() { "nobody".into() } else { names.join(", ") }
 }
-
-/// Returns the changes that remove a former user from the named senders of all groups, before
-/// another person receives that user's id.
-pub(crate) fn revocations(directory: &Directory, user: AccountId) -> Vec<Change> {
-    let revoke = |(group, mut restrictions): (AccountId, SenderRestrictions)| {
-        let only = restrictions.only.as_mut().filter(|only| only.contains(&user))?;
-        only.retain(|id| *id != user);
-        Some(SenderRestrictions::set(group, Some(&restrictions)))
-    };
-    directory.get_all().into_iter().filter_map(revoke).collect()
-}

@@ -9,9 +9,7 @@ use posthouse_directory::{
 use posthouse_documents::MailboxDocuments;
 use posthouse_retention::retained;
 
-use crate::{
-    AccountError, AdminContext, account, resource_managers, rights::effective_rights, users,
-};
+use crate::{AccountError, AdminContext, account, rights::effective_rights, users};
 
 /// Creates the user, and returns the former addresses and groups that were not restored.
 ///
@@ -28,8 +26,6 @@ pub async fn restore(
     let has_same_name = input.account.name.trim().to_lowercase() == former.name
         && users::domain_of(context, input.account.domain).ok() == former.domain;
     let mut changes = retained::reattach_changes(&context.directory, id, &label);
-    changes
-        .extend(resource_managers::revocations(context, id).into_iter().flat_map(|(_, all)| all));
     let mut omitted = Vec::new();
     if is_same_person.unwrap_or(has_same_name) {
         omitted.extend(restore_addresses(context, former, &mut input.account));
@@ -45,7 +41,7 @@ pub async fn restore(
             }
         }
     } else {
-        changes.extend(crate::group_senders::revocations(&context.directory, id));
+        changes.extend(context.directory.revoke_named_sender(id));
     }
     // Even the same person must not inherit a forward or a device that nobody has reviewed.
     MailboxDocuments::new(&context.directory, &context.stores, id).clear().await?;

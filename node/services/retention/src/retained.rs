@@ -5,8 +5,8 @@ mod browse;
 
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, Actor, Change, Directory, DocumentSpace,
-    RetainedMailbox, Rights, StoreId,
+    Account, AccountId, AccountKind, AccountOrigin, Actor, Change, Directory, RetainedMailbox,
+    Rights, StoreId,
 };
 use posthouse_store::{CallError, MailboxId, Refusal, Stores, Usage};
 use uuid::Uuid;
@@ -117,15 +117,11 @@ pub async fn erase(
 }
 
 /// Returns the changes that accompany a new account with the id, and thus the mailbox, of a removed
-/// one. Shares and delegations granted to the old account are revoked, because the new account may
-/// belong to a different person.
+/// one. The rights granted to the old account are revoked, because the new account may belong to a
+/// different person.
 pub fn reattach_changes(directory: &Directory, id: AccountId, name: &str) -> Vec<Change> {
     let mut changes = vec![RetainedMailbox::release(id)];
-    for space in [DocumentSpace::Share, DocumentSpace::Delegate] {
-        let keys = directory.documents(space, &[]).into_iter().map(|(key, _)| key);
-        let granted = keys.filter(|key| key.ends_with(id.0.as_bytes()));
-        changes.extend(granted.map(|key| Change::PutDocument { space, key, value: None }));
-    }
+    changes.extend(directory.revoke_grants(id));
     changes
         .push(Change::Audit(format!("assigned the retained mailbox of {name} to a new account")));
     changes

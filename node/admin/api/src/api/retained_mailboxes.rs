@@ -17,6 +17,7 @@ use posthouse_api_types::{
 };
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{AccountId, Change, RetainedMailbox, Rights};
+use posthouse_mta::ScheduledMail;
 use posthouse_retention::retained::{
     self, RetainedFolder, RetainedMailboxReader, RetainedMessage, RetainedMessagePage,
     RetainedMessageSummary,
@@ -217,6 +218,8 @@ async fn reconnect_retained_mailbox(
     posthouse_retention::catch_up(&context.directory).await?;
     authorize_access(&context, &caller, id)?;
     let former = (AccountId(id), &find(&context, &caller, id)?);
+    // The deletion has ended the right to send, which must not return with the account.
+    ScheduledMail::new(context.mta.clone()).cancel_all(MailboxId(id)).await?;
     let (account, not_restored) =
         restoration::restore(&context.admin(&caller), former, input, params.same_person).await?;
     Ok((StatusCode::CREATED, Json(UserView { not_restored, ..user_view(&context, &account) })))

@@ -5,7 +5,9 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Actor, Change, DocumentSpace, Rights};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::StoredScript;
-use posthouse_store::SpoolId;
+use posthouse_store::{
+    EnvelopeAddress, MailboxId, SpoolId, SubmissionOptions, SubmissionRequest, SubmissionService,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -398,6 +400,31 @@ async fn restored_user_gets_addresses_groups_and_details_back_unless_it_is_anoth
             is_restored
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restored_user_does_not_send_what_the_deleted_one_had_scheduled() {
+    let mut office = Office::start().await;
+    let (context, owner) = (office.node.context.clone(), MailboxId(office.anna.0));
+    let address = |text: &str| EnvelopeAddress { address: text.into(), parameters: Vec::new() };
+    let hold_until = Some(context.env.clock.now().after(std::time::Duration::from_secs(3600)));
+    let request = SubmissionRequest {
+        options: SubmissionOptions { owner, key: 1, known: vec![], hold_until, note: "{}".into() },
+        delegate: None,
+        client: std::net::Ipv4Addr::LOCALHOST.into(),
+        from: address("anna@example.test"),
+        to: vec![address("ben@example.test")],
+        message: "From: anna@example.test\r\nSubject: x\r\n\r\nhello\r\n".into(),
+        sent_copy_mailbox: None,
+    };
+    context.mta.submit(request).await.unwrap();
+    send(&mut office.admin, "DELETE", "users/anna", Value::Null, 204).await;
+    assert_eq!(context.stores.scheduled_messages().await.messages.len(), 1);
+
+    office
+        .post(&format!("retained-mailboxes/{}/user", owner.0), json!({"name": "anna"}), 201)
+        .await;
+    assert!(context.stores.scheduled_messages().await.messages.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

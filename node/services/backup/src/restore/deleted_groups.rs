@@ -19,6 +19,10 @@ use super::{
 };
 use crate::{BackupError, Repository, RestorePoint, Result};
 
+/// The documents of a group that give its members a right.
+const RIGHTS: [DocumentSpace; 3] =
+    [DocumentSpace::ArchiveRight, DocumentSpace::Proxy, DocumentSpace::SendAs];
+
 /// The type of a deleted account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -116,8 +120,9 @@ impl DeletedGroups {
             ));
         }
         let mut changes = vec![Change::PutAccount(Box::new(account))];
-        // A service account permission is a right, and a member may since have become dynamic.
-        for &space in DocumentSpace::ALL.iter().filter(|space| **space != DocumentSpace::Proxy) {
+        changes.extend(self.directory.revoke_grants(saved.id));
+        changes.extend(self.directory.revoke_named_sender(saved.id));
+        for &space in DocumentSpace::ALL.iter().filter(|space| !RIGHTS.contains(space)) {
             changes.extend(self.saved.documents(space, id.as_bytes()).into_iter().map(
                 |(rest, text)| Change::PutDocument {
                     space,

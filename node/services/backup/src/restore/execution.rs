@@ -412,7 +412,7 @@ impl<'a> JobExecution<'a> {
                 let made = write::create_folder(context, pair, self.job.order.way).await;
                 self.adjust_counts(made.map(|made| id = Some(made)), RestoreCounts::default())?;
             }
-            self.restore_shares(context, pair, id, is_new).await?;
+            self.report_shares(context, pair, id, is_new).await?;
         }
         let names = write::object_names(&diff.live);
         for (batch, range) in (1..).zip(batches(&diff.saved)) {

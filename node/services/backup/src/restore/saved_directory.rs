@@ -20,8 +20,9 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 9] = [
+const SPACES: [DocumentSpace; 10] = [
     DocumentSpace::Share,
+    DocumentSpace::Inheritance,
     DocumentSpace::Delegate,
     DocumentSpace::SieveScript,
     DocumentSpace::Identity,
@@ -105,8 +106,8 @@ impl SavedDirectory {
         let db = Connection::open(path)?;
         let mut saved = Self::read_accounts(&db)?;
         let prefix = mailbox.map(|id| id.as_bytes().to_vec()).unwrap_or_default();
-        for space in SPACES.into_iter().filter(|s| mailbox.is_some() || *s == DocumentSpace::Share)
-        {
+        let is_share = |space| matches!(space, DocumentSpace::Share | DocumentSpace::Inheritance);
+        for space in SPACES.into_iter().filter(|space| mailbox.is_some() || is_share(*space)) {
             saved.read_documents(&db, space, &prefix)?;
         }
         Ok(saved)

@@ -1,9 +1,7 @@
-//! Decides which saved shares and settings a restore writes.
+//! Decides which saved settings a restore writes. It only reports the saved shares and delegates,
+//! because nothing records whether they were revoked after the backup.
 
-use posthouse_directory::{
-    Account, AccountId, Change, Delegate, DelegateOptions, Directory, DocumentSpace, Share,
-    ShareAccess, ShareeScope,
-};
+use posthouse_directory::{Account, AccountId, Change, Directory, DocumentSpace, Share};
 use posthouse_documents::{MailboxDocuments, is_mailbox_space};
 use posthouse_filter::rules::{StoredScript, policy_violation, user_scripts};
 use posthouse_store::{CallResult, FolderId};
@@ -11,13 +9,14 @@ use uuid::Uuid;
 
 use super::saved_directory::SavedDirectory;
 
-/// A group of shares or settings that is restored in one directory change.
+/// Why a right is only reported.
+const GRANT_AGAIN: &str = "it may have been revoked since: grant it again if it is needed";
+
+/// A group of settings that is restored in one directory change.
 #[derive(Clone, Copy)]
 pub(super) enum SettingsScope {
-    /// The shares of a saved folder that the restore creates. `new` is `None` in a preview.
-    NewFolder { saved: FolderId, new: Option<FolderId> },
-    /// The shares of a saved folder that already exists. They are only reported.
-    ExistingFolder { saved: FolderId, current: FolderId },
+    /// The shares of a saved folder. `current` is `None` if the restore creates the folder.
+    Folder { saved: FolderId, current: Option<FolderId> },
     /// The settings of the account.
     Account,
 }
@@ -90,19 +89,12 @@ impl SettingsPlanner<'_> {
     pub(super) fn plan(&self, scope: SettingsScope) -> SettingsPlan {
         let (mut plan, owner) = (SettingsPlan::default(), self.owner.id);
         match scope {
-            SettingsScope::NewFolder { saved, new } => {
-                for (grantee, access, what) in self.shares(saved.0) {
-                    let share = new.map(|new| Share::set(owner, new.0, grantee, Some(access)));
-                    plan.add(&what, self.check_grantee(grantee).map(|()| Vec::from_iter(share)));
-                }
-            }
-            SettingsScope::ExistingFolder { saved, current } => {
-                self.report_missing_shares(&mut plan, saved.0, current.0, "the folder exists");
+            SettingsScope::Folder { saved, current } => {
+                self.report_shares(&mut plan, saved.0, current.map(|id| id.0));
             }
             SettingsScope::Account => {
-                let reason = "it would apply to all folders, including existing ones";
-                self.report_missing_shares(&mut plan, Share::ALL, Share::ALL, reason);
-                self.add_delegates(&mut plan);
+                self.report_shares(&mut plan, Share::ALL, Some(Share::ALL));
+                self.report_delegates(&mut plan);
                 self.add_scripts(&mut plan);
                 self.add_documents(&mut plan, DocumentSpace::Identity, "identities and signatures");
                 self.add_documents(&mut plan, DocumentSpace::Preferences, "webmail preferences");
@@ -122,22 +114,29 @@ impl SettingsPlanner<'_> {
         plan
     }
 
-    /// Returns the saved shares of a folder, each with a description.
-    fn shares(&self, folder: u64) -> Vec<(AccountId, ShareAccess, String)> {
-        let prefix = [self.saved_owner.0.as_bytes().as_slice(), &folder.to_be_bytes()].concat();
-        let share = |(key, text): (&[u8], &str)| {
-            let grantee = AccountId(Uuid::from_slice(key).ok()?);
-            let what = format!("the share for {} ({})", self.name(grantee), text.trim_matches('"'));
-            Some((grantee, serde_json::from_str(text).ok()?, what))
-        };
-        self.saved.documents(DocumentSpace::Share, &prefix).into_iter().filter_map(share).collect()
+    /// Names the saved shares of a folder that the folder `live` lacks.
+    fn report_shares(&self, plan: &mut SettingsPlan, saved: u64, live: Option<u64>) {
+        let prefix = [self.saved_owner.0.as_bytes().as_slice(), &saved.to_be_bytes()].concat();
+        let current = live.map(|id| self.directory.folder_shares(self.owner.id, id));
+        for (key, text) in self.saved.documents(DocumentSpace::Share, &prefix) {
+            let Ok(grantee) = Uuid::from_slice(key).map(AccountId) else { continue };
+            if !current.iter().flatten().any(|share| share.grantee == grantee) {
+                let what =
+                    format!("the share for {} ({})", self.name(grantee), text.trim_matches('"'));
+                plan.add(&what, Err(GRANT_AGAIN.into()));
+            }
+        }
+        if live.is_none() && !self.saved.documents(DocumentSpace::Inheritance, &prefix).is_empty() {
+            plan.add("the access that it inherited from its parent", Err(GRANT_AGAIN.into()));
+        }
     }
 
-    fn report_missing_shares(&self, plan: &mut SettingsPlan, saved: u64, live: u64, reason: &str) {
-        let current = self.directory.folder_shares(self.owner.id, live);
-        for (grantee, _, what) in self.shares(saved) {
-            if !current.iter().any(|share| share.grantee == grantee) {
-                plan.add(&what, Err(reason.into()));
+    fn report_delegates(&self, plan: &mut SettingsPlan) {
+        let current = self.directory.delegates_of(self.owner.id);
+        for (key, _) in self.documents(DocumentSpace::Delegate) {
+            let Ok(delegate) = Uuid::from_slice(key).map(AccountId) else { continue };
+            if !current.contains(&delegate) {
+                plan.add(&format!("the delegate {}", self.name(delegate)), Err(GRANT_AGAIN.into()));
             }
         }
     }
@@ -145,23 +144,6 @@ impl SettingsPlanner<'_> {
     fn name(&self, grantee: AccountId) -> String {
         let saved = || Some(self.saved.accounts.get(&grantee)?.name.clone());
         self.directory.sharee_name(grantee).or_else(saved).unwrap_or_else(|| grantee.0.to_string())
-    }
-
-    /// Checks that the grantee still exists and that an administrator could select it now.
-    fn check_grantee(&self, grantee: AccountId) -> Result<(), String> {
-        // An account that was attached to a retained mailbox has the id of the deleted account, but
-        // it may belong to a different person. Its creation time tells them apart.
-        let then = self.saved.accounts.get(&grantee).map(|account| account.created);
-        let now = self.directory.account(grantee).map(|account| account.created);
-        if then != now || self.directory.sharee_name(grantee).is_none() {
-            return Err("the user, group or domain was deleted".into());
-        }
-        let scope = self.directory.sharee_scope(self.owner.domain);
-        let scope = ShareeScope { include_hidden: true, ..scope };
-        match self.directory.resolve_sharee(&grantee.0.to_string(), scope) {
-            Ok(found) if found == grantee => Ok(()),
-            _ => Err("sharing with this user, group or domain is not allowed".into()),
-        }
     }
 
     fn documents(&self, space: DocumentSpace) -> Vec<(&[u8], &str)> {
@@ -196,23 +178,6 @@ impl SettingsPlanner<'_> {
         if !saved.is_empty() {
             plan.add(what, Ok(Vec::new()));
             plan.records.extend(saved.into_iter().map(|document| self.copy(space, document)));
-        }
-    }
-
-    fn add_delegates(&self, plan: &mut SettingsPlan) {
-        let was = self.saved.accounts.get(&self.saved_owner).map(Account::is_shared_mailbox);
-        // A delegate of a person may only send, whereas one of a shared mailbox has full access.
-        let is_allowed = match was == Some(self.owner.is_shared_mailbox()) {
-            true => self.check_has_none(DocumentSpace::Delegate),
-            false => Err("the account type has changed".to_owned()),
-        };
-        for (key, text) in self.documents(DocumentSpace::Delegate) {
-            let Ok(delegate) = Uuid::from_slice(key).map(AccountId) else { continue };
-            let options = DelegateOptions::from_document(text);
-            let change = Delegate { owner: self.owner.id, delegate }.grant_with(options);
-            let outcome = self.check_grantee(delegate).and(is_allowed.clone());
-            let what = format!("the delegate {}", self.name(delegate));
-            plan.add(&what, outcome.map(|()| vec![change]));
         }
     }
 

@@ -5,7 +5,9 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 pub use posthouse_store::ScheduledListing;
-use posthouse_store::{CallError, CallResult, Refusal, Submission, SubmissionChange};
+use posthouse_store::{
+    CallError, CallResult, MailboxId, Refusal, Submission, SubmissionChange, UndoStatus,
+};
 
 use super::Mta;
 use crate::{
@@ -49,6 +51,16 @@ impl ScheduledMail {
         let text = "scheduled message cancelled by an administrator";
         self.0.report_cancelled(held, text, UnsentReason::Cancelled).await;
         Ok(true)
+    }
+
+    /// Cancels all messages that a user has scheduled.
+    pub async fn cancel_all(&self, owner: MailboxId) -> CallResult<()> {
+        for (store, held) in self.0.stores.submissions(owner, None, true).await?.all {
+            if held.status == UndoStatus::Pending {
+                self.cancel(store, &held).await?;
+            }
+        }
+        Ok(())
     }
 }
 

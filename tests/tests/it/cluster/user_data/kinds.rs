@@ -109,7 +109,7 @@ pub(crate) const KINDS: &[Kind] = &[
     Kind {
         name: "Mail folder shares",
         since_level: 12,
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| user.cli("folder share USER Work/Projects bob").map(drop),
         exists: |user| {
             let listed = user.login("bob", PASSWORD)?.ok("LIST \"\" *")?;
@@ -129,7 +129,7 @@ pub(crate) const KINDS: &[Kind] = &[
     Kind {
         name: "Delegates",
         since_level: 12,
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| user.cli("delegate add USER admin").map(drop),
         exists: |user| Ok(contains_all(user.cli("delegate list USER")?, &[&user.address("admin")])),
     },
@@ -204,14 +204,14 @@ pub(crate) const KINDS: &[Kind] = &[
     Kind {
         name: "Calendar shares",
         since_level: 12,
-        lost_by: &[MailboxRestore, Export],
+        lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
         create: |user| user.cli("folder share USER Sport bob --access write").map(drop),
         exists: |user| has_collection(user, &["Sport", &user.address("bob"), "write"]),
     },
     Kind {
         name: "Address book shares",
         since_level: 12,
-        lost_by: &[MailboxRestore, Export],
+        lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
         create: |user| user.cli("folder share USER Suppliers bob").map(drop),
         exists: |user| has_collection(user, &["Suppliers", &user.address("bob")]),
     },

@@ -1,4 +1,4 @@
-//! The steps of a restore that write shares and settings.
+//! The steps of a restore that write settings and report shares.
 
 use posthouse_directory::{AccountId, Change, Share};
 use posthouse_documents::MailboxDocuments;
@@ -28,9 +28,9 @@ impl JobExecution<'_> {
         notes.extend((!notes.contains(&text)).then_some(text));
     }
 
-    /// Restores the shares of a folder that the restore has created. For a folder that a recreated
-    /// account already has, such as INBOX, the missing shares are only reported.
-    pub(super) async fn restore_shares(
+    /// Reports the saved shares of a folder that the restore has created, or that a recreated
+    /// account already has, such as INBOX.
+    pub(super) async fn report_shares(
         &mut self,
         context: &MailboxContext<'_>,
         pair: &FolderPair,
@@ -39,9 +39,9 @@ impl JobExecution<'_> {
     ) -> Result<(), RestoreError> {
         let saved = pair.saved.as_ref().map(|folder| folder.saved.state.folder.id);
         let scope = match (saved, id) {
-            (Some(saved), new) if is_new => SettingsScope::NewFolder { saved, new },
+            (Some(saved), _) if is_new => SettingsScope::Folder { saved, current: None },
             (Some(saved), Some(current)) if context.target.is_recreated() => {
-                SettingsScope::ExistingFolder { saved, current }
+                SettingsScope::Folder { saved, current: Some(current) }
             }
             _ => return Ok(()),
         };
@@ -49,7 +49,7 @@ impl JobExecution<'_> {
         self.restore_settings(context, scope, &label).await
     }
 
-    /// Restores the shares or settings of `scope` once per job. `label` names the scope in the
+    /// Restores the settings of `scope` once per job. `label` names the scope in the
     /// report.
     pub(super) async fn restore_settings(
         &mut self,
@@ -60,8 +60,7 @@ impl JobExecution<'_> {
         let (worker, job, saved_owner) = (self.worker, self.job, context.target.saved.id.0);
         let (directory, jobs) = (&worker.restores.directory, worker.restores.jobs());
         let folder = match scope {
-            SettingsScope::NewFolder { saved, .. }
-            | SettingsScope::ExistingFolder { saved, .. } => saved.0,
+            SettingsScope::Folder { saved, .. } => saved.0,
             SettingsScope::Account => Share::ALL,
         };
         let record = JobRecord::SettingsApplied(saved_owner, folder);

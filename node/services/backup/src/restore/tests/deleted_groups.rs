@@ -1,6 +1,9 @@
 //! Tests restoring deleted groups and aliases.
 
-use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, GroupInfo, Rights, SendAs};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AliasInfo, BookingPolicy, Delegate, GroupInfo, MailLimits,
+    ResourceInfo, Rights, SendAs, Share, ShareAccess,
+};
 
 use super::*;
 use crate::restore::deleted_groups::DeletedGroups;
@@ -56,7 +59,17 @@ async fn group_gets_its_remaining_members_and_documents_but_no_rights() {
     let sales = fixture.create("sales", group(vec![anna, AccountId(gone)], Rights::ReadOnly)).await;
     fixture.create("staff", group(vec![AccountId(sales)], Rights::None)).await;
     fixture.commit(Change::put(AccountId(sales), &SendAs { members: true })).await;
+    fixture.commit(MailLimits::OWN_DOMAIN_ONLY.set(AccountId(sales))).await;
     let point = fixture.world.back_up().await;
+    let (owner, grantee) = (AccountId(fixture.world.user("boss").await.0), AccountId(sales));
+    let info = ResourceInfo { managers: vec![grantee], ..ResourceInfo::default() };
+    let room = AccountId(fixture.create("room", AccountKind::Resource(info)).await);
+    let rights = vec![
+        Share::set(owner, Share::ALL, grantee, Some(ShareAccess::Read)),
+        Delegate { owner, delegate: grantee }.set(true),
+        BookingPolicy { bookers: Some(vec![grantee]), ..BookingPolicy::default() }.set(room),
+    ];
+    fixture.commit(Change::All(rights)).await;
     fixture.delete(&[sales, gone]).await;
 
     let deleted = fixture.deleted_since(point).await;
@@ -68,7 +81,11 @@ async fn group_gets_its_remaining_members_and_documents_but_no_rights() {
     assert!(preview.had_rights);
     fixture.commit(deleted.restore(sales).unwrap().0).await;
     assert_eq!(fixture.account(sales).kind, group(vec![anna], Rights::None));
-    assert!(fixture.restores.directory.send_as(AccountId(sales)).members);
+    let directory = &fixture.restores.directory;
+    assert_eq!(directory.own_mail_limits(grantee), Ok(MailLimits::OWN_DOMAIN_ONLY));
+    assert_eq!(directory.shared_with(anna), []);
+    assert!(!directory.acts_for(anna, owner) && !directory.may_book(anna, room));
+    assert!(!directory.send_as(grantee).members);
     assert!(deleted.restore(sales).is_err(), "an existing group is never overwritten");
     assert!(deleted.restore(gone).is_err(), "users are not restored");
 }

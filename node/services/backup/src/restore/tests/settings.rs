@@ -1,10 +1,8 @@
 //! Tests restoring shares and settings.
 
 use posthouse_directory::{
-    AccountId, AccountState, Appearance, Delegate, DocumentSpace, Preferences, SettingChange,
-    Share,
+    AccountId, Appearance, Delegate, DocumentSpace, Preferences, Share,
     ShareAccess::{self, Read, Write},
-    key,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{StoredScript, user_scripts};
@@ -40,53 +38,37 @@ impl RestoreFixture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_folders_recreated_for_their_owner_get_shares() {
+async fn restored_folder_gets_no_share_and_the_report_names_those_that_it_had() {
     let fixture = RestoreFixture::new().await;
     let (anna, directory, world) = (fixture.anna, &fixture.restores.directory, &fixture.world);
-    let (bob, chen) = (world.user("bob").await, world.user("chen").await);
-    let (gone, reattached) = (id(world.user("gone").await), id(world.user("back").await));
-    fixture.add(anna, "Work", &["plan"]).await;
-    for grantee in [id(bob), gone, reattached, Share::EVERYBODY] {
-        fixture.share("Work", grantee, Some(Write)).await;
+    let (bob, chen) = (id(world.user("bob").await), world.user("chen").await);
+    for path in ["Work", "Work/Merger"] {
+        fixture.add(anna, path, &[path]).await;
     }
-    fixture.share("INBOX", id(bob), Some(Read)).await;
+    fixture.share("Work", bob, Some(Write)).await;
+    let (work, merger) =
+        (fixture.folder(anna, "Work").await, fixture.folder(anna, "Work/Merger").await);
+    let owner = directory.account(id(anna)).unwrap();
+    fixture.apply(Change::All(directory.initial_shares(&owner, Some(work.0), merger.0))).await;
     let point = world.back_up().await;
-    fixture.share("INBOX", id(bob), None).await;
-    fixture
-        .request(Request::ChangeFolder {
-            mailbox: anna,
-            change: posthouse_store::FolderChange::Discard { name: "Work".into() },
-        })
-        .await;
-    let same_id = Box::new((*directory.account(reattached).unwrap()).clone());
-    let (name, value) = (key::LDAP_OWN_DOMAIN_ONLY.into(), Some("true".into()));
-    fixture.apply(Change::Set(SettingChange { name, value })).await;
-    fixture.apply(Change::All([gone, reattached].map(Change::RemoveAccount).into())).await;
-    fixture.apply(Change::PutAccount(same_id)).await;
-
-    let before = directory.documents(DocumentSpace::Share, &[]);
-    for (mode, to) in [(Beside, None), (Missing, Some(chen.0))] {
-        fixture
-            .finish_with_notes(fixture.preview_all(point, mode, to).await, &["not restored"])
-            .await;
-        assert_eq!(directory.documents(DocumentSpace::Share, &[]), before);
+    fixture.share("Work", bob, None).await;
+    for name in ["Work/Merger", "Work"] {
+        let change = posthouse_store::FolderChange::Discard { name: name.into() };
+        fixture.request(Request::ChangeFolder { mailbox: anna, change }).await;
     }
-    let expected = [
-        "anna@example.test, Work: restore the share for bob@example.test (write)",
-        "skip the share for gone (write), because the user, group or domain was deleted",
-        "skip the share for back@example.test (write), because the user, group or domain was",
-        "skip the share for anyone (write), because sharing with",
-    ];
-    let job = fixture.preview_all(point, Missing, None).await;
-    fixture.restores.start(actor(), job).await.unwrap();
-    fixture.run_until(job, |_| directory.documents(DocumentSpace::Share, &[]) != before).await;
-    let shares = directory.folder_shares(id(anna), fixture.folder(anna, "Work").await.0);
-    assert!(matches!(shares[..], [Share { grantee, access: Write, .. }] if grantee == id(bob)));
 
-    // The job was interrupted after it granted the share. It must not grant it again on resuming.
-    fixture.share("Work", id(bob), None).await;
-    fixture.finish_with_notes(job, &expected).await;
-    assert_eq!(directory.documents(DocumentSpace::Share, &[]), before);
+    let reported = [
+        "anna@example.test, Work: skip the share for bob@example.test (write), because it may",
+        "Work/Merger: skip the access that it inherited from its parent",
+    ];
+    for (mode, to, notes) in [
+        (Beside, None, &["not restored"][..]),
+        (Missing, Some(chen.0), &["not restored"][..]),
+        (Missing, None, &reported[..]),
+    ] {
+        fixture.finish_with_notes(fixture.preview_all(point, mode, to).await, notes).await;
+        assert_eq!(directory.shared_with(bob), []);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,16 +98,14 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     policy.allow.forward_outside = Some(false);
     fixture.apply(policy.set(None)).await;
     documents(id(new)).change(actor(), Change::put(id(new), &preferences("new"))).await.unwrap();
-    let state = AccountState::SharedMailbox;
-    fixture.apply(Change::SetState { account: id(new), state }).await;
 
     let expected = [
         "restore the Sieve script \"Keep\"",
         "skip the Sieve script \"Forward\", because your administrator does not allow",
         "skip webmail preferences, because the account already has its own",
-        "skip the delegate bob@example.test, because the account type has changed",
-        "INBOX: skip the share for bob@example.test (write), because the folder exists",
-        "skip the share for bob@example.test (read), because it would apply to all folders",
+        "skip the delegate bob@example.test, because it may have been revoked",
+        "INBOX: skip the share for bob@example.test (write), because it may have been revoked",
+        "skip the share for bob@example.test (read), because it may have been revoked",
     ];
     let job = fixture.preview_all(point, Missing, Some(new.0)).await;
     fixture.finish_with_notes(job, &expected).await;
@@ -134,6 +114,7 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     let stored = documents(id(new)).get::<Preferences>(id(new)).await;
     assert_eq!(stored.unwrap().unwrap().0, preferences("new").0);
     assert_eq!(directory.shared_with(bob), []);
+    assert_eq!(directory.delegates_of(id(new)), []);
 }
 
 #[tokio::test(flavor = "multi_thread")]
