@@ -234,7 +234,9 @@ enum FolderRowKind {
 /// Formats the shares of a folder for a table cell.
 pub(super) fn shared_with(shares: &[ShareView]) -> String {
     let describe = |share: &ShareView| {
-        format!("{} ({})", share.who.mail, json!(share.access).as_str().unwrap_or_default())
+        let who = if share.who.mail.is_empty() { &share.who.name } else { &share.who.mail };
+        let origin = if share.inherited { ", inherited" } else { "" };
+        format!("{who} ({}{origin})", json!(share.access).as_str().unwrap_or_default())
     };
     shares.iter().map(describe).collect::<Vec<_>>().join(", ")
 }

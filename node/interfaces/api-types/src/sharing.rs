@@ -63,6 +63,9 @@ pub struct ShareView {
     pub who: ColleagueView,
     /// The access level.
     pub access: AccessLevel,
+    /// Whether the share is that of the parent folder, with which it changes and ends.
+    #[serde(default)]
+    pub inherited: bool,
 }
 
 /// A share to grant.
@@ -99,6 +102,9 @@ pub struct MailFolderView {
     pub messages: u32,
     /// The users and groups with whom the folder is shared.
     pub shares: Vec<ShareView>,
+    /// Whether a new share of the parent folder also applies to this folder.
+    #[serde(default)]
+    pub inherits: bool,
 }
 
 /// The mail folders of a mailbox, and the rights that apply to the whole mailbox.

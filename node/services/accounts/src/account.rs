@@ -42,10 +42,11 @@ pub fn find_modifiable(
     Ok(account)
 }
 
-/// Fails if the account has higher rights than the caller, directly or through its groups, or owns
-/// the caller's API token.
+/// Fails if the account has higher rights than the caller, directly or through its groups, is an
+/// alias of such accounts, or owns the caller's API token.
 pub fn check_can_modify(context: &AdminContext, account: &Account) -> Result<(), AccountError> {
     context.caller.check_not_token_owner(account.id)?;
+    escalation::check_not_superior_alias(context, account)?;
     let own = match &account.kind {
         AccountKind::User(user) => user.rights,
         AccountKind::Group(group) => group.rights,

@@ -16,6 +16,9 @@ pub struct AdminContext {
     pub caller: Administrator,
 }
 
+/// What a domain administrator sees instead of the name of an account in another domain.
+pub const FOREIGN_ACCOUNT: &str = "An account in another domain";
+
 /// The originator of an administrative operation.
 #[derive(Clone, Debug)]
 pub struct Administrator {
@@ -30,6 +33,11 @@ pub struct Administrator {
 impl Administrator {
     pub fn can_see(&self, domain: DomainId) -> bool {
         self.domain_scope.is_none_or(|own| own == domain)
+    }
+
+    /// Returns whether an account exists in a domain that the administrator cannot see.
+    pub fn is_foreign(&self, directory: &Directory, account: AccountId) -> bool {
+        directory.entry(account).is_some_and(|entry| !self.can_see(entry.view().domain))
     }
 
     /// Fails if the administrator acts through an API token of `account`. The token could otherwise

@@ -2,11 +2,17 @@
 //! able to use a managed account to receive the mail of an administrator with higher rights, or to
 //! grant rights in other domains.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
-use posthouse_directory::{Account, AccountId, AccountKind, DomainId, MailLimits, Rights, SendAs};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, DeliveryTarget, DomainId, MailLimits, Rights, SendAs, key,
+    name,
+};
 
-use crate::{AccountError, AdminContext, account, rights::ancestor_groups};
+use crate::{
+    AccountError, AdminContext, account,
+    rights::{ancestor_groups, effective_rights},
+};
 
 /// Fails if the account's name or one of its addresses already belongs to an administrator with
 /// higher rights than the caller. The account could otherwise intercept that administrator's mail:
@@ -28,13 +34,58 @@ pub(crate) fn check_no_mail_interception(
             true => address.clone(),
             false => format!("{address}@{host}"),
         };
-        for owner in context.directory.accounts_by_address(&address) {
+        let owners = context.directory.accounts_by_address(&address);
+        for owner in owners.into_iter().chain(aliases_at(context, &address)) {
             if owner.id != account.id && account::check_can_modify(context, &owner).is_err() {
                 let text =
                     format!("{address} belongs to an administrator with more rights than you");
                 return Err(AccountError::forbidden(&text));
             }
         }
+    }
+    Ok(())
+}
+
+/// Returns the aliases that are named like an address, or like the base of a subaddress.
+fn aliases_at(context: &AdminContext, address: &str) -> Vec<Arc<Account>> {
+    let directory = &context.directory;
+    let Some((local, host)) = name::split(address) else { return Vec::new() };
+    let Some(domain) = directory.domain_by_name(&host) else { return Vec::new() };
+    let separator = directory.text(key::SUBADDRESS_SEPARATOR);
+    let base = local.split_once(separator.as_str()).map(|(base, _)| base);
+    let names = base.into_iter().chain([local.as_str()]);
+    let named = names.flat_map(|name| directory.entries_by_name(domain.id, name));
+    let accounts = named.filter_map(|entry| entry.account());
+    accounts.filter(|one| matches!(one.kind, AccountKind::Alias(_))).map(Arc::new).collect()
+}
+
+/// Fails if the account is an alias whose mailboxes all belong to administrators with higher rights
+/// than the caller. Such an alias is in effect one of their addresses.
+pub(crate) fn check_not_superior_alias(
+    context: &AdminContext,
+    account: &Account,
+) -> Result<(), AccountError> {
+    let (AccountKind::Alias(alias), Some(_)) = (&account.kind, context.caller.domain_scope) else {
+        return Ok(());
+    };
+    let directory = &context.directory;
+    let host = account::domain_name(directory, account.domain);
+    let resolve = |target: &String| match target.contains('@') {
+        true => directory.resolve(target).targets,
+        false => directory.resolve(&format!("{target}@{host}")).targets,
+    };
+    let user = |target| match target {
+        DeliveryTarget::Mailbox(id) => directory.account(id),
+        DeliveryTarget::Remote(_) => None,
+    };
+    let mut users = alias.targets.iter().flat_map(resolve).filter_map(user).peekable();
+    if users.peek().is_some()
+        && users.all(|user| effective_rights(context, &user) > context.caller.rights)
+    {
+        return Err(AccountError::forbidden(
+            "this alias delivers only to administrators with more rights than you: ask one of them \
+             to change it",
+        ));
     }
     Ok(())
 }

@@ -35,5 +35,5 @@ pub mod user_rules;
 pub mod user_state;
 pub mod users;
 
-pub use context::{AdminContext, Administrator};
+pub use context::{AdminContext, Administrator, FOREIGN_ACCOUNT};
 pub use error::{AccountError, Conflict};

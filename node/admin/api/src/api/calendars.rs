@@ -93,7 +93,7 @@ fn view(context: &HttpContext, home: &MailboxAccess, folder: &ObjectFolder) -> C
         name: display_name(folder),
         objects: folder.exists,
         address: dav_url(&context.public_url(), folder.purpose, owner, &folder.slug),
-        shares: shares(context, owner, folder.id.0),
+        shares: shares(context, home, folder.id.0),
         publication: publication::listing_view(context, home, folder.id.0),
     }
 }

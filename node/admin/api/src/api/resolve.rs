@@ -6,7 +6,7 @@ use axum::{Json, extract::State};
 use posthouse_accounts::forwards;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DeliveryTargetView, ResolutionStepView, ResolutionView};
-use posthouse_directory::DeliveryTarget;
+use posthouse_directory::{AccountId, DeliveryTarget, Resolution, ResolveStep};
 use posthouse_retention::retained::FormerAddresses;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -42,7 +42,9 @@ async fn resolve_address(
             return Err(Problem::forbidden("you can look up addresses only in your own domain"));
         }
     }
-    let found = context.directory.resolve(&address);
+    let mut found = context.directory.resolve(&address);
+    let accepted = found.local_domain && !found.targets.is_empty();
+    hide_other_domains(&context, &caller, &address, &mut found);
     let targets: Vec<_> = found.targets.iter().map(|target| view(&context, target)).collect();
     let former = FormerAddresses::new(&context.directory);
     let visited: std::collections::BTreeSet<_> =
@@ -55,7 +57,7 @@ async fn resolve_address(
         removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
         address,
         local_domain: found.local_domain,
-        accepted: found.local_domain && !targets.is_empty(),
+        accepted,
         targets,
         steps: found
             .steps
@@ -64,6 +66,37 @@ async fn resolve_address(
             .collect(),
         limit: found.limit,
     }))
+}
+
+/// Reduces a resolution that leaves a domain administrator's domain to its own mailboxes. A step or
+/// an external target may stem from an account of another domain.
+fn hide_other_domains(
+    context: &HttpContext,
+    caller: &Caller,
+    address: &str,
+    found: &mut Resolution,
+) {
+    if caller.domain_scope().is_none() {
+        return;
+    }
+    let (directory, administrator) = (&context.directory, caller.administrator());
+    let is_foreign = |id: AccountId| administrator.is_foreign(directory, id);
+    let is_foreign_step = |step: &ResolveStep| {
+        let host = step.address.rsplit_once('@').map(|(_, host)| host);
+        let domain = host.and_then(|host| directory.domain_by_name(host));
+        domain.is_some_and(|domain| !caller.can_see(domain.id))
+    };
+    let mailbox = |target: &DeliveryTarget| match target {
+        DeliveryTarget::Mailbox(id) => Some(*id),
+        DeliveryTarget::Remote(_) => None,
+    };
+    let mut accounts = directory.with_nested_members(&Vec::from_iter(found.via.iter().copied()));
+    accounts.extend(found.targets.iter().filter_map(mailbox));
+    if accounts.into_iter().any(is_foreign) || found.steps.iter().any(is_foreign_step) {
+        found.targets.retain(|target| mailbox(target).is_some_and(|id| !is_foreign(id)));
+        let text = "mail also goes to another domain, so only your own mailboxes are listed";
+        found.steps = vec![ResolveStep { address: address.to_owned(), found: text.to_owned() }];
+    }
 }
 
 fn view(context: &HttpContext, target: &DeliveryTarget) -> DeliveryTargetView {

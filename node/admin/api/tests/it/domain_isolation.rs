@@ -2,7 +2,8 @@
 
 use axum::http::StatusCode;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, DomainId, ResourceInfo, Rights, new_id,
+    Account, AccountId, AccountKind, Change, Delegate, DomainId, ResourceInfo, Rights, Share,
+    ShareAccess, new_id,
 };
 use serde_json::{Value, json};
 
@@ -432,4 +433,70 @@ async fn domain_admin_cannot_forward_to_restricted_lists() {
         let response = clerk.send("PUT", &mail, forward()).await;
         assert_eq!(response.status, StatusCode::OK, "{senders}: {}", response.text());
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domain_admin_cannot_take_over_an_alias_of_a_higher_admin() {
+    let (_node, mut full, mut clerk) = node().await;
+    let session = clerk.get("/api/v1/session").await.json();
+    let (branch, me) = (session["domain"].clone(), session["id"].clone());
+    let alias = |name: &str, to: &[&str]| json!({"name": name, "domain": branch, "targets": to});
+    let boss = "admin@example.test";
+    let own = id(&mut full, "aliases", alias("security", &[boss, "me@remote.example"])).await;
+    let mixed = id(&mut full, "aliases", alias("office", &[boss, "clerk"])).await;
+
+    let group = json!({"name": "copies", "addresses": ["security"], "members": [me]});
+    for (method, path, body) in [
+        ("PUT", format!("aliases/{own}"), Some(alias("security", &["clerk"]))),
+        ("PUT", format!("aliases/{mixed}"), Some(alias("security", &["clerk"]))),
+        ("DELETE", format!("aliases/{own}"), None),
+        ("POST", "aliases".to_owned(), Some(alias("security", &["clerk"]))),
+        ("POST", "aliases".to_owned(), Some(alias("security+bank", &["clerk"]))),
+        ("POST", "groups".to_owned(), Some(group)),
+    ] {
+        let response = clerk.send(method, &format!("/api/v1/{path}"), body).await;
+        assert_eq!(response.status, StatusCode::FORBIDDEN, "{method} {path}: {}", response.text());
+    }
+    let path = format!("/api/v1/aliases/{mixed}");
+    let response = clerk.send("PUT", &path, Some(alias("office", &["clerk"]))).await;
+    assert_eq!(response.status, StatusCode::OK, "{}", response.text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domain_admin_does_not_learn_the_members_and_grantees_of_other_domains() {
+    let (node, mut full, mut clerk) = node().await;
+    let session = clerk.get("/api/v1/session").await.json();
+    let (branch, me) = (session["domain"].clone(), session["id"].clone());
+    let berta = node.user("berta", Rights::None, node.domain).await;
+    let team =
+        json!({"name": "team", "domain": branch, "addresses": ["team"], "members": [berta.0, me]});
+    id(&mut full, "groups", team).await;
+    let list = id(&mut full, "mailing-lists", json!({"name": "news", "domain": branch})).await;
+    let members = json!({"add": ["berta@example.test"]});
+    let added = create(&mut full, &format!("mailing-lists/{list}/members"), members).await;
+    assert_eq!(added.status, StatusCode::OK, "{}", added.text());
+    let info =
+        id(&mut full, "shared-mailboxes", json!({"name": "info", "domain": branch, "members": []}))
+            .await;
+    let colleague = id(&mut clerk, "users", json!({"name": "colleague"})).await;
+    for owner in [&info, &colleague].map(|id| AccountId(id.parse().unwrap())) {
+        node.change(Delegate { owner, delegate: berta }.set(true)).await;
+        node.change(Share::set(owner, Share::ALL, berta, Some(ShareAccess::Read))).await;
+    }
+
+    for path in [
+        "resolve?address=team@branch.test".to_owned(),
+        format!("mailing-lists/{list}/members"),
+        format!("mailing-lists/{list}/members/export"),
+        "shared-mailboxes".to_owned(),
+        format!("users/{colleague}/folders"),
+    ] {
+        for (client, is_named) in [(&mut full, true), (&mut clerk, false)] {
+            let response = client.get(&format!("/api/v1/{path}")).await;
+            assert_eq!(response.status, StatusCode::OK, "{path}: {}", response.text());
+            assert_eq!(response.text().contains("berta"), is_named, "{path}: {}", response.text());
+        }
+    }
+    let found = clerk.get("/api/v1/resolve?address=team@branch.test").await.json();
+    assert_eq!(found["targets"][0]["address"], "clerk@branch.test");
 }

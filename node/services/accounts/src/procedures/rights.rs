@@ -11,7 +11,7 @@ use posthouse_store::{MailboxId, Property};
 use uuid::Uuid;
 
 use super::{Case, Found, Remedy};
-use crate::{account, removal::address_or_name, resource_managers};
+use crate::{FOREIGN_ACCOUNT, account, removal::address_or_name, resource_managers};
 
 impl Case<'_> {
     /// Returns the user's delegates, shares and published calendars.
@@ -44,7 +44,11 @@ impl Case<'_> {
 
     /// Names the grantee. Returns `None` for a removed account, which has no access.
     fn granted_to(&self, mut found: Found, grantee: AccountId) -> Option<Found> {
-        found.entry.addresses = vec![self.admin.directory.sharee_name(grantee)?];
+        let name = match self.admin.caller.is_foreign(&self.admin.directory, grantee) {
+            true => FOREIGN_ACCOUNT.to_owned(),
+            false => self.admin.directory.sharee_name(grantee)?,
+        };
+        found.entry.addresses = vec![name];
         Some(found)
     }
 

@@ -10970,6 +10970,8 @@ export interface components {
         MailFolderView: {
             /** @description The folder ID. */
             id: string;
+            /** @description Whether a new share of the parent folder also applies to this folder. */
+            inherits?: boolean;
             /**
              * Format: int32
              * @description Number of messages in it.
@@ -14800,6 +14802,8 @@ export interface components {
         ShareView: {
             /** @description The access level. */
             access: components["schemas"]["AccessLevel"];
+            /** @description Whether the share is that of the parent folder, with which it changes and ends. */
+            inherited?: boolean;
             /** @description The user or group. */
             who: components["schemas"]["ColleagueView"];
         };

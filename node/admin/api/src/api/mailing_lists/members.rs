@@ -1,6 +1,9 @@
 //! The members of a mailing list, and their import and export as CSV.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use axum::{Json, extract::State};
 use posthouse_accounts::groups;
@@ -47,6 +50,25 @@ fn status_name(status: MemberStatus) -> &'static str {
     STATUSES.iter().find(|(_, known)| *known == status).map_or("", |(name, _)| name)
 }
 
+/// Returns the members of a list, without its group's members in domains that the caller cannot see.
+fn visible_members(
+    context: &HttpContext,
+    caller: &Caller,
+    id: Uuid,
+) -> Result<Vec<ListMember>, Problem> {
+    let (directory, list) = (&context.directory, find(context, caller, id)?);
+    let mut members = list.members()?;
+    if caller.domain_scope().is_some() {
+        let nested = directory.with_nested_members(&[AccountId(id)]).into_iter();
+        let foreign =
+            nested.filter_map(|id| directory.account(id)).filter(|one| !caller.can_see(one.domain));
+        let addresses = foreign.filter_map(|one| directory.address_of(&one));
+        let hidden: HashSet<_> = addresses.map(|address| list.canonical(&address)).collect();
+        members.retain(|member| !hidden.contains(&member.address));
+    }
+    Ok(members)
+}
+
 /// Returns the new status of each address that the input names, by canonical address.
 fn wanted_members(
     context: &HttpContext,
@@ -91,7 +113,7 @@ async fn list_mailing_list_members(
     Params(filter): Params<MemberFilter>,
 ) -> Result<Json<ListMemberPage>, Problem> {
     let search = fold_case(&validate::line("search", &filter.search)?);
-    let mut members = find(&context, &caller, id)?.members()?;
+    let mut members = visible_members(&context, &caller, id)?;
     members.retain(|one| {
         status_name(one.status).eq_ignore_ascii_case(&search)
             || [&one.address, &one.name].iter().any(|text| fold_case(text).contains(&search))
@@ -111,7 +133,7 @@ async fn export_mailing_list_members(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<ListMemberTable>, Problem> {
-    let members = find(&context, &caller, id)?.members()?;
+    let members = visible_members(&context, &caller, id)?;
     let rows = members.iter().map(|one| [&*one.address, &one.name, status_name(one.status)]);
     let csv = [["Address", "Name", "Status"]].into_iter().chain(rows).map(csv::line).collect();
     Ok(Json(ListMemberTable { csv }))

@@ -117,7 +117,7 @@ async fn list_delegate_access(
         };
         DelegateAccessView { who, permissions }
     };
-    Ok(Json(delegates(&context, owner).into_iter().map(view).collect()))
+    Ok(Json(delegates(&context, None, owner).into_iter().map(view).collect()))
 }
 
 /// Adds or changes one of the caller's delegates, together with the shares of the default folders.

@@ -11,12 +11,16 @@ use uuid::Uuid;
 
 use super::{
     mailbox_access::MailboxAccess,
-    shares::{colleague_view, colleague_views},
+    shares::{colleague_view, grantee_views},
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-pub(super) fn delegates(context: &HttpContext, owner: AccountId) -> Vec<ColleagueView> {
-    colleague_views(context, context.directory.delegates_of(owner))
+pub(super) fn delegates(
+    context: &HttpContext,
+    administrator: Option<&Caller>,
+    owner: AccountId,
+) -> Vec<ColleagueView> {
+    grantee_views(context, administrator, context.directory.delegates_of(owner))
 }
 
 /// Resolves an address, name or id to a user or group.
@@ -47,7 +51,7 @@ async fn add_delegate(
     };
     let note = format!("added the delegate {}{permission}", colleague_view(context, delegate).name);
     update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
-    Ok(Json(delegates(context, owner)))
+    Ok(Json(delegates(context, home.administrator.as_ref(), owner)))
 }
 
 async fn remove_delegate(

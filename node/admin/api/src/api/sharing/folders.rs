@@ -30,7 +30,8 @@ fn view(context: &HttpContext, home: &MailboxAccess, folder: &Folder) -> MailFol
         id: folder.id.0.to_string(),
         name: home.display_name(folder).to_owned(),
         messages: folder.exists,
-        shares: shares(context, home.owner.id, folder.id.0),
+        shares: shares(context, home, folder.id.0),
+        inherits: context.directory.inherits_new_shares(home.owner.id, folder.id.0),
     }
 }
 
@@ -42,8 +43,8 @@ async fn list(
     let permitted = context.directory.private_item_delegates(owner);
     Ok(Json(MailFolderList {
         items: folders.iter().map(|folder| view(context, home, folder)).collect(),
-        all: shares(context, owner, Share::ALL),
-        delegates: delegates(context, owner),
+        all: shares(context, home, Share::ALL),
+        delegates: delegates(context, home.administrator.as_ref(), owner),
         private_item_delegates: permitted.iter().map(|id| id.0).collect(),
     }))
 }

@@ -18,7 +18,7 @@ use uuid::Uuid;
 use super::{
     delegates::{delegates, find_delegate},
     mailbox_access::MailboxAccess,
-    shares::colleague_views,
+    shares::grantee_views,
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
@@ -29,12 +29,12 @@ use crate::{
 /// The name of the account that holds the public folders.
 pub(crate) const PUBLIC_ACCOUNT_NAME: &str = "public-folders";
 
-fn view(context: &HttpContext, account: &Account) -> SharedMailboxView {
+fn view(context: &HttpContext, caller: &Caller, account: &Account) -> SharedMailboxView {
     let of_directory = context.directory.source_attributes(account.id).delegates;
     SharedMailboxView {
         account: accounts::account_view(context, account),
-        members: delegates(context, account.id),
-        members_of_directory: colleague_views(context, of_directory),
+        members: delegates(context, Some(caller), account.id),
+        members_of_directory: grantee_views(context, Some(caller), of_directory),
     }
 }
 
@@ -62,7 +62,10 @@ async fn list_shared_mailboxes(
     let filter =
         AccountFilter { state: Some(AccountState::SharedMailbox), ..AccountFilter::default() };
     let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
-    Json(SharedMailboxPage { items: found.iter().map(|one| view(&context, one)).collect(), total })
+    Json(SharedMailboxPage {
+        items: found.iter().map(|one| view(&context, &caller, one)).collect(),
+        total,
+    })
 }
 
 /// Creates a shared mailbox. Its members see its folders alongside their own and can send as it.
@@ -88,7 +91,7 @@ async fn create_shared_mailbox(
     }
     let account = Account::clone(&home.owner);
     let created = users::put_shared_mailbox(&context.admin(&caller), account, &members).await?;
-    Ok((StatusCode::CREATED, Json(view(&context, &created))))
+    Ok((StatusCode::CREATED, Json(view(&context, &caller, &created))))
 }
 
 pub(super) fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFoldersView {

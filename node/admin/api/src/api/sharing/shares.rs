@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::FOREIGN_ACCOUNT;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AccessLevel, ColleagueView, ShareInput, ShareView};
 use posthouse_directory::{AccountId, Share};
@@ -44,14 +45,38 @@ pub(super) fn colleague_views(
     all
 }
 
+/// Works like [`colleague_views`] for those who have rights in a mailbox. A domain administrator can
+/// end the rights of accounts in other domains, but does not learn who they are.
+pub(super) fn grantee_views(
+    context: &HttpContext,
+    administrator: Option<&Caller>,
+    ids: impl IntoIterator<Item = AccountId>,
+) -> Vec<ColleagueView> {
+    let mut all = colleague_views(context, ids);
+    let Some(administrator) = administrator.map(Caller::administrator) else { return all };
+    for view in &mut all {
+        if administrator.is_foreign(&context.directory, AccountId(view.id)) {
+            (view.name, view.mail) = (FOREIGN_ACCOUNT.to_owned(), String::new());
+        }
+    }
+    all
+}
+
 /// Returns the shares of a folder.
-pub(crate) fn shares(context: &HttpContext, owner: AccountId, folder: u64) -> Vec<ShareView> {
-    let shares = context.directory.folder_shares(owner, folder);
+pub(in crate::api) fn shares(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    folder: u64,
+) -> Vec<ShareView> {
+    let shares = context.directory.folder_shares(home.owner.id, folder);
+    let inheriting = context.directory.inheriting_grantees(home.owner.id, folder);
     let view = |who: ColleagueView| {
         let share = shares.iter().find(|share| share.grantee.0 == who.id)?;
-        Some(ShareView { who, access: share.access.into() })
+        let inherited = inheriting.contains(&share.grantee);
+        Some(ShareView { who, access: share.access.into(), inherited })
     };
-    let all = colleague_views(context, shares.iter().map(|share| share.grantee));
+    let grantees = shares.iter().map(|share| share.grantee);
+    let all = grantee_views(context, home.administrator.as_ref(), grantees);
     all.into_iter().filter_map(view).collect()
 }
 
@@ -70,7 +95,7 @@ async fn share(
     update.share(folder, Some(input.access.into()))?;
     let note = format!("{} {} {what}", colleague_view(context, who).name, verb(input.access));
     update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
-    Ok(Json(shares(context, owner, folder)))
+    Ok(Json(shares(context, home, folder)))
 }
 
 async fn unshare(
