@@ -150,7 +150,6 @@ scenario("favourite folders come from any mailbox, and mailboxes stay collapsed"
       await add(section(delegated.name), "Inbox");
       await expect(favourites).toHaveCount(3);
       await revokeAccess(anna, delegated);
-      // The page learns of the change with its next response.
       await own.put("inbox", { subject: "Later" });
       await expect
         .poll(names)
@@ -425,7 +424,6 @@ scenario("the window of a message fits a phone and notices lost access", async (
   await assertFits(page);
   await shot(page, "navigation-window-phone");
   await revokeAccess(anna, delegated);
-  await anna.own.put("inbox", { subject: "Later" });
   await expect(page.getByRole("alert")).toHaveText("The item is no longer shared with you.");
   await expect(anna.shown).toHaveCount(0);
 });

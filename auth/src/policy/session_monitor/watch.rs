@@ -202,6 +202,7 @@ fn update_scope(update: Result<DirectoryUpdate, RecvError>) -> Option<UpdateScop
         Ok(DirectoryUpdate::Document(
             DocumentSpace::Credential
             | DocumentSpace::AccessRule
+            | DocumentSpace::Delegate
             | DocumentSpace::DisabledServices
             | DocumentSpace::Proxy
             | DocumentSpace::SourceAttributes,

@@ -14,7 +14,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{DirectoryUpdate, DocumentSpace};
+use posthouse_directory::{AccountId, DirectoryUpdate, DocumentSpace};
 use posthouse_store::{Event, MailboxId};
 use serde::Deserialize;
 use serde_json::json;
@@ -40,6 +40,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time after which the stream ends. The client then reconnects and is authenticated again.
 const MAX_STREAM_DURATION: Duration = Duration::from_secs(10 * 60);
+
+/// The state of every type in an account that the viewer can no longer access. The client's next
+/// request then returns the new state of the session.
+const CLOSED_STATE: &str = "closed";
 
 #[derive(Deserialize)]
 pub(super) struct EventSourceParams {
@@ -173,6 +177,9 @@ impl EventStream {
         let changed_accounts: Vec<_> =
             self.accounts.iter().filter(has_changed).map(|(id, _)| *id).collect();
         changed_accounts.into_iter().for_each(|mailbox| self.mark_dirty(mailbox));
+        if before.keys().any(|mailbox| !self.accounts.contains_key(mailbox)) {
+            self.next_poll.get_or_insert_with(Instant::now);
+        }
         // A directory update does not identify the owner of the changed document, so the viewer's
         // documents are compared with the copy from the previous update.
         let own = self.viewer.id().0;
@@ -181,6 +188,7 @@ impl EventStream {
             DocumentSpace::SieveScript,
             DocumentSpace::Preferences,
             DocumentSpace::Share,
+            DocumentSpace::Inheritance,
         ]
         .into_iter();
         let now = spaces.flat_map(|space| self.context.directory.documents(space, own.as_bytes()));
@@ -210,6 +218,14 @@ impl EventStream {
         let wants = move |name: &str| types.as_ref().is_none_or(|types| types.contains(name));
         let mut changed_states: BTreeMap<String, BTreeMap<&str, String>> = BTreeMap::new();
         self.next_poll = None;
+        self.sent_states.retain(|&(mailbox, name), _| {
+            let is_open = self.accounts.contains_key(&mailbox);
+            if !is_open {
+                let account = JmapAccount::format_id(AccountId(mailbox.0));
+                changed_states.entry(account).or_default().insert(name, CLOSED_STATE.to_owned());
+            }
+            is_open
+        });
         for mailbox in std::mem::take(&mut self.dirty) {
             let Some(account) = self.accounts.get(&mailbox) else { continue };
             for group in METHOD_GROUPS {

@@ -214,8 +214,9 @@ async fn create(
     }
 
     let sender_identity = identity::find(call, identity).await?;
-    let sender_identity = sender_identity
-        .ok_or_else(|| SetError::invalid_property("identityId", "the identity does not exist"))?;
+    let sender_identity = sender_identity.ok_or_else(|| {
+        SetError::invalid_property("identityId", "you are not allowed to use this sender address")
+    })?;
     let (found, structure, message) = load_email(call, email).await?;
     let is_filed = moves_to_shared_sent(call, found.folder, patch).await?;
     check_attachment_size(context, viewer, &structure.root)?;

@@ -300,3 +300,15 @@ async fn scheduled_messages_need_full_access_and_private_items() {
     assert_eq!(listed["subject"], "Notice");
     assert_eq!(listed["envelope"]["rcptTo"][0]["email"], "carla@far.test");
 }
+
+#[tokio::test]
+async fn event_source_reports_the_end_of_the_last_share() {
+    let server = TestServer::new().await;
+    let owner = grant(&server, Role::Member).await;
+    let path = "/jmap/events?types=Mailbox&closeafter=state";
+    let events = server.ben.send_streaming("GET", path, &[], "").await.into_body();
+    server.change(Delegate { owner, delegate: server.ben.id }.set(false)).await;
+    let events = axum::body::to_bytes(events, usize::MAX).await.unwrap();
+    let reported = json!({ account_id(owner): { "Mailbox": "closed" } });
+    assert!(String::from_utf8_lossy(&events).contains(&reported.to_string()), "{events:?}");
+}

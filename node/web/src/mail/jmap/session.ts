@@ -32,10 +32,22 @@ export const managedAccounts = (session: JmapSession | undefined): string[] => a
 /** Returns whether the user has full access to a mailbox. The own one needs no session object. */
 export const useManagesMailbox = (accountId: string): boolean => managedAccounts(useJmapSession(accountId !== ownAccount())).includes(accountId);
 
-// news of an account that is not known: somebody has shared something
-onNews(["Mailbox", "Calendar", "AddressBook", "TaskList", "Notebook"], (id) => {
+/** Calls `listener` with the id of each account that leaves the session. */
+export function onAccountLost(listener: (accountId: string) => void): void {
+  const current = (): string[] => Object.keys(queries.getQueryData<JmapSession>(QUERY.queryKey)?.accounts ?? {});
+  let known = current();
+  queries.getQueryCache().subscribe((event) => {
+    if (event.type !== "updated" || event.action.type !== "success" || event.query.queryKey[0] !== QUERY.queryKey[0]) return;
+    const before = known;
+    known = current();
+    before.filter((id) => !known.includes(id)).forEach((id) => listener(id));
+  });
+}
+
+// somebody has shared something in an account that is not known, or has ended the last share
+onNews(["Mailbox", "Calendar", "AddressBook", "TaskList", "Notebook"], (id, states = {}) => {
   const known = queries.getQueryData<JmapSession>(QUERY.queryKey);
-  if (known && id && !known.accounts[id]) void queries.invalidateQueries({ queryKey: QUERY.queryKey });
+  if (known && id && (!known.accounts[id] || Object.values(states).includes("closed"))) void queries.invalidateQueries({ queryKey: QUERY.queryKey });
 });
 
 onSign("session", (state) => {

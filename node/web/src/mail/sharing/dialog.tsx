@@ -3,7 +3,7 @@ import "../more-styles";
 import { Button, Combobox, Group, Modal, NativeSelect, Paper, Stack, Text, TextInput, useCombobox } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useMutation, useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 
 import { t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
@@ -78,10 +78,12 @@ interface Props {
   /** Stores all of them. What it fails with is shown. */
   save: (shares: Shares) => Promise<unknown>;
   onClose: () => void;
+  /** Shown below the list. */
+  note?: ReactNode;
 }
 
 /** Who else sees a folder of any kind. Each change is stored at once. */
-export default function SharingDialog({ name, accountId = ownAccount(), levels, shares: first, save, onClose }: Props) {
+export default function SharingDialog({ name, accountId = ownAccount(), levels, shares: first, save, onClose, note }: Props) {
   useFocusBack();
   const [stored, setStored] = useState(first);
   const [chosen, setChosen] = useState<Principal[]>([]);
@@ -124,6 +126,7 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
             );
           })}
         </Stack>
+        {note}
         <ProblemAlert error={change.error ?? known.error} />
         <Group justify="flex-end"><Button onClick={done} loading={change.isPending}>{t("Done")}</Button></Group>
       </Stack>

@@ -1,6 +1,7 @@
 // Keeps mail up to date in whatever area one is.
 import { plural, t } from "../../../shared/language";
 import { onNews } from "../../jmap/news";
+import { onAccountLost } from "../../jmap/session";
 import { preferences, reloadPreferences } from "../../preferences";
 import { queries } from "../../queries";
 import { followNews } from "../../shell/connection";
@@ -13,6 +14,7 @@ import { nameOf, subjectOf } from "../words";
 import { accountOf, accounts, folderOf, isUnread, version } from "./account";
 import { loadFolders } from "./headers";
 import { listings } from "./listing";
+import { forgetAccount } from "./lost-access";
 import { arrived, catchUp, waiting, work } from "./queue";
 import { loadSharedSettings } from "./shared-settings";
 
@@ -43,6 +45,7 @@ function catchUpAll() {
 export async function beginMail() {
   for (const source of [version, place]) source.subscribe(() => unread.set(watchedUnreadCount()));
   arrived.subscribe(announce);
+  onAccountLost(forgetAccount);
   beforeSignOff.add({ finish: work, isLeft: () => waiting.get().length > 0 });
   // On a stalled connection, changes to the stored mail must be saved although the first response never comes.
   await Promise.race([isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()), new Promise((resolve) => setTimeout(resolve, 2000))]);

@@ -4,8 +4,10 @@ import { useEffect, useState } from "react";
 
 import { plural, t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
+import { OWN } from "../../../shared/parts/sharing/home";
+import { InheritingFolders } from "../../../shared/parts/sharing/inheriting-folders";
 import { call, type Got, set } from "../../jmap/client";
-import { useJmapSession } from "../../jmap/session";
+import { ownAccount, useJmapSession } from "../../jmap/session";
 import { Recoverable } from "../../recoverable";
 import SharingDialog, { type Shares } from "../../sharing/dialog";
 import { destroy } from "../actions";
@@ -15,6 +17,7 @@ import { folderListing } from "../data/listing";
 import { go, place } from "../place";
 import { folderName, treeOf } from "../words";
 import { close, Dialog, Form } from "./dialog";
+import { InheritedShares } from "./inherited-shares";
 
 interface Props { account: Account; folder: Folder }
 
@@ -32,6 +35,7 @@ export function Name({ account, folder, parent }: { account: Account; folder?: F
     <Form title={title} action={t("Save")} run={run}>
       <TextInput label={t("Name")} dir="auto" required data-autofocus value={name} onChange={(event) => setName(event.currentTarget.value)}
         error={name.includes("/") && t("A name cannot contain a slash.")} />
+      {parent && <InheritedShares account={account} parent={parent} />}
     </Form>
   );
 }
@@ -92,7 +96,8 @@ export function Share({ account, folder }: Props) {
   });
   const save = (all: Shares) => store(account, { update: { [folder.id]: { shareWith: Object.fromEntries(Object.entries(all).map(([id, level]) => [id, LEVELS[level]])) } } });
   if (!shares) return error && <Dialog title={t("Share “{name}”", { name: folderName(folder) })}><ProblemAlert error={error} /></Dialog>;
-  return <SharingDialog name={folderName(folder)} accountId={account.id} levels={["read", "write", "manage"]} shares={shares} save={save} onClose={close} />;
+  const note = account.id === ownAccount() && <InheritingFolders home={OWN} isRoot={({ id }) => `f${id}` === folder.id} />;
+  return <SharingDialog name={folderName(folder)} accountId={account.id} levels={["read", "write", "manage"]} shares={shares} save={save} onClose={close} note={note} />;
 }
 
 /** Where messages go: some letters of the name, and Enter. */

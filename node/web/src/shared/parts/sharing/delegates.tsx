@@ -19,14 +19,15 @@ import { t } from "../../language";
 import { Editor } from "../editor";
 import { Loaded } from "../feedback";
 import { Listing } from "../listing";
-import { RemoveButton } from "../remove";
 import {
   canRespond,
   DEFAULT_PERMISSIONS,
   effectivePermissions,
   type Permissions,
 } from "./delegate-permissions";
-import { useChange } from "./home";
+import { OWN, useChange } from "./home";
+import { InheritingFolders } from "./inheriting-folders";
+import { RemoveDelegate } from "./remove-delegate";
 import { MAY } from "./shares";
 
 type Delegate = Schemas["DelegateAccessView"];
@@ -118,16 +119,7 @@ function DelegateEditor({
     () => api("put", "/session/delegate-access", { body: { who, permissions } }),
     close,
   );
-  const removal = delegate && (
-    <RemoveButton
-      what={delegate.who.name}
-      consequence={t(
-        "The delegate can no longer act on your behalf, and loses the permissions for your Inbox and your default calendar, contacts, tasks and notes. Other shares remain, including access to all folders.",
-      )}
-      remove={() => api("delete", "/session/delegate-access/{who}", { at: { who } })}
-      onRemoved={close}
-    />
-  );
+  const removal = delegate && <RemoveDelegate who={delegate.who} onRemoved={close} />;
   return (
     <Editor
       title={delegate?.who.name ?? t("Add delegate")}
@@ -187,6 +179,9 @@ function PermissionFields({
           />
         ))}
       </SimpleGrid>
+      {permissions.inbox && (
+        <InheritingFolders home={OWN} isRoot={({ name }) => name === "INBOX"} />
+      )}
       <Checkbox
         label={t("Can see private items")}
         checked={permissions.private_items}

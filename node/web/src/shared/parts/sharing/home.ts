@@ -8,7 +8,7 @@ export type Home = "/session" | `/session/mailboxes/${string}` | `/users/${strin
 export const OWN: Home = "/session";
 
 export function useMailFolders(home: Home) {
-  return useQuery({ queryKey: ["mail-folders", home], queryFn: () => request<Schemas["MailFolderList"]>("get", `${home}/folders`) });
+  return useQuery({ queryKey: ["mail-folders", home], queryFn: () => request<Schemas["MailFolderList"]>("get", `${home}/folders`), staleTime: 0 });
 }
 
 /** A change after which everything is read anew. */

@@ -9,6 +9,7 @@ import { Listing } from "../listing";
 import { RemoveButton } from "../remove";
 import { Delegates } from "./delegates";
 import { type Home, OWN, sharedWith, useChange, useMailFolders } from "./home";
+import { InheritingFolders } from "./inheriting-folders";
 import { Deputies, Shares } from "./shares";
 
 type Folder = Schemas["MailFolderView"];
@@ -51,7 +52,10 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
             {adding && <PublicFolder home={home} close={() => setAdding(false)} />}
             {open && kind === "public" && <PublicFolder home={home} folder={open} close={close} />}
             {open && kind !== "public" && (
-              <Editor title={open.name} opened keep onClose={close}><Shares home={home} folder={open.id} shares={open.shares} events={false} /></Editor>
+              <Editor title={open.name} opened keep onClose={close}>
+                <Shares home={home} folder={open.id} shares={open.shares} events={false} />
+                <InheritingFolders home={home} isRoot={({ id }) => id === open.id} />
+              </Editor>
             )}
           </Stack>
         );
@@ -72,6 +76,7 @@ function PublicFolder({ home, folder, close }: { home: Home; folder?: Folder; cl
       <TextInput label={t("Name")} description={t("Use / to create a subfolder")} required value={name} onChange={(e) => setName(e.currentTarget.value)}
         error={fieldError(save.error, "name")} data-autofocus />
       {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title={t("Permissions")} />}
+      {folder && <InheritingFolders home={home} isRoot={({ id }) => id === folder.id} />}
     </Editor>
   );
 }

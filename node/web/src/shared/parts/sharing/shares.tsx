@@ -59,8 +59,9 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
       <Text fw={600} size="sm">{title}</Text>
       {props.shares.length === 0 && <Text size="sm" c="dimmed">{t("No one.")}</Text>}
       <Stack gap="xs" role="list" aria-label={title}>
-        {props.shares.map(({ who: one, access }) => (
+        {props.shares.map(({ who: one, access, inherited }) => (
           <Holder key={one.id} who={one}>
+            {inherited && <Text size="xs" c="dimmed">{t("Inherited from the parent folder")}</Text>}
             <Select w={170} aria-label={t("Permission for {name}", { name: one.name })} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
               onChange={(value) => value && share.mutate({ who: one.id, access: value as Level })} />
             <Button variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onClick={() => stop.mutate(one.id)}
