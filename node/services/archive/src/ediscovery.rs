@@ -23,7 +23,8 @@ const MAX_WORDS: usize = 16;
 /// yet are read on demand.
 const FULL_TEXT_WINDOW: Uid = 5000;
 
-/// Search criteria, all of which must match. Addresses and words match by substring, ignoring case.
+/// Search criteria, all of which must match, ignoring case. In an address, each side of the `@` that
+/// is given must match exactly. Other text matches by substring.
 #[derive(Clone, Debug, Default)]
 pub struct SearchQuery {
     /// Matches mail accepted at or after this time, in milliseconds since the Unix epoch.

@@ -137,8 +137,8 @@ impl ArchiveRecord {
     }
 }
 
-/// Criteria for an archive search. Strings are in lower case and match as substrings. An empty
-/// string matches every message.
+/// Criteria for an archive search. Strings are in lower case and match as substrings, except that
+/// each side of an `@` must equal that side of an address. An empty string or side matches all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveFilter {
     /// The earliest time, inclusive.
@@ -160,11 +160,11 @@ pub struct ArchiveFilter {
 impl ArchiveFilter {
     /// Returns whether the record describes a matching message.
     pub fn matches(&self, record: &ArchiveRecord) -> bool {
-        fn any_contains<'a>(
-            part: &str,
+        fn any_matches<'a>(
+            term: &str,
             mut all: impl Iterator<Item = (&'a str, Option<Uuid>)>,
         ) -> bool {
-            part.is_empty() || all.any(|(text, _)| text.to_lowercase().contains(part))
+            term.is_empty() || all.any(|(address, _)| names_address(term, &address.to_lowercase()))
         }
         let RecordContent::Mail { envelope, .. } = &record.content else { return false };
         let is_in_scope = |(domain, direction): &(Option<Uuid>, Direction)| {
@@ -174,9 +174,16 @@ impl ArchiveFilter {
         self.since.is_none_or(|since| since <= record.at)
             && self.before.is_none_or(|before| record.at < before)
             && envelope.matched_scopes.iter().any(is_in_scope)
-            && any_contains(&self.sender, envelope.senders())
-            && any_contains(&self.recipient, envelope.recipient_addresses())
-            && any_contains(&self.person, envelope.participants())
-            && any_contains(&self.subject, [(envelope.subject.as_str(), None)].into_iter())
+            && any_matches(&self.sender, envelope.senders())
+            && any_matches(&self.recipient, envelope.recipient_addresses())
+            && any_matches(&self.person, envelope.participants())
+            && (self.subject.is_empty() || envelope.subject.to_lowercase().contains(&self.subject))
     }
+}
+
+fn names_address(term: &str, address: &str) -> bool {
+    let Some((local, domain)) = term.rsplit_once('@') else { return address.contains(term) };
+    address.rsplit_once('@').is_some_and(|(own_local, own_domain)| {
+        (local.is_empty() || local == own_local) && (domain.is_empty() || domain == own_domain)
+    })
 }
