@@ -27,6 +27,8 @@ pub enum Feature {
     NtlmMailBinding,
     /// [`crate::PersonDetails`], and the country code of the address book.
     PersonDetails,
+    /// Recoverable items that a hold preserves or a removal restricts, and [`crate::RemovedEvent`].
+    PreservedItems,
     /// The URLs of Internet calendars are encrypted.
     SealedCalendarUrls,
     /// The defaults of settings are those of a new installation.
@@ -88,6 +90,7 @@ impl DocumentSpace {
             Self::Inheritance | Self::CopiedShares => Some(Feature::InheritedShares),
             Self::SyncOmissions => Some(Feature::SyncOmissions),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
+            Self::RemovedEvent => Some(Feature::PreservedItems),
             _ => None,
         }
     }

@@ -117,7 +117,7 @@ pub use mailing_list::{
     GroupFolder, ListAddress, ListFunction, ListMember, MailingList, MemberStatus, PostingRule,
     ReplyToMode, SubscriptionPolicy,
 };
-pub use message_removal::{MessageRemoval, RemovalProgress, RemovedMessage};
+pub use message_removal::{MessageRemoval, RemovalProgress, RemovedEvent, RemovedMessage};
 pub use networks::{NetworkGroup, network_group_names, parse_networks};
 pub use notice_translation::NoticeTranslation;
 pub use person::{

@@ -3,6 +3,8 @@
 //! Administrators write only the request, and the job that carries it out writes only the progress,
 //! so neither can overwrite a change of the other.
 
+use std::{collections::BTreeSet, sync::Arc};
+
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -65,6 +67,9 @@ pub struct RemovalProgress {
     pub remaining_mailboxes: u64,
     /// What the work is waiting for. It is empty during the first pass over the mailboxes.
     pub obstacles: Vec<String>,
+    /// Whether the work included events and recoverable items, which needs
+    /// [`crate::Feature::PreservedItems`].
+    pub is_restricted: bool,
 }
 
 impl Document for RemovalProgress {
@@ -72,11 +77,41 @@ impl Document for RemovalProgress {
     type Key = Uuid;
 }
 
+/// The record that removals have taken an event out of a mailbox. Unlike a message, an event does
+/// not show where it came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RemovedEvent {
+    /// The log ids of the removed invitations.
+    pub log_ids: BTreeSet<String>,
+    /// When the last of them was removed, in milliseconds since the Unix epoch.
+    pub at: u64,
+}
+
+impl Document for RemovedEvent {
+    const SPACE: DocumentSpace = DocumentSpace::RemovedEvent;
+    type Key = (Uuid, Uuid);
+}
+
+impl RemovedEvent {
+    /// Returns the key for the event with this UID in a mailbox.
+    pub fn key(mailbox: Uuid, uid: &str) -> (Uuid, Uuid) {
+        let mut hash = [0; 16];
+        blake3::Hasher::new().update(uid.as_bytes()).finalize_xof().fill(&mut hash);
+        (mailbox, Uuid::from_bytes(hash))
+    }
+}
+
 impl Directory {
     /// Returns whether an administrator has removed this message from all mailboxes.
     pub fn is_message_removed(&self, log_id: &str) -> bool {
-        let removals = self.get_all::<MessageRemoval>();
-        removals.iter().any(|(_, removal)| !removal.is_undone && removal.names(log_id))
+        // The queue asks for every message, so only a removal that mentions the id is decoded.
+        let is_active = |(_, text): &(Vec<u8>, Arc<str>)| {
+            text.contains(log_id)
+                && serde_json::from_str::<MessageRemoval>(text)
+                    .is_ok_and(|removal| !removal.is_undone && removal.names(log_id))
+        };
+        self.documents(MessageRemoval::SPACE, &[]).iter().any(is_active)
     }
 
     /// Returns the progress of a removal, or of undoing it if that has been requested.

@@ -258,6 +258,9 @@ document_spaces! {
     Inheritance: "inheritance", "inheritance of shares", Account;
     /// The [`crate::CopiedShares`] mark of a mailbox. Key: account.
     CopiedShares: "copied shares", "mark for copied shares", Account;
+    /// A [`crate::RemovedEvent`], which outlives the user. Key: account id, then a hash of the UID,
+    /// 16 bytes each.
+    RemovedEvent: "removed event", "record of a removed event", Nothing;
 }
 
 impl DocumentSpace {
@@ -278,6 +281,7 @@ impl DocumentSpace {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
+            || matches!(self, Self::RemovedEvent)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
     }
 

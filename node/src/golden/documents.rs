@@ -88,6 +88,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
         DocumentSpace::MessageRemoval => vec![json::<directory::MessageRemoval>("")],
         DocumentSpace::RemovalProgress => vec![json::<directory::RemovalProgress>("")],
+        DocumentSpace::RemovedEvent => vec![json::<directory::RemovedEvent>("")],
         DocumentSpace::QuarantineSummaryMark => vec![json::<directory::QuarantineSummaryMark>("")],
         DocumentSpace::SyncOmissions => vec![json::<directory::SyncOmissions>("")],
         DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use posthouse_cluster::{Timestamp, variant_name};
 use serde::{Deserialize, Serialize};
 
-use crate::{BodyHash, Call, Request, Response};
+use crate::{BodyHash, Call, Response};
 
 /// The first byte of an encoded command.
 pub(crate) const VERSION: u8 = 1;
@@ -75,14 +75,7 @@ pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
 /// Returns the name of the request in a command, without the requests that only wrap it.
 pub(crate) fn command_kind(command: &[u8]) -> String {
     let Ok(command) = Command::decode(command) else { return "unknown".to_owned() };
-    let mut inner = &command.call.request;
-    while let Request::Audited { request, .. }
-    | Request::AfterCopies { request, .. }
-    | Request::Archived { request, .. } = inner
-    {
-        inner = request;
-    }
-    variant_name(inner)
+    variant_name(command.call.request.inner())
 }
 
 /// Encodes a response as the state machine returns and caches it.

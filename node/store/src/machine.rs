@@ -277,7 +277,10 @@ impl ApplyContext<'_> {
                 self.run_audited((*by, retention), *request, bodies)
             }
             AfterCopies { folders, request } => self.run_after_copies(&folders, *request, bodies),
-            ChangeRecoverable { mailbox, change } => self.change_recoverable(mailbox, change),
+            Preserving { request } => self.dispatch(*request, bodies),
+            ChangeRecoverable { mailbox, change } => {
+                self.change_recoverable(mailbox, change, &bodies)
+            }
             ChangeQuarantine(change) => self.change_quarantine(change, &bodies),
             SpoolBatches { delivery, envelope, relay, message: _ } => {
                 self.spool_batches(delivery, &envelope, &relay, &bodies)

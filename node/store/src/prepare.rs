@@ -8,7 +8,7 @@ use posthouse_cluster::Group;
 
 use crate::{
     BodyHash, Call, EmailChange, Message, MessageStructure, MoveChunk, MoveStep, ObjectChange,
-    Refusal, Request,
+    RecoverableChange, Refusal, Request,
     command::{Command, NewBody},
     compression::encode_inline,
     read, stored_structure,
@@ -103,6 +103,9 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         | Request::SpoolBatches { message, .. }
         | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
         | Request::ChangeQuarantine(crate::QuarantineChange::Hold { message, .. })
+        | Request::ChangeRecoverable {
+            change: RecoverableChange::Preserve { message, .. }, ..
+        }
         | Request::DeliverRepeatable { message, .. }
         | Request::DeliverTo { message, .. } => vec![take(message)],
         Request::ChangeArchive(crate::ArchiveChange::Import { bodies, .. }) => {

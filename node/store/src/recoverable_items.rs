@@ -7,8 +7,8 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditLogPage, AuditLogQuery, BodyHash, Flags, FolderId, FolderUse, MessageSummary, Quota, Uid,
-    UidSet, api::DAY_MILLIS,
+    AuditLogPage, AuditLogQuery, BodyHash, Flags, FolderId, FolderUse, Message, MessageSummary,
+    Quota, Uid, UidSet, api::DAY_MILLIS,
 };
 
 /// The retention settings for the recoverable items of a mailbox, as configured in the directory.
@@ -89,6 +89,19 @@ impl RecoverableFilter {
     pub const MAX_ITEMS: usize = 1000;
 }
 
+/// The classes of items that a listing covers. Only ordinary items can be recovered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecoverableScope {
+    /// The items that the users of the mailbox may see.
+    Ordinary,
+    /// The items that [`RecoverableChange::SetRestricted`] has withheld from users.
+    Restricted,
+    /// Ordinary and restricted items.
+    Deleted,
+    /// Deleted items, and those that only a hold has preserved. The latter count as replaced.
+    All,
+}
+
 /// The folder from which an item was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginalFolder {
@@ -147,7 +160,7 @@ pub struct RecoverablePage {
 /// The operations of [`crate::Request::Recoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RecoverableQuery {
-    /// Lists recoverable items. Returns [`RecoverableResponse::Items`].
+    /// Lists ordinary recoverable items. Returns [`RecoverableResponse::Items`].
     Items {
         filter: RecoverableFilter,
         /// Restricts the list to items with this text in the subject, sender or Message-ID, or
@@ -158,26 +171,35 @@ pub enum RecoverableQuery {
         /// The page size, capped at [`RecoverableFilter::MAX_ITEMS`].
         limit: u32,
     },
-    /// Lists the folders that have recoverable items. Returns [`RecoverableResponse::Folders`].
+    /// Lists the folders that have ordinary recoverable items. Returns
+    /// [`RecoverableResponse::Folders`].
     Folders,
     /// Reads the audit log. Returns [`RecoverableResponse::AuditLog`].
     AuditLog(AuditLogQuery),
     /// Finds the items that are known to have been in a mail folder since `before`. Returns
     /// [`RecoverableResponse::AgedItems`].
     ArrivedBefore { folder: FolderId, before: Timestamp },
+    /// Like [`Self::Items`], for any class of items.
+    ItemsIn {
+        scope: RecoverableScope,
+        filter: RecoverableFilter,
+        text: String,
+        after: Option<(Timestamp, RecoverableItemId)>,
+        limit: u32,
+    },
 }
 
 /// The operations of [`crate::Request::ChangeRecoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RecoverableChange {
-    /// Recovers a batch of items. Returns [`RecoverableResponse::Processed`].
+    /// Recovers a batch of ordinary items. Returns [`RecoverableResponse::Processed`].
     Recover {
         filter: RecoverableFilter,
         /// An alternative destination. Messages go to the folder with this name, which is created
         /// if necessary. Objects go to the folder of their kind with this title, if one exists.
         to: Option<String>,
     },
-    /// Purges a batch of items. Returns [`RecoverableResponse::Processed`].
+    /// Purges a batch of items of any class. Returns [`RecoverableResponse::Processed`].
     Purge(RecoverableFilter),
     /// Purges a batch of expired items and audit records. Returns [`crate::Response::More`].
     Expire,
@@ -188,6 +210,16 @@ pub enum RecoverableChange {
     RemoveEmpty(FolderId),
     /// Replaces the arrival and deletion times that lie in the future with the time of the call.
     ResetFutureStamps,
+    /// Keeps a message that no folder receives, for a hold. A repetition has no effect.
+    Preserve {
+        /// The special use of the folder under which the message is listed. INBOX stands in for a
+        /// missing folder.
+        origin: FolderUse,
+        message: Message,
+    },
+    /// Withholds up to [`RecoverableFilter::MAX_ITEMS`] items from users, or makes them ordinary
+    /// again.
+    SetRestricted { items: Vec<RecoverableItemId>, is_restricted: bool },
 }
 
 /// The result of recovering or purging items.

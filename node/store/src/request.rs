@@ -397,6 +397,11 @@ pub enum Request {
     Documents(crate::DocumentQuery),
     /// Writes or removes documents of a mailbox.
     ChangeDocuments { mailbox: MailboxId, change: crate::DocumentChange },
+
+    /// Wraps a change of objects in a mailbox on hold, inside [`Request::Audited`], so that the
+    /// version that it replaces and the mail that it sends are kept. [`crate::Stores`] adds this
+    /// wrapper.
+    Preserving { request: Box<Request> },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -485,7 +490,9 @@ impl Request {
             | Self::Quarantine(crate::QuarantineQuery::Messages { mailbox, .. })
             | Self::ChangeObjects { mailbox, .. } => vec![*mailbox],
             Self::ChangeQuarantine(change) => change.mailboxes(),
-            Self::Audited { request, .. } | Self::AfterCopies { request, .. } => request.mailboxes(),
+            Self::Audited { request, .. }
+            | Self::AfterCopies { request, .. }
+            | Self::Preserving { request } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
             }
@@ -573,6 +580,7 @@ impl Request {
         match self {
             Self::Audited { request, .. }
             | Self::AfterCopies { request, .. }
+            | Self::Preserving { request }
             | Self::Archived { request, .. } => request.inner(),
             request => request,
         }
@@ -582,6 +590,7 @@ impl Request {
         match self {
             Self::Audited { request, .. }
             | Self::AfterCopies { request, .. }
+            | Self::Preserving { request }
             | Self::Archived { request, .. } => request.inner_mut(),
             request => request,
         }
@@ -606,6 +615,19 @@ impl Request {
                     | ObjectChange::Move { replace: true, .. }
             ),
             _ => false,
+        }
+    }
+
+    /// Returns whether the request may replace an object or send mail, which a hold must preserve.
+    pub(crate) fn replaces_or_sends(&self) -> bool {
+        let Self::ChangeObjects { change, .. } = self else { return false };
+        match change {
+            ObjectChange::Put { .. } | ObjectChange::PutVersion { .. } => true,
+            ObjectChange::Remove { mail, .. } => !mail.is_empty(),
+            ObjectChange::CreateFolder { .. }
+            | ObjectChange::SetProperties { .. }
+            | ObjectChange::DiscardFolder { .. }
+            | ObjectChange::Move { .. } => false,
         }
     }
 

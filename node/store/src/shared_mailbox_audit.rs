@@ -119,7 +119,9 @@ impl Stores {
             && uid.is_multiple_of(TRIM_INTERVAL)
         {
             let oldest = UidSet(vec![(1, uid - MAX_ENTRIES)]);
-            self.without_audit().mailbox(mailbox).remove_items(appended.folder, oldest).await?;
+            let is_on_hold = self.deleted_item_retention(mailbox).on_hold;
+            let stores = if is_on_hold { self.clone() } else { self.without_audit() };
+            stores.mailbox(mailbox).remove_items(appended.folder, oldest).await?;
         }
         Ok(())
     }

@@ -244,4 +244,8 @@ impl StoreLocator for DirectoryLocator {
             || self.0.retention(owner).is_err();
         posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }
     }
+
+    fn preserves_items(&self) -> bool {
+        self.0.supports(posthouse_directory::Feature::PreservedItems)
+    }
 }

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::{
     BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderChange, FolderId, FolderScope,
-    FolderUse, Item, ItemParts, ModSeq, NewItem, Query, Quota, RecoverableChange, Request,
-    Response, SortKey, ThreadAlgorithm, Uid, UidSet,
+    FolderUse, Item, ItemParts, Message, ModSeq, NewItem, Query, Quota, RecoverableChange,
+    RecoverableFilter, RecoverableItemId, Request, Response, SortKey, ThreadAlgorithm, Uid, UidSet,
 };
 
 impl MailboxClient<'_> {
@@ -70,6 +70,28 @@ impl MailboxClient<'_> {
         let change = FolderChange::Discard { name: name.to_owned() };
         let request = Request::ChangeFolder { mailbox: self.mailbox, change };
         call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`RecoverableChange::Preserve`]. The caller must check [`crate::Stores::preserves`].
+    pub async fn preserve(self, origin: FolderUse, message: Message) -> CallResult<()> {
+        let change = RecoverableChange::Preserve { origin, message };
+        let request = Request::ChangeRecoverable { mailbox: self.mailbox, change };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`RecoverableChange::SetRestricted`] in as many batches as necessary.
+    pub async fn set_restricted(
+        self,
+        items: &[RecoverableItemId],
+        is_restricted: bool,
+    ) -> CallResult<()> {
+        for batch in items.chunks(RecoverableFilter::MAX_ITEMS) {
+            let change = RecoverableChange::SetRestricted { items: batch.to_vec(), is_restricted };
+            let request = Request::ChangeRecoverable { mailbox: self.mailbox, change };
+            let done: CallResult<()> = call!(self, request, Response::Done => ());
+            done?;
+        }
+        Ok(())
     }
 
     /// Sends [`RecoverableChange::RemoveEmpty`].

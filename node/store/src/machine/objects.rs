@@ -69,7 +69,7 @@ impl ApplyContext<'_> {
         change: ObjectChange,
         bodies: &[NewBody],
     ) -> OperationResult {
-        let mailbox = self.mailbox(mailbox)?;
+        let (owner, mailbox) = (mailbox, self.mailbox(mailbox)?);
         let keeps_version = matches!(change, ObjectChange::PutVersion { .. });
         match change {
             ObjectChange::CreateFolder { purpose, slug, properties } => {
@@ -120,6 +120,7 @@ impl ApplyContext<'_> {
                 check_mail(&mail, rest)?;
                 let options = PutOptions { keep_schedule_tag, keeps_version, precondition };
                 let stored = self.put_object(mailbox, folder, new, options, body)?;
+                self.preserve_outgoing(owner, rest)?;
                 self.enqueue_outgoing(mail, rest)?;
                 Ok(stored)
             }
@@ -127,6 +128,7 @@ impl ApplyContext<'_> {
                 let folder = self.object_folder(&mailbox, folder)?;
                 check_mail(&mail, bodies)?;
                 self.remove_object(mailbox, folder, &name, precondition)?;
+                self.preserve_outgoing(owner, bodies)?;
                 self.enqueue_outgoing(mail, bodies)?;
                 Ok(Response::Done)
             }
@@ -307,6 +309,7 @@ impl ApplyContext<'_> {
         if let Some(LiveObject { row, item }) = &existing {
             (new.created, new.created_by) = (row.created, row.created_by);
             self.keep_version(mailbox.row, row, item, keeps_version)?;
+            self.preserve_version(&mut mailbox, &folder, row, item)?;
             if keep_schedule_tag {
                 new.schedule = row.schedule;
             }

@@ -6,9 +6,11 @@
 mod arrival_times;
 mod audit_log;
 pub(super) mod fuzz;
+mod preserve;
 mod purge;
 mod recover;
 mod recovery_folders;
+mod restrict;
 mod transfer;
 
 use std::{
@@ -18,7 +20,7 @@ use std::{
 
 use rusqlite::params;
 
-use super::{ApplyContext, OperationError, OperationResult, row};
+use super::{ApplyContext, OperationError, OperationResult, row, single_body};
 use crate::{
     Actor, AuditAction, DeletedItemRetention, Flags, Folder, FolderChange, FolderUse, MailboxId,
     ObjectRow, RecoverableChange, RecoverableFilter, Refusal, Request, Response,
@@ -48,6 +50,8 @@ pub(super) struct AuditContext {
     /// The only folders in which a copy turns a deletion into a move. Without
     /// [`Request::AfterCopies`] it is `None`, and a copy in any folder does.
     copy_targets: Option<HashSet<String>>,
+    /// The request is wrapped in [`Request::Preserving`].
+    is_preserving: bool,
 }
 
 /// The items that have left one folder for the same destination.
@@ -70,12 +74,13 @@ impl ApplyContext<'_> {
         bodies: Vec<NewBody>,
     ) -> OperationResult {
         let owner = request.mailboxes().first().copied();
-        let Some(id) = owner.filter(|_| self.audit.is_none() && request.inner().is_audited())
-        else {
+        let is_preserving = matches!(request, Request::Preserving { .. });
+        let needs_actor = is_preserving || request.inner().is_audited();
+        let Some(id) = owner.filter(|_| self.audit.is_none() && needs_actor) else {
             return Err(Refusal::Limit("a request that nobody acts by".into()).into());
         };
         let mailbox = self.mailbox(id)?;
-        if retention.on_hold && request.inner().deletes() {
+        if retention.on_hold && (is_preserving || request.inner().deletes()) {
             self.check_hold_limits(&mailbox)?;
         }
         let renamed = match &request {
@@ -85,7 +90,8 @@ impl ApplyContext<'_> {
             _ => None,
         };
         let by = by.sanitised();
-        self.audit = Some(AuditContext { by, retention, removed: Vec::new(), copy_targets: None });
+        let (removed, copy_targets) = (Vec::new(), None);
+        self.audit = Some(AuditContext { by, retention, removed, copy_targets, is_preserving });
         let outcome = self.dispatch(request, bodies);
         if let (Some((folder, to)), Ok(_)) = (renamed, &outcome) {
             self.reset_arrival_times(&mailbox, &folder.name, &to)?;
@@ -118,6 +124,7 @@ impl ApplyContext<'_> {
         &mut self,
         mailbox: MailboxId,
         change: RecoverableChange,
+        bodies: &[NewBody],
     ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
         // The state machine learns of holds only from the retention settings that `Stores` adds to
@@ -126,10 +133,14 @@ impl ApplyContext<'_> {
             .audit
             .as_ref()
             .map_or(DeletedItemRetention { days: 0, on_hold: true }, |audit| audit.retention);
-        if let RecoverableChange::Recover { filter, .. } | RecoverableChange::Purge(filter) =
-            &change
-            && filter.items.as_ref().is_some_and(|items| items.len() > RecoverableFilter::MAX_ITEMS)
-        {
+        let named_items = match &change {
+            RecoverableChange::Recover { filter, .. } | RecoverableChange::Purge(filter) => {
+                filter.items.as_ref().map_or(0, Vec::len)
+            }
+            RecoverableChange::SetRestricted { items, .. } => items.len(),
+            _ => 0,
+        };
+        if named_items > RecoverableFilter::MAX_ITEMS {
             return Err(
                 Refusal::Limit(format!("{} items at once", RecoverableFilter::MAX_ITEMS)).into()
             );
@@ -145,6 +156,12 @@ impl ApplyContext<'_> {
                 Ok(Response::Done)
             }
             RecoverableChange::ResetFutureStamps => self.reset_future_stamps(mailbox),
+            RecoverableChange::Preserve { origin, message: _ } => {
+                self.preserve_once(mailbox, origin, single_body(bodies)?)
+            }
+            RecoverableChange::SetRestricted { items, is_restricted } => {
+                self.set_restricted(mailbox, &items, is_restricted)
+            }
             RecoverableChange::RemoveEmpty(folder) => match self.folder(&mailbox, folder)?.folder {
                 Folder { exists: 1.., .. } => Err(Refusal::FolderInUse.into()),
                 Folder { name, .. } => {

@@ -9,12 +9,12 @@ use super::{audit_log, fold::fold, stored_body};
 use crate::{
     AgedItems, AuditRecord, Flags, FolderId, MailboxId, MessageSummary, RecoverableFilter,
     RecoverableFolder, RecoverableItem, RecoverableItemId, RecoverablePage, RecoverableQuery,
-    RecoverableResponse, Response, Uid, UidSet,
+    RecoverableResponse, RecoverableScope, Response, Uid, UidSet,
     api::DAY_MILLIS,
     error::OperationError,
     rows::{
         ItemRow, MailboxRow, body_hash, cached,
-        recovery_folder::{self, INTERNAL_VIEWER, RecoveryFolder, RecoveryKind, UidStamp},
+        recovery_folder::{self, INTERNAL_VIEWER, RecoveryFolder, UidStamp},
         signed, unsigned,
     },
     stored_body::StoredBody,
@@ -31,14 +31,12 @@ pub(crate) fn execute(
     let mailbox = super::mailbox(db, id)?;
     Ok(Response::Recoverable(match query {
         RecoverableQuery::Items { filter, text, after, limit } => {
-            let limit = (limit as usize).clamp(1, RecoverableFilter::MAX_ITEMS);
-            RecoverableResponse::Items(items(
-                db,
-                &mailbox,
-                (&filter, &fold(text.trim())),
-                after,
-                limit,
-            )?)
+            let selection = (RecoverableScope::Ordinary, &filter, text.as_str());
+            RecoverableResponse::Items(items(db, &mailbox, selection, after, limit)?)
+        }
+        RecoverableQuery::ItemsIn { scope, filter, text, after, limit } => {
+            let selection = (scope, &filter, text.as_str());
+            RecoverableResponse::Items(items(db, &mailbox, selection, after, limit)?)
         }
         RecoverableQuery::Folders => RecoverableResponse::Folders(folders(db, &mailbox)?),
         RecoverableQuery::AuditLog(query) => {
@@ -53,13 +51,15 @@ pub(crate) fn execute(
 fn items(
     db: &Connection,
     mailbox: &MailboxRow,
-    (filter, text): (&RecoverableFilter, &str),
+    (scope, filter, text): (RecoverableScope, &RecoverableFilter, &str),
     after: Option<(Timestamp, RecoverableItemId)>,
-    limit: usize,
+    limit: u32,
 ) -> Result<RecoverablePage, OperationError> {
+    let (text, limit) =
+        (fold(text.trim()), (limit as usize).clamp(1, RecoverableFilter::MAX_ITEMS));
     let mut recovery_folders = Vec::new();
     for recovery_folder in RecoveryFolder::all(db, mailbox)? {
-        let selected = recovery_folder.selected_uids(db, filter)?;
+        let selected = recovery_folder.selected_uids(db, scope, filter)?;
         recovery_folders.extend((!selected.is_empty()).then_some((recovery_folder, selected)));
     }
     let mut deletions = Vec::new();
@@ -97,14 +97,14 @@ fn items(
             let id = RecoverableItemId { recovery_folder: folder, uid: item.uid };
             (examined, cursor) = (examined + 1, Some((stamp.at, id)));
             if selected.contains(item.uid)
-                && let Some(summary) = matching_summary(db, recovery_folder, &item, text)?
+                && let Some(summary) = matching_summary(db, recovery_folder, &item, &text)?
             {
                 items.push(RecoverableItem {
                     id,
                     from: recovery_folder.origin.clone(),
                     deleted: stamp.at,
                     by: stamp.by.clone(),
-                    is_replaced: recovery_folder.label.kind == RecoveryKind::Replaced,
+                    is_replaced: recovery_folder.label.kind.is_replaced(),
                     flags: Flags { system: item.flags & !Flags::DELETED, ..item.flags() },
                     received: item.received,
                     size: item.size,
@@ -139,21 +139,41 @@ fn folders(
     mailbox: &MailboxRow,
 ) -> Result<Vec<RecoverableFolder>, OperationError> {
     let mut folders = BTreeMap::new();
-    for RecoveryFolder { row, label, origin, last_deletion, .. } in
-        RecoveryFolder::all(db, mailbox)?
-    {
-        if label.kind != RecoveryKind::Replaced {
+    for recovery_folder in RecoveryFolder::all(db, mailbox)? {
+        let (items, bytes) = unrestricted_totals(db, &recovery_folder)?;
+        let RecoveryFolder { label, origin, last_deletion, .. } = recovery_folder;
+        if !label.kind.is_replaced() && items > 0 {
             let (name, is_deleted) = (origin.name.clone(), origin.is_deleted);
             let new =
                 RecoverableFolder { from: origin, items: 0, bytes: 0, deleted: last_deletion };
             let folder = folders.entry(name).or_insert(new);
-            folder.items += u64::from(row.folder.exists);
-            folder.bytes += row.folder.size;
+            folder.items += items;
+            folder.bytes += bytes;
             folder.deleted = folder.deleted.max(last_deletion);
             folder.from.is_deleted |= is_deleted;
         }
     }
     Ok(folders.into_values().collect())
+}
+
+/// Returns the number and the size of the items that are not restricted.
+fn unrestricted_totals(
+    db: &Connection,
+    recovery_folder: &RecoveryFolder,
+) -> rusqlite::Result<(u64, u64)> {
+    let folder = &recovery_folder.row.folder;
+    let (mut items, mut bytes) = (u64::from(folder.exists), folder.size);
+    let sql = "SELECT count(*), coalesce(sum(size), 0) FROM items
+               WHERE folder = ? AND uid BETWEEN ? AND ?";
+    for (first, last) in &recovery_folder.restricted.0 {
+        let (count, size): (i64, i64) = cached(db, sql)?
+            .query_row(params![signed(folder.id.0), first, last], |row| {
+                Ok((row.get(0)?, row.get(1)?))
+            })?;
+        items = items.saturating_sub(unsigned(count));
+        bytes = bytes.saturating_sub(unsigned(size));
+    }
+    Ok((items, bytes))
 }
 
 fn aged_items(

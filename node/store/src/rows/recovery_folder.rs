@@ -10,7 +10,8 @@ use rusqlite::{Connection, OptionalExtension, Row, params};
 use super::{FolderRow, MailboxRow, cached, purpose_from, purpose_number, signed};
 use crate::{
     FolderId, FolderUse, MailEnvelope, MessageSummary, OriginalFolder, Property, RecoverableFilter,
-    Uid, UidSet, audit_log::truncate_line, folder_names::INBOX,
+    RecoverableItemId, RecoverableScope, Uid, UidSet, audit_log::truncate_line,
+    folder_names::INBOX,
 };
 
 /// The name prefix of recovery folders, which no mail folder can have.
@@ -21,6 +22,8 @@ pub(crate) const INTERNAL_VIEWER: [u8; 16] = [0xff; 16];
 /// The name of the property that holds the [`RecoveryLabel`]. It sorts after the names of
 /// [`UidStamp`] properties.
 const LABEL_PROPERTY: &str = "from";
+/// The name of the property that holds [`RecoveryFolder::restricted`] as ranges, such as `1:3 7:7`.
+const RESTRICTED_PROPERTY: &str = "restricted";
 
 /// The kind of deletion that a recovery folder holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +34,17 @@ pub(crate) enum RecoveryKind {
     Folder,
     /// Items were deleted because a newer version replaced them.
     Replaced,
+    /// Nobody deleted the items. Only a hold has kept them.
+    Preserved,
+}
+
+impl RecoveryKind {
+    const ALL: [Self; 4] = [Self::Items, Self::Folder, Self::Replaced, Self::Preserved];
+
+    /// Returns whether a filter selects the items only with `include_replaced` or by their ids.
+    pub(crate) fn is_replaced(self) -> bool {
+        matches!(self, Self::Replaced | Self::Preserved)
+    }
 }
 
 /// The origin of the items in a recovery folder.
@@ -52,8 +66,7 @@ impl RecoveryLabel {
     pub(crate) fn load(db: &Connection, recovery_folder: FolderId) -> rusqlite::Result<Self> {
         let read = |text: String| {
             let mut words = text.splitn(4, ' ');
-            let kinds = [RecoveryKind::Items, RecoveryKind::Folder, RecoveryKind::Replaced];
-            let kind = *kinds.get(words.next()?.parse::<usize>().ok()?)?;
+            let kind = *RecoveryKind::ALL.get(words.next()?.parse::<usize>().ok()?)?;
             let from = FolderId(words.next()?.parse().ok()?);
             let purpose = purpose_from(words.next()?.parse().ok()?);
             Some(Self { kind, from, purpose, name: words.next()?.to_owned() })
@@ -184,6 +197,8 @@ pub(crate) struct RecoveryFolder {
     pub properties_folder: FolderId,
     /// The time at which items were last added.
     pub last_deletion: Timestamp,
+    /// The UIDs that are withheld from users, whether or not their items still exist.
+    pub restricted: UidSet,
 }
 
 impl RecoveryFolder {
@@ -214,6 +229,7 @@ impl RecoveryFolder {
                 origin,
                 properties_folder,
                 last_deletion,
+                restricted: load_restricted(db, *id)?,
             });
         }
         Ok(recovery_folders)
@@ -226,10 +242,34 @@ impl RecoveryFolder {
         Ok(stamps.into_iter().zip(ends.into_iter().chain([Uid::MAX])).collect())
     }
 
-    /// Returns the UIDs that the filter selects, whether or not such items exist.
+    pub(crate) fn save_restricted(&self, db: &Connection) -> rusqlite::Result<()> {
+        let ranges = self.restricted.0.iter().map(|(first, last)| format!("{first}:{last}"));
+        put(db, self.row.folder.id, RESTRICTED_PROPERTY, &ranges.collect::<Vec<_>>().join(" "))
+    }
+
+    /// Returns the UIDs of those items that are in this recovery folder.
+    pub(crate) fn uids_among(&self, items: &[RecoverableItemId]) -> UidSet {
+        let here = items.iter().filter(|id| id.recovery_folder == self.row.folder.id);
+        UidSet::from_uids(here.map(|id| id.uid))
+    }
+
+    /// Returns the UIDs that lie outside a scope.
+    fn uids_outside(&self, scope: RecoverableScope) -> UidSet {
+        let all = UidSet(vec![(1, Uid::MAX)]);
+        match scope {
+            RecoverableScope::All => UidSet::default(),
+            _ if self.label.kind == RecoveryKind::Preserved => all,
+            RecoverableScope::Ordinary => self.restricted.clone(),
+            RecoverableScope::Restricted => all.minus(&self.restricted),
+            RecoverableScope::Deleted => UidSet::default(),
+        }
+    }
+
+    /// Returns the UIDs that the filter selects within a scope, whether or not such items exist.
     pub(crate) fn selected_uids(
         &self,
         db: &Connection,
+        scope: RecoverableScope,
         filter: &RecoverableFilter,
     ) -> rusqlite::Result<UidSet> {
         let OriginalFolder { name, title, is_deleted, .. } = &self.origin;
@@ -238,15 +278,11 @@ impl RecoveryFolder {
         let all = UidSet(vec![(1, Uid::MAX)]);
         let selected = match &filter.items {
             _ if !filter.folder.as_ref().is_none_or(is_from) => UidSet::default(),
-            Some(items) => {
-                let here = items.iter().filter(|id| id.recovery_folder == self.row.folder.id);
-                UidSet::from_uids(here.map(|id| id.uid))
-            }
-            None if self.label.kind == RecoveryKind::Replaced && !filter.include_replaced => {
-                UidSet::default()
-            }
+            Some(items) => self.uids_among(items),
+            None if self.label.kind.is_replaced() && !filter.include_replaced => UidSet::default(),
             None => all,
         };
+        let selected = selected.minus(&self.uids_outside(scope));
         let Some(since) = filter.since.filter(|_| !selected.is_empty()) else {
             return Ok(selected);
         };
@@ -255,6 +291,15 @@ impl RecoveryFolder {
             earlier.map(|(stamp, last_deletion)| (stamp.uid, last_deletion)),
         )))
     }
+}
+
+fn load_restricted(db: &Connection, recovery_folder: FolderId) -> rusqlite::Result<UidSet> {
+    let text = property(db, recovery_folder, INTERNAL_VIEWER, RESTRICTED_PROPERTY)?;
+    let read = |range: &str| {
+        let (first, last) = range.split_once(':')?;
+        Some((first.parse::<Uid>().ok()?, last.parse::<Uid>().ok()?))
+    };
+    Ok(UidSet::from_ranges(text.unwrap_or_default().split(' ').filter_map(read)))
 }
 
 /// Returns the envelope of a body as it was parsed when the body was stored.

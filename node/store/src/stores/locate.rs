@@ -31,6 +31,10 @@ pub trait StoreLocator: Send + Sync + 'static {
     fn deleted_item_retention(&self, _mailbox: MailboxId) -> DeletedItemRetention {
         DeletedItemRetention::default()
     }
+    /// Returns whether all nodes know preserved and restricted recoverable items.
+    fn preserves_items(&self) -> bool {
+        false
+    }
     /// Returns the earliest permitted date of a new record, if this node's clock is behind.
     fn earliest_stamp(&self) -> Option<Timestamp> {
         None
@@ -70,5 +74,9 @@ impl StoreLocator for SingleStoreLocator {
 
     fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {
         self.1
+    }
+
+    fn preserves_items(&self) -> bool {
+        true
     }
 }

@@ -7,9 +7,10 @@ use posthouse_cluster::Timestamp;
 use super::Stores;
 use crate::{
     Actor, AgedItems, AuditLogPage, AuditLogQuery, AuditRecord, DeletedItemRetention, FolderId,
-    MailboxId, RecoverableChange, RecoverableFilter, RecoverableFolder, RecoverableItemId,
-    RecoverablePage, RecoverableQuery, RecoverableResponse, RecoveryResult, Refusal, Request,
-    Response, Store, StoreError, read::recoverable_items::MaintenanceNeeds,
+    MailboxId, RecoverableChange, RecoverableFilter, RecoverableFolder, RecoverableItem,
+    RecoverableItemId, RecoverablePage, RecoverableQuery, RecoverableResponse, RecoverableScope,
+    RecoveryResult, Refusal, Request, Response, Store, StoreError,
+    read::recoverable_items::MaintenanceNeeds,
 };
 
 /// The number of mailboxes that maintenance examines per query.
@@ -38,9 +39,13 @@ impl Stores {
             return request;
         }
         let request = self.inner.recent_copies.track(request, self.inner.env.clock.monotonic());
-        if !request.is_audited() {
-            return request;
-        }
+        let is_preserved = request.replaces_or_sends()
+            && request.mailboxes().iter().any(|mailbox| self.preserves(*mailbox));
+        let request = match is_preserved {
+            true => Request::Preserving { request: Box::new(request) },
+            false if request.is_audited() => request,
+            false => return request,
+        };
         let retention =
             request.mailboxes().first().map(|mailbox| self.deleted_item_retention(*mailbox));
         let (by, retention) =
@@ -59,6 +64,13 @@ impl Stores {
         self.inner.locator.deleted_item_retention(mailbox)
     }
 
+    /// Returns whether a hold keeps what is replaced, discarded or sent in a mailbox.
+    pub fn preserves(&self, mailbox: MailboxId) -> bool {
+        self.inner.locator.preserves_items()
+            && !mailbox.is_migration_state()
+            && self.deleted_item_retention(mailbox).on_hold
+    }
+
     async fn recoverable_request(
         &self,
         request: Request,
@@ -70,7 +82,7 @@ impl Stores {
         }
     }
 
-    /// Returns a page of recoverable items. See [`RecoverableQuery::Items`].
+    /// Returns a page of ordinary recoverable items. See [`RecoverableQuery::Items`].
     pub async fn recoverable_items(
         &self,
         mailbox: MailboxId,
@@ -78,14 +90,69 @@ impl Stores {
         after: Option<(Timestamp, RecoverableItemId)>,
         limit: u32,
     ) -> Result<RecoverablePage, RecoverableItemsError> {
-        let query = RecoverableQuery::Items { filter, text, after, limit };
+        let selection = (RecoverableScope::Ordinary, filter, text);
+        self.recoverable_items_in(mailbox, selection, after, limit).await
+    }
+
+    /// Like [`Self::recoverable_items`], for any class of items.
+    pub async fn recoverable_items_in(
+        &self,
+        mailbox: MailboxId,
+        (scope, filter, text): (RecoverableScope, RecoverableFilter, String),
+        after: Option<(Timestamp, RecoverableItemId)>,
+        limit: u32,
+    ) -> Result<RecoverablePage, RecoverableItemsError> {
+        let query = match (self.inner.locator.preserves_items(), scope) {
+            (true, _) => RecoverableQuery::ItemsIn { scope, filter, text, after, limit },
+            (false, RecoverableScope::Restricted) => return Ok(RecoverablePage::default()),
+            (false, _) => RecoverableQuery::Items { filter, text, after, limit },
+        };
         match self.recoverable_request(Request::Recoverable { mailbox, query }).await? {
             RecoverableResponse::Items(page) => Ok(page),
             _ => Err(unexpected()),
         }
     }
 
-    /// Returns the folders that have recoverable items.
+    /// Returns all items that a filter selects within a scope, most recently deleted first.
+    pub async fn all_recoverable_items(
+        &self,
+        mailbox: MailboxId,
+        scope: RecoverableScope,
+        filter: &RecoverableFilter,
+    ) -> Result<Vec<RecoverableItem>, RecoverableItemsError> {
+        let (mut items, mut after) = (Vec::new(), None);
+        loop {
+            let selection = (scope, filter.clone(), String::new());
+            let page = self.recoverable_items_in(mailbox, selection, after, u32::MAX).await?;
+            items.extend(page.items);
+            after = page.next;
+            if after.is_none() {
+                return Ok(items);
+            }
+        }
+    }
+
+    /// Counts the items of all classes that a filter selects and that were deleted before a time.
+    pub async fn count_recoverable_items(
+        &self,
+        mailbox: MailboxId,
+        filter: &RecoverableFilter,
+        before: Option<Timestamp>,
+    ) -> Result<u64, RecoverableItemsError> {
+        let lowest = RecoverableItemId { recovery_folder: FolderId(0), uid: 0 };
+        let (mut count, mut after) = (0, before.map(|before| (before, lowest)));
+        loop {
+            let selection = (RecoverableScope::All, filter.clone(), String::new());
+            let page = self.recoverable_items_in(mailbox, selection, after, u32::MAX).await?;
+            count += page.items.len() as u64;
+            after = page.next;
+            if after.is_none() {
+                return Ok(count);
+            }
+        }
+    }
+
+    /// Returns the folders that have ordinary recoverable items.
     pub async fn recoverable_folders(
         &self,
         mailbox: MailboxId,

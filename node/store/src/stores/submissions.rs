@@ -6,8 +6,9 @@ use futures_util::future::join_all;
 use posthouse_cluster::GroupId;
 
 use crate::{
-    MailboxId, Request, Response, StoreError, Stores,
-    submissions::{HeldSubmission, ScheduledListing, SubmissionQuery, Submissions},
+    CallError, CallResult, FolderUse, MailboxId, Message, Refusal, Request, Response, StoreError,
+    Stores,
+    submissions::{HeldSubmission, ScheduledListing, Submission, SubmissionQuery, Submissions},
 };
 
 /// The timeout for stores other than the mailbox's current one.
@@ -16,6 +17,23 @@ const OTHER_STORE_TIMEOUT: Duration = Duration::from_secs(2);
 const LISTING_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Stores {
+    /// Keeps a scheduled message before it is released or cancelled, if its owner is on hold. The
+    /// hold may be newer than the message.
+    pub async fn preserve_scheduled(&self, store: GroupId, held: &Submission) -> CallResult<()> {
+        if !self.preserves(held.owner) {
+            return Ok(());
+        }
+        let kept = match self.in_store(store).submission_body(held.id).await {
+            Ok(body) => self.mailbox(held.owner).preserve(FolderUse::Sent, Message(body)).await,
+            Err(error) => Err(error),
+        };
+        match kept {
+            // The message is no longer scheduled, or the mailbox was erased before the hold.
+            Err(CallError::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_))) => Ok(()),
+            kept => kept,
+        }
+    }
+
     /// Returns the held submissions of all stores that respond.
     pub async fn scheduled_messages(&self) -> ScheduledListing {
         let mut listing = ScheduledListing { messages: Vec::new(), is_complete: true };

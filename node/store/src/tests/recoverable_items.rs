@@ -6,6 +6,7 @@ mod expiry;
 mod live_store;
 mod move_and_transfer;
 mod objects;
+mod scopes;
 
 use super::*;
 use crate::{

@@ -2,8 +2,8 @@
 
 use super::super::{ApplyContext, OperationError, OperationResult, sweep::BATCH_SIZE};
 use crate::{
-    AuditAction, DeletedItemRetention, RecoverableFilter, RecoverableResponse, RecoveryResult,
-    Response, Uid, UidSet,
+    AuditAction, DeletedItemRetention, RecoverableFilter, RecoverableResponse, RecoverableScope,
+    RecoveryResult, Response, Uid, UidSet,
     rows::{
         FolderRow, MailboxRow,
         recovery_folder::{RecoveryFolder, UidStamp},
@@ -25,7 +25,7 @@ impl ApplyContext<'_> {
             if retention.on_hold || budget == 0 {
                 break;
             }
-            let uids = recovery_folder.selected_uids(self.db, filter)?;
+            let uids = recovery_folder.selected_uids(self.db, RecoverableScope::All, filter)?;
             let erased =
                 self.purge_uids(&mut mailbox, &mut recovery_folder.row, &uids, &mut budget)?;
             if erased > 0 {

@@ -9,7 +9,7 @@ use super::super::{
 };
 use crate::{
     AuditAction, Event, Flags, FolderUse, ObjectId, ObjectRow, RecoverableFilter,
-    RecoverableResponse, RecoveryResult, Response, UidSet,
+    RecoverableResponse, RecoverableScope, RecoveryResult, Response, UidSet,
     folder_names::{self, NameLimits},
     read,
     rows::{
@@ -69,7 +69,8 @@ impl ApplyContext<'_> {
             }
         });
         for recovery_folder in recovery_folders {
-            let uids = recovery_folder.selected_uids(self.db, batch.filter)?;
+            let uids =
+                recovery_folder.selected_uids(self.db, RecoverableScope::Ordinary, batch.filter)?;
             match recovery_folder.label.purpose.is_mail() {
                 true => self.recover_messages(batch, recovery_folder, &uids)?,
                 false => self.recover_objects(batch, recovery_folder, &uids)?,
