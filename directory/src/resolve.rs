@@ -52,4 +52,8 @@ pub struct Resolution {
     /// The groups, mailing lists and aliases through which the mail passes.
     #[serde(default)]
     pub via: BTreeSet<AccountId>,
+    /// The users whose mail a forward or an alias with their address sends elsewhere. They may be
+    /// targets too.
+    #[serde(skip)]
+    pub diverted: BTreeSet<AccountId>,
 }

@@ -234,6 +234,8 @@ impl<'a> Resolver<'a> {
         }
         let exact: Vec<AccountView<'a>> = self.aliases_named(&name);
         if !exact.is_empty() {
+            let index = self.index;
+            self.resolution.diverted.extend(index.user_by_address(domain, &name.1).map(|it| it.id));
             return self.expand_aliases(&address, name, exact);
         }
         if self.deliver(&name) {

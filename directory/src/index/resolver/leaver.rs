@@ -155,6 +155,7 @@ impl Resolver<'_> {
             (_, None) => "unknown account",
         };
         self.trace(account.name, format!("{reason} → {name}"));
+        self.resolution.diverted.insert(account.id);
         let before = self.deliveries;
         let flags =
             PathFlags { forwarded: true, local_only: self.flags.local_only || !allow_external };

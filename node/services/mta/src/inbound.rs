@@ -17,6 +17,7 @@ mod hidden_proxies;
 pub(crate) mod hold;
 mod invitation_limits;
 mod journaling;
+mod legal_hold;
 mod mail;
 pub(crate) mod mailing_lists;
 mod named_senders;

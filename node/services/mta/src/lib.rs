@@ -12,6 +12,7 @@ mod folder_selector;
 pub mod fuzz;
 mod inbound;
 mod journal;
+mod legal_hold;
 mod mail_flow;
 mod mailboxes;
 pub mod message;

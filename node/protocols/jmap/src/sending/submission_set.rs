@@ -128,6 +128,9 @@ async fn cancel_or_destroy(
             }
         }
     };
+    if patch.is_some() {
+        call.context.stores.preserve_scheduled(store, one).await?;
+    }
     match call.context.stores.in_store(store).change_submission(change).await {
         Err(CallError::Refused(Refusal::PreconditionFailed)) => {
             Err(SetError::new("cannotUnsend", "the message has already been sent"))

@@ -80,6 +80,7 @@ impl Mta {
         }
         self.filter(mail).await?;
         let message = self.complete_for_user(mail, user, self.env.clock.now())?;
+        self.preserve_for_holds(mail, &message).await?;
         let new = NewDelivery {
             delivery: mail.delivery,
             envelope: envelope(&mail.transaction, &message),

@@ -45,6 +45,7 @@ impl Mta {
         self.apply_rate_limit(mail).await?;
         let message = self.transform(mail).await?;
         let message = self.check_list_rules(mail, message)?;
+        self.preserve_for_holds(mail, &message).await?;
         self.hold_forwarded_spam(mail, &message).await?;
         let reply = self.commit(mail, message).await;
         if reply.is_error() { Err(reply.into()) } else { Ok(reply) }

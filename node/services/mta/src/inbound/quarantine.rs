@@ -152,6 +152,12 @@ impl Quarantine {
         matches!(held.record.target, HoldTarget::Mailbox { .. })
     }
 
+    /// Returns whether an administrator has removed the message from all mailboxes, which hides it
+    /// from its recipient.
+    pub fn is_removed(&self, held: &HeldMessage) -> bool {
+        self.0.directory.is_message_removed(&log_id(held.record.release))
+    }
+
     /// Returns whether the recipient may preview, release and delete the message.
     pub fn is_self_service(&self, held: &HeldMessage) -> bool {
         let setting = self.0.directory.text(key::QUARANTINE_USER_RELEASE);
@@ -168,7 +174,9 @@ impl Quarantine {
 
     fn authorize(&self, held: &HeldMessage, by: &Requester) -> Result<()> {
         match by {
-            Requester::Recipient(_) if !Self::is_visible_to_owner(held) => {
+            Requester::Recipient(_)
+                if !Self::is_visible_to_owner(held) || self.is_removed(held) =>
+            {
                 Err(QuarantineError::NotFound)
             }
             Requester::Recipient(_) if !self.is_self_service(held) => {
@@ -227,7 +235,7 @@ impl Quarantine {
     /// release of it uses the same delivery id, so the stores discard a repetition.
     pub async fn release(&self, held: &HeldMessage, by: &Requester, skip_scan: bool) -> Result<()> {
         self.authorize(held, by)?;
-        if self.0.directory.is_message_removed(&log_id(held.record.release)) {
+        if self.is_removed(held) {
             return Err(QuarantineError::Removed);
         }
         let message = self.body(held).await?;

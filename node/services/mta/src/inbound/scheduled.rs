@@ -41,6 +41,7 @@ impl ScheduledMail {
     /// if it has already been sent.
     pub async fn cancel(&self, store: GroupId, held: &Submission) -> CallResult<bool> {
         let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
+        stores.preserve_scheduled(store, held).await?;
         match stores.in_store(store).change_submission(SubmissionChange::Cancel(held.id)).await {
             Ok(_) => {}
             Err(CallError::Refused(Refusal::PreconditionFailed | Refusal::NotFound)) => {

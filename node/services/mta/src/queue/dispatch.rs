@@ -17,7 +17,7 @@ use super::{
     sieve::srs_key,
     transaction::DomainDelivery,
 };
-use crate::{directive::Directive, mailboxes::is_local, message::srs};
+use crate::{directive::Directive, mailboxes::is_local, message::srs, tracking::DiscardReason};
 
 /// Recipients of one entry that are delivered together.
 enum RecipientGroup<'a> {
@@ -103,13 +103,31 @@ async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
             };
             active.record_outcomes(&vec![(state, outcome)]).await;
         }
-        RecipientGroup::Domain(domain, states) => {
+        RecipientGroup::Domain(domain, mut states) => {
+            discard_if_removed(active, &mut states).await;
+            if states.is_empty() {
+                return;
+            }
             let permit = Mutex::default();
             let sender = active.context.envelope_sender(&active.entry.envelope.sender).await;
             let job = DomainDelivery { active, domain: &domain, states: &states, sender, permit };
             active.context.deliver_remote(&job).await;
         }
     }
+}
+
+/// Discards the copies for other servers of a message that an administrator has removed. Journal
+/// reports are still sent.
+async fn discard_if_removed(active: &ActiveEntry<'_>, states: &mut Vec<&SpoolRecipient>) {
+    let directory = &active.context.directory;
+    if !active.entry.delivery.is_some_and(|id| directory.is_message_removed(&id.log_id())) {
+        return;
+    }
+    let reason = DiscardReason::Removed;
+    let outcome = DeliveryOutcome::Discarded(reason, reason.explanation().to_owned());
+    let removed = states.extract_if(.., |state| !state.recipient.is_persistent());
+    let results: Vec<_> = removed.map(|state| (state, outcome.clone())).collect();
+    active.record_outcomes(&results).await;
 }
 
 const DAY: u64 = 24 * 3_600_000;

@@ -14,6 +14,8 @@ use super::{
 };
 use crate::{mailboxes::deliver_notice, tracking::TrackingEvent};
 
+const REMOVED: &str = "scheduled message cancelled: an administrator has removed it";
+
 impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
     /// scan, on whichever node is then the leader.
@@ -22,9 +24,20 @@ impl QueueContext {
         let replica = StoreClient::new(store);
         let Ok(due) = replica.due_submissions(now).await else { return };
         for held in due {
-            let hindrance = self.cancel_reason(AccountId(held.owner.0), &held.sender);
+            let stores = self.stores.with_timeout(STORE_TIMEOUT);
+            if let Err(error) = stores.preserve_scheduled(store.id(), &held).await {
+                tracing::warn!(target: "warning", %error, "cannot keep a scheduled message for a legal hold");
+                continue;
+            }
+            let (hindrance, notice) = match self.directory.is_message_removed(&held.id.log_id()) {
+                true => (Some(REMOVED), UnsentReason::Cancelled),
+                false => (
+                    self.cancel_reason(AccountId(held.owner.0), &held.sender),
+                    UnsentReason::NotPermitted,
+                ),
+            };
             let change = match hindrance {
-                Some(_) if !self.notify_unsent(&held).await => continue,
+                Some(_) if !self.notify_unsent(&held, notice).await => continue,
                 Some(_) => SubmissionChange::Cancel(held.id),
                 None => SubmissionChange::Release(held.id),
             };
@@ -66,8 +79,8 @@ impl QueueContext {
     /// Notifies the owner that a held message will not be sent, because it still appears in the
     /// Sent folder. This must precede the cancellation and is idempotent. Returns `false` if it
     /// must be retried.
-    async fn notify_unsent(&self, held: &Submission) -> bool {
-        let (now, reason) = (self.env.clock.now(), UnsentReason::NotPermitted);
+    async fn notify_unsent(&self, held: &Submission, reason: UnsentReason) -> bool {
+        let now = self.env.clock.now();
         let notice =
             unsent_notice(&self.directory, &self.stores, &self.host, now, held, reason).await;
         match deliver_notice(&self.stores.with_timeout(STORE_TIMEOUT), notice).await {

@@ -15,7 +15,7 @@ use posthouse_filter::{
 use posthouse_mime::{
     Header, is_winmail_meeting, may_have_calendar, may_have_winmail, parse_addresses,
 };
-use posthouse_store::{Message, NewDelivery, OutgoingMessage, SpoolEntry};
+use posthouse_store::{FolderUse, MailboxId, Message, NewDelivery, OutgoingMessage, SpoolEntry};
 
 use super::{
     QueueContext,
@@ -23,7 +23,7 @@ use super::{
     dkim::is_locally_submitted,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
-use crate::List;
+use crate::{List, legal_hold::preserve};
 
 pub(super) const HOOKS: MtaHooks =
     MtaHooks { is_known_correspondent, is_list_member, derive_id, read_invitation };
@@ -118,6 +118,11 @@ impl QueueContext {
         let id = derive_id(&format!("{} {} {} room", store.0, entry.id.0, room.0));
         let BookingResult { is_for_managers, note, replies } =
             self.itip.book(room, invitation, id).await.map_err(retry_later)?;
+        for reply in &replies {
+            let sender = (vec![MailboxId(room.0)], FolderUse::Sent);
+            let kept = preserve(&self.stores, &self.directory, sender, &reply.message).await;
+            kept.map_err(retry_later)?;
+        }
         self.queue_replies(store, replies).await.map_err(retry_later)?;
         if is_for_managers { Ok(note) } else { Err(DeliveryOutcome::Delivered(Some(note))) }
     }

@@ -17,8 +17,8 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    CallError, DeliveryId, MailboxId, Message, NewDelivery, QueuedMailbox, RecipientKind,
-    RelayRecipient, SpoolEntry, SpoolRecipient, StoreError,
+    CallError, DeliveryId, FolderUse, MailboxId, Message, NewDelivery, QueuedMailbox,
+    RecipientKind, RelayRecipient, SpoolEntry, SpoolRecipient, StoreError,
 };
 
 use super::{
@@ -28,7 +28,9 @@ use super::{
     imip::ItipContent,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
-use crate::{mailboxes::parse_remote, message::with_delivered_to, unpack::unpack};
+use crate::{
+    legal_hold::preserve, mailboxes::parse_remote, message::with_delivered_to, unpack::unpack,
+};
 
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
 /// Above this size the field is omitted.
@@ -53,6 +55,8 @@ struct LocalRoute<'a> {
     state: &'a SpoolRecipient,
     mailboxes: Vec<MailboxId>,
     relay: Vec<RelayRecipient>,
+    /// The mailboxes whose mail goes only elsewhere.
+    bypassed: Vec<MailboxId>,
     /// The delegates who also receive an invitation.
     delegates: Vec<MailboxId>,
     /// Those of them whose copy must be marked as private.
@@ -168,7 +172,10 @@ impl QueueContext {
         let note = match itip {
             ItipContent::Invitation(invitation) => {
                 match self.itip.room_for_address(&recipient.address) {
-                    Some(room) => Some(self.deliver_to_room(room, store, entry, invitation).await?),
+                    Some(room) => {
+                        self.preserve_incoming(vec![MailboxId(room.0)], message).await?;
+                        Some(self.deliver_to_room(room, store, entry, invitation).await?)
+                    }
                     None => None,
                 }
             }
@@ -176,6 +183,7 @@ impl QueueContext {
             ItipContent::Absent => None,
         };
         let mut route = self.route(entry, state).map_err(DeliveryOutcome::Failed)?;
+        self.preserve_incoming(std::mem::take(&mut route.bypassed), message).await?;
         if let ItipContent::Invitation(invitation) = itip
             && let Some(address) = delivered_to_address(&state.recipient)
             && let Some(organizer) = invitation.excluded_member(&self.directory, &address)
@@ -183,6 +191,16 @@ impl QueueContext {
             route.mailboxes.retain(|mailbox| mailbox.0 != organizer.0);
         }
         Ok(LocalRoute { note, ..route })
+    }
+
+    /// Keeps a message that these mailboxes do not receive in those that are on hold.
+    async fn preserve_incoming(
+        &self,
+        mailboxes: Vec<MailboxId>,
+        message: &Message,
+    ) -> Result<(), DeliveryOutcome> {
+        let kept = preserve(&self.stores, &self.directory, (mailboxes, FolderUse::Inbox), message);
+        kept.await.map_err(|error| store_error_outcome(&error))
     }
 
     /// Adds the delegates to the routes of an invitation, and groups all mailboxes by store.
@@ -318,6 +336,7 @@ impl QueueContext {
             state,
             mailboxes,
             relay,
+            bypassed: resolution.diverted.iter().map(|user| MailboxId(user.0)).collect(),
             delegates,
             private_copies: Vec::new(),
             left_to_delegates: Vec::new(),
@@ -338,6 +357,7 @@ impl QueueContext {
                 DeliveryTarget::Remote(_) => {}
             }
         }
+        route.bypassed.retain(|mailbox| !route.mailboxes.contains(mailbox));
         if route.mailboxes.is_empty() && route.relay.is_empty() {
             if resolution.left {
                 let (_, status, text) = Reply::RecipientHasLeft.parts();

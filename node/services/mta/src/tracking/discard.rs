@@ -32,6 +32,7 @@ discard_reasons! {
     NoMailbox = "no-mailbox", "The address is a spam trap or receives only DMARC and TLS reports.";
     MailingList = "mailing-list", "A mailing list ignored a looping post, an automatic reply, a list's own notice, an unsigned bounce, or a command that is automatic, spam, without effect or over the daily limit.";
     QueueDeleted = "queue-deleted", "An administrator deleted the message from the queue.";
+    Removed = "removed", "The message was removed from all mailboxes before it left for another server.";
     QuarantineDeleted = "quarantine-deleted", "The message was deleted from the quarantine.";
     QuarantineExpired = "quarantine-expired", "The message expired in the quarantine.";
     BounceDeclined = "bounce-declined", "Delivery failed, and the sender requested no bounce.";

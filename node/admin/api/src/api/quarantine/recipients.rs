@@ -99,15 +99,10 @@ async fn list_own_quarantine(
     Params(filter): Params<QuarantineFilter>,
 ) -> Result<Json<HeldMessageList>, Problem> {
     let mailboxes = mailboxes_of(&context, signed_in_user(&context, &caller, &peer)?.id);
-    Ok(Json(
-        list(
-            &Quarantine::new(context.mta.clone()),
-            mailboxes,
-            &filter,
-            Quarantine::is_visible_to_owner,
-        )
-        .await?,
-    ))
+    let quarantine = Quarantine::new(context.mta.clone());
+    let is_visible =
+        |held: &HeldMessage| Quarantine::is_visible_to_owner(held) && !quarantine.is_removed(held);
+    Ok(Json(list(&quarantine, mailboxes, &filter, is_visible).await?))
 }
 
 /// Returns one of the caller's held messages as plain text.

@@ -81,6 +81,7 @@ impl Quarantine {
                 || is_administrator && !matches!(held.record.reason, HoldReason::Moderation(_))
         };
         new.retain(|held| !held.is_announced && held.received < cutoff && is_listed(held));
+        new.retain(|held| !self.is_removed(held));
         if new.is_empty() {
             return Ok(false);
         }

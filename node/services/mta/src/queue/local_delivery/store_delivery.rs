@@ -134,6 +134,9 @@ impl StoreDelivery<'_> {
             match context.run_sieve(&incoming, folder).await {
                 Ok(placed) if placed.is_empty() => {
                     self.pending.remove(&mailbox);
+                    if let Err(outcome) = context.preserve_incoming(vec![mailbox], message).await {
+                        self.exclude(mailbox, outcome);
+                    }
                 }
                 Ok(placed) => {
                     self.placements.insert(mailbox, placed);

@@ -4,12 +4,13 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::rules::{active_script, user_scripts};
 use posthouse_mime::Header;
 use posthouse_store::{
-    CallError, Envelope, FolderDelivery, Message, NewDelivery, Refusal, RelayRecipient,
+    CallError, Envelope, FolderDelivery, FolderUse, Message, NewDelivery, Refusal, RelayRecipient,
     directive::{MailOrigin, MailOriginKind},
 };
 
 use super::IncomingMessage;
 use crate::{
+    legal_hold::preserve,
     mail_flow::screened,
     message::{Instruction, LOOP_FIELD, Notification, strip_delivery_fields},
     notices::{Catalogue, Text},
@@ -103,6 +104,9 @@ impl QueueContext {
             relay: screened(&self.directory, origin, vec![to]),
             message: Message(message.into()),
         };
+        let owner = (vec![incoming.mailbox], FolderUse::Sent);
+        let kept = preserve(&self.stores, &self.directory, owner, &new.message).await;
+        kept.map_err(|error| error.to_string())?;
         let spooled = self.stores.in_store(incoming.store).deliver_once(new).await;
         spooled.map_err(|error| error.to_string())
     }
