@@ -52,6 +52,11 @@ impl NodeBuilder {
         Self { retention: DeletedItemRetention { days, on_hold: false }, ..self }
     }
 
+    /// Treats every mailbox as being on legal hold.
+    pub fn on_hold(self) -> Self {
+        Self { retention: DeletedItemRetention { on_hold: true, ..self.retention }, ..self }
+    }
+
     /// Connects the node to the stores of other nodes. `locator` assigns mailboxes to stores.
     pub fn remote_stores(self, network: Arc<dyn Network>, locator: Arc<dyn StoreLocator>) -> Self {
         Self { network: Some(network), locator: Some(locator), ..self }

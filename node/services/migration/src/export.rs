@@ -5,9 +5,11 @@
 //! | --- | --- |
 //! | `Mail/INBOX.mbox`, `Mail/Work/2026.mbox` or `Maildir/`, `Maildir/.Work.2026/` | mail |
 //! | `Calendars/`, `Tasks/`, `Notes/`, `Address books/` | one `.ics` or `.vcf` file per collection |
-//! | `Recoverable items/` | the deleted items of a mailbox on legal hold |
+//! | `Recoverable items/`, `Team notes.json` | what else a mailbox on legal hold contains |
 //! | `Not exported.txt` | anything that could not be exported |
 
+#[cfg(test)]
+mod hold_tests;
 mod mailbox;
 mod pack;
 #[cfg(test)]
@@ -76,7 +78,7 @@ pub struct MailboxExport {
     pub mailboxes: Vec<(MailboxId, String)>,
     pub format: ExportFormat,
     pub packing: ExportPacking,
-    /// Whether mailboxes on legal hold are exported with their recoverable items.
+    /// Whether mailboxes on legal hold are exported with all that the hold keeps.
     pub includes_held_items: bool,
     /// The current time, in seconds since the Unix epoch.
     pub now: i64,

@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Change, Document, DocumentSpace};
-use posthouse_store::{DocumentKeys, Email, ThreadId};
+use posthouse_mime::{
+    compose::{MimeWriter, TransferEncoding},
+    format_date,
+};
+use posthouse_store::{DocumentKeys, Email, FolderUse, Message, ThreadId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -42,7 +46,7 @@ pub struct Note {
     /// The thread in which the upkeep looks for the conversation first.
     pub(super) thread: ThreadId,
     /// When the message of the anchor was received, by which the upkeep finds it in another thread.
-    pub(super) received: Timestamp,
+    pub received: Timestamp,
     /// When the upkeep found that the conversation had been deleted.
     pub(super) orphaned: Option<Timestamp>,
 }
@@ -50,6 +54,19 @@ pub struct Note {
 impl Note {
     pub const MAX_CHARS: usize = 4000;
     pub const MAX_PER_CONVERSATION: usize = 200;
+
+    /// Returns the form in which a legal hold keeps a deleted note.
+    fn to_message(&self) -> Message {
+        let author = self.author.name.replace(char::is_control, " ");
+        let text = self.text.lines().collect::<Vec<_>>().join("\r\n") + "\r\n";
+        let message = MimeWriter::new()
+            .text_field("Subject", &format!("Deleted internal note by {author}"))
+            .field("Date", &format_date(self.created.seconds()))
+            .field("MIME-Version", "1.0")
+            .field("Content-Type", "text/plain; charset=utf-8")
+            .body(TransferEncoding::QuotedPrintable, text.as_bytes());
+        Message(message.into())
+    }
 }
 
 impl Document for Note {
@@ -115,10 +132,15 @@ impl TeamInbox<'_> {
 
     pub async fn delete_note(&self, id: NoteId) -> Result<()> {
         let note = self.documents().get::<Note>(id.key(self.view.owner.id)).await?;
-        match note.ok_or(TeamError::NotFound)?.author.id == self.member.id {
-            true => self.write_note(id, None).await,
-            false => Err(TeamError::NotAuthor),
+        let note = note.ok_or(TeamError::NotFound)?;
+        if note.author.id != self.member.id {
+            return Err(TeamError::NotAuthor);
         }
+        let mailbox = self.view.mailbox();
+        if self.stores.preserves(mailbox) {
+            self.stores.mailbox(mailbox).preserve(FolderUse::Inbox, note.to_message()).await?;
+        }
+        self.write_note(id, None).await
     }
 
     async fn write_note(&self, id: NoteId, note: Option<&Note>) -> Result<()> {

@@ -21,6 +21,7 @@ pub struct Upkeep<'a> {
     directory: &'a Directory,
     documents: MailboxDocuments<'a>,
     emails: Emails,
+    stores: &'a Stores,
 }
 
 impl<'a> Upkeep<'a> {
@@ -41,6 +42,7 @@ impl<'a> Upkeep<'a> {
             directory,
             documents: MailboxDocuments::new(directory, stores, owner),
             emails: stores.emails(MailboxId(owner.0), FolderScope::All),
+            stores,
         };
         Ok(owners.into_iter().map(open).collect())
     }
@@ -87,8 +89,12 @@ impl<'a> Upkeep<'a> {
         Ok(())
     }
 
-    /// Erases the notes whose conversation was deleted [`Self::ORPHAN_RETENTION`] ago.
+    /// Erases the notes whose conversation was deleted [`Self::ORPHAN_RETENTION`] ago, unless the
+    /// mailbox is on hold.
     pub async fn erase_orphaned_notes(&self, expiry_time: Timestamp) -> Result<()> {
+        if self.stores.deleted_item_retention(MailboxId(self.documents.owner().0)).on_hold {
+            return Ok(());
+        }
         let stored = self.documents.load(Note::SPACE).await?;
         for (key, document) in stored.iter() {
             let Ok(Some(note)) = stored.get::<Note>(key.clone()) else { continue };
