@@ -182,9 +182,9 @@ pub use queue::{
     SendingPatch, SendingView, SplitDomainForwardingMode,
 };
 pub use recoverable_items::{
-    FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
-    MailboxAuditList, OriginalFolderView, RecoverableFolderList, RecoverableFolderView,
-    RecoverableItemList, RecoverableItemView, RecoveryResultView,
+    ErasurePreview, FolderContentKind, ItemSelectionInput, MailboxAuditAction,
+    MailboxAuditEntryView, MailboxAuditList, OriginalFolderView, RecoverableFolderList,
+    RecoverableFolderView, RecoverableItemList, RecoverableItemView, RecoveryResultView,
 };
 pub use relay::{
     DkimSignatures, RelayInput, RelayOAuthClient, RelayTest, RelayTestInput, RelayTlsMode,

@@ -185,3 +185,14 @@ pub struct MailboxAuditList {
     /// The value to pass as `after` if there are more entries.
     pub next: Option<u64>,
 }
+
+/// What would be erased for good soon after a change.
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ErasurePreview {
+    /// The number of messages in the archive.
+    pub archived_messages: u64,
+    /// The number of recoverable items, including those that only a legal hold has kept.
+    pub recoverable_items: u64,
+    /// Whether there may be more, because a store is unavailable or the count timed out.
+    pub incomplete: bool,
+}

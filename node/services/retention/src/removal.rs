@@ -1,24 +1,28 @@
 //! Removes delivered messages from all mailboxes, and puts them back.
 //!
-//! A copy is deleted as its owner would delete it, so it moves to recoverable items, where a legal
-//! hold keeps it. All mailboxes are searched, because rules and users pass copies on. Every step
-//! can be repeated, so a new leader simply starts again.
+//! A copy moves to recoverable items, where a legal hold keeps it, and is restricted there, so that
+//! no user can see it. All mailboxes are searched, because rules and users pass copies on. Every
+//! step can be repeated, so a new leader simply starts again. Removals are never forgotten, because
+//! a backup of any age may contain their messages.
 
 mod copies;
+mod events;
 mod preview;
+mod recognition;
 mod runner;
+mod undo;
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::{AccountId, Change, Directory, MessageRemoval, RemovalProgress};
-use posthouse_store::MailboxId;
+use posthouse_directory::{AccountId, Directory, MessageRemoval};
+use posthouse_store::{Actor, MailboxId};
 use uuid::Uuid;
 
 pub use preview::{CopyPreview, RemovalPreview, preview};
+pub use recognition::RemovedMail;
 pub use runner::RemovalRunner;
 
-/// The number of finished removals that stay listed and can be undone.
-const MAX_FINISHED: usize = 200;
+const ACTOR_PREFIX: &str = "message removal ";
 
 /// Returns all removals, newest first.
 pub fn list(directory: &Directory) -> Vec<(Uuid, MessageRemoval)> {
@@ -27,14 +31,14 @@ pub fn list(directory: &Directory) -> Vec<(Uuid, MessageRemoval)> {
     all
 }
 
-/// Returns the changes that request a removal and forget the oldest finished ones.
-pub fn request(directory: &Directory, id: Uuid, removal: &MessageRemoval) -> Vec<Change> {
-    let is_finished =
-        |(id, old): &(Uuid, MessageRemoval)| directory.removal_progress(*id, old).is_finished;
-    let oldest = list(directory).into_iter().filter(is_finished).skip(MAX_FINISHED - 1);
-    let forget =
-        |(id, _)| [Change::remove::<MessageRemoval>(id), Change::remove::<RemovalProgress>(id)];
-    oldest.flat_map(forget).chain([Change::put(id, removal)]).collect()
+/// Returns the actor that the mailbox audit log and the recoverable items record for a removal.
+fn actor(id: Uuid) -> Actor {
+    Actor::server(&format!("{ACTOR_PREFIX}{id}"))
+}
+
+/// Returns whether this [`Actor::name`] is that of a removal.
+pub fn is_actor(name: &str) -> bool {
+    name.strip_prefix(ACTOR_PREFIX).is_some_and(|id| id.parse::<Uuid>().is_ok())
 }
 
 /// Returns the mailboxes of all users, including shared, public and retained ones.

@@ -76,7 +76,8 @@ fn find(context: &HttpContext, id: Uuid) -> Result<MessageRemoval, Problem> {
     context.directory.get(id)?.ok_or_else(|| Problem::not_found("message removal"))
 }
 
-/// Lists the copies of messages in all mailboxes, with their folders and whether they were read.
+/// Lists the copies of messages and their events in all mailboxes, with their folders and whether
+/// they were read.
 #[operation(POST "/message-removals/preview", Full, tag = "mail")]
 async fn preview_message_removal(
     State(context): State<Arc<HttpContext>>,
@@ -98,7 +99,8 @@ async fn preview_message_removal(
     }))
 }
 
-/// Moves messages from all mailboxes to their recoverable items, and optionally blocks senders.
+/// Moves messages and their events from all mailboxes to recoverable items that only
+/// administrators see, and optionally blocks senders.
 ///
 /// The removal runs in the background, and waits for stores that are unreachable.
 #[operation(POST "/message-removals", Full, tag = "mail",
@@ -121,14 +123,13 @@ async fn create_message_removal(
         at: context.directory.clock_status().stamp().0,
         is_undone: false,
     };
-    let mut changes = removal::request(&context.directory, id, &removal);
-    changes.push(Change::Audit(text));
+    let mut changes = vec![Change::put(id, &removal), Change::Audit(text)];
     changes.extend(block_changes);
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok((StatusCode::ACCEPTED, Json(view(&context, id, removal))))
 }
 
-/// Lists the removals, newest first. The newest 200 finished ones are kept.
+/// Lists the removals, newest first.
 #[operation(GET "/message-removals", Read, tag = "mail")]
 async fn list_message_removals(
     State(context): State<Arc<HttpContext>>,

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
-    RecoveryResultView,
+    ErasurePreview, ItemSelectionInput, MailboxAuditList, RecoverableFolderList,
+    RecoverableItemList, RecoveryResultView,
 };
 use posthouse_http::Peer;
 use uuid::Uuid;
@@ -111,7 +111,8 @@ async fn recover_managed_items(
     Ok(Json(items.recover(selection).await?))
 }
 
-/// Lists the recoverable items in a mailbox. The access is recorded in the audit log.
+/// Lists the recoverable items in a mailbox, including removed messages. The access is recorded in
+/// the audit log.
 #[operation(GET "/users/{id}/recoverable-items", ChangeAccounts, tag = "users")]
 async fn user_recoverable_items(
     State(context): State<Arc<HttpContext>>,
@@ -132,8 +133,8 @@ async fn user_recoverable_folders(
     Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.folders().await?))
 }
 
-/// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
-/// request can safely be repeated.
+/// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit, and 409
+/// `removed` for the ID of a removed message. The request can safely be repeated.
 #[operation(POST "/users/{id}/recoverable-items/recover", ChangeAccounts, tag = "users")]
 async fn recover_user_items(
     State(context): State<Arc<HttpContext>>,
@@ -142,6 +143,19 @@ async fn recover_user_items(
     Input(selection): Input<ItemSelectionInput>,
 ) -> Result<Json<RecoveryResultView>, Problem> {
     Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.recover(selection).await?))
+}
+
+/// Counts the recoverable items that a purge would erase. Returns 409 `held` while a hold covers
+/// the mailbox.
+#[operation(POST "/users/{id}/recoverable-items/purge/preview", ChangeAccounts, tag = "users")]
+async fn preview_purge_of_user_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(selection): Input<ItemSelectionInput>,
+) -> Result<Json<ErasurePreview>, Problem> {
+    let items = RecoverableItems::for_administrator(&context, &caller, id)?;
+    Ok(Json(items.count_erasable(selection).await?))
 }
 
 /// Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the

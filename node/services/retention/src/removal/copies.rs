@@ -1,22 +1,21 @@
-//! Finds, removes and restores the copies of messages in mailboxes.
+//! Finds and removes the copies of messages in mailboxes.
 
 use std::{collections::HashMap, sync::OnceLock, time::Duration};
 
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use posthouse_cluster::Timestamp;
-use posthouse_directory::{MessageRemoval, RemovedMessage};
+use parking_lot::Mutex;
+use posthouse_directory::{Directory, Feature, RemovedMessage};
 use posthouse_store::{
-    CallError, Folder, MailboxId, Query, RecoverableChange, RecoverableFilter, RecoverableItemId,
-    RecoveryResult, Refusal, Stores, UidSet,
+    BodyHash, CallError, CallResult, Folder, Item, ItemParts, MailboxId, Query, RecoverableFilter,
+    RecoverableItem, RecoverableScope, Refusal, Stores, UidSet,
 };
-use uuid::Uuid;
 
+use super::{events::Invitation, recognition};
 use crate::RetentionError;
 
 /// The timeout for one store, which is longer than a leader election.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How much the clocks of two nodes may differ, in milliseconds.
-const CLOCK_MARGIN_MS: u64 = 3 * 24 * 3_600_000;
 /// The number of mailboxes that are processed concurrently, so that their writes share disk syncs.
 const CONCURRENT_MAILBOXES: usize = 32;
 
@@ -55,103 +54,136 @@ pub(super) async fn for_each_mailbox<T: Default, F: Future<Output = Result<T, Re
     stream::iter(mailboxes).map(process).buffer_unordered(CONCURRENT_MAILBOXES).collect().await
 }
 
-/// Returns the query that matches the copies of these messages.
-pub(super) fn query(messages: &[RemovedMessage]) -> Query {
-    let earliest = messages.iter().map(|message| message.accepted).min().unwrap_or_default();
-    let has_id =
-        |one: &RemovedMessage| Query::Header("received".into(), format!("id {}", one.log_id));
-    Query::And(vec![
-        Query::ReceivedSince(Timestamp(earliest.saturating_sub(CLOCK_MARGIN_MS))),
-        Query::Or(messages.iter().map(has_id).collect()),
-    ])
-}
-
-/// Returns the folders of a mailbox that have matches, each with their UIDs.
-pub(super) async fn find(
-    stores: &Stores,
-    mailbox: MailboxId,
-    query: &Query,
-) -> Result<Vec<(Folder, UidSet)>, RetentionError> {
-    let client = stores.mailbox(mailbox);
-    let mut found = Vec::new();
-    for folder in client.folders().await? {
-        if !folder.is_present() || !folder.purpose.is_mail() || folder.exists == 0 {
-            continue;
-        }
-        match client.search(folder.id, query.clone()).await {
-            Ok(matches) if matches.uids.is_empty() => {}
-            Ok(matches) => found.push((folder, matches.uids)),
-            Err(CallError::Refused(Refusal::NoSuchFolder)) => {}
-            Err(error) => return Err(error.into()),
-        }
+/// Returns `None` for the body of an item that has been purged since it was listed.
+pub(super) fn unless_purged(body: CallResult<Bytes>) -> Result<Option<Bytes>, RetentionError> {
+    match body {
+        Err(CallError::Refused(Refusal::NotFound)) => Ok(None),
+        body => Ok(Some(body?)),
     }
-    Ok(found)
 }
 
-/// Returns the actor that the mailbox audit log and the recoverable items record for a removal.
-/// Undoing selects by it, so it restores no copy that a user has deleted.
-pub(super) fn actor(id: Uuid) -> posthouse_store::Actor {
-    posthouse_store::Actor::server(&format!("message removal {id}"))
+/// A search of mailboxes for the copies of messages.
+pub(super) struct CopySearch<'a> {
+    pub(super) directory: &'a Directory,
+    pub(super) stores: &'a Stores,
+    messages: &'a [RemovedMessage],
+    query: Query,
+    /// Whether events are removed and recoverable items are restricted.
+    pub(super) restricts: bool,
+    /// The result of parsing each copy, which many mailboxes share.
+    pub(super) invitations: Mutex<HashMap<BodyHash, Option<Invitation>>>,
 }
 
-/// Deletes the matches in a mailbox and returns their number.
-pub(super) async fn remove(
-    stores: &Stores,
-    mailbox: MailboxId,
-    query: &Query,
-) -> Result<u64, RetentionError> {
-    let mut removed = 0;
-    for (folder, uids) in find(stores, mailbox, query).await? {
-        let expected = uids.count();
-        let count = stores.mailbox(mailbox).remove_items(folder.id, uids).await?.uids.count();
-        removed += count;
-        if count < expected {
-            // The owner has moved a copy since the search, perhaps into a folder without matches.
-            return Ok(removed + Box::pin(remove(stores, mailbox, query)).await?);
+impl<'a> CopySearch<'a> {
+    pub(super) fn new(
+        directory: &'a Directory,
+        stores: &'a Stores,
+        messages: &'a [RemovedMessage],
+    ) -> Self {
+        Self {
+            directory,
+            stores,
+            messages,
+            query: recognition::query(messages),
+            restricts: directory.supports(Feature::PreservedItems),
+            invitations: Mutex::default(),
         }
     }
-    Ok(removed)
-}
 
-/// Recovers what a removal has deleted in a mailbox.
-pub(super) async fn restore(
-    stores: &Stores,
-    mailbox: MailboxId,
-    id: Uuid,
-    removal: &MessageRemoval,
-) -> Result<RecoveryResult, RetentionError> {
-    let mut total = RecoveryResult::default();
-    for batch in
-        deleted_by(stores, mailbox, id, removal).await?.chunks(RecoverableFilter::MAX_ITEMS)
-    {
-        let filter = RecoverableFilter { items: Some(batch.to_vec()), ..Default::default() };
-        let change = RecoverableChange::Recover { filter, to: None };
-        let result = stores.recover_or_purge(mailbox, change, Duration::MAX).await?;
-        total.items += result.items;
-        total.is_over_quota |= result.is_over_quota;
+    pub(super) fn seeks(&self, log_id: &str) -> bool {
+        self.messages.iter().any(|message| message.log_id == log_id)
     }
-    Ok(total)
-}
 
-async fn deleted_by(
-    stores: &Stores,
-    mailbox: MailboxId,
-    id: Uuid,
-    removal: &MessageRemoval,
-) -> Result<Vec<RecoverableItemId>, RetentionError> {
-    let since = Some(Timestamp(removal.at.saturating_sub(CLOCK_MARGIN_MS)));
-    let filter = RecoverableFilter { since, include_replaced: true, ..Default::default() };
-    let name = actor(id).name;
-    let mut found = Vec::new();
-    let mut after = None;
-    loop {
-        let selection = (filter.clone(), String::new());
-        let limit = RecoverableFilter::MAX_ITEMS as u32;
-        let page = stores.recoverable_items(mailbox, selection, after, limit).await?;
-        found.extend(page.items.iter().filter(|item| item.by == name).map(|item| item.id));
-        after = page.next;
-        if after.is_none() {
-            return Ok(found);
+    /// Returns the log id of the sought message of which this is a copy.
+    pub(super) fn log_id_of(&self, message: &[u8]) -> Option<String> {
+        recognition::log_ids(message).into_iter().find(|id| self.seeks(id))
+    }
+
+    /// Returns the folders of a mailbox that have copies, each with its copies.
+    pub(super) async fn in_folders(
+        &self,
+        mailbox: MailboxId,
+    ) -> Result<Vec<(Folder, Vec<Item>)>, RetentionError> {
+        let client = self.stores.mailbox(mailbox);
+        let mut found = Vec::new();
+        for folder in client.folders().await? {
+            if !folder.is_present() || !folder.purpose.is_mail() || folder.exists == 0 {
+                continue;
+            }
+            match client.search(folder.id, self.query.clone()).await {
+                Ok(matches) if matches.uids.is_empty() => {}
+                Ok(matches) => {
+                    let items = client.items(folder.id, matches.uids, ItemParts::default()).await?;
+                    found.push((folder, items));
+                }
+                Err(CallError::Refused(Refusal::NoSuchFolder)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the recoverable items that are recent enough to stem from the messages.
+    pub(super) async fn recently_deleted(
+        &self,
+        mailbox: MailboxId,
+        scope: RecoverableScope,
+    ) -> Result<Vec<RecoverableItem>, RetentionError> {
+        let earliest = recognition::earliest(self.messages);
+        let filter = RecoverableFilter {
+            since: Some(earliest),
+            include_replaced: true,
+            ..Default::default()
+        };
+        let mut items = self.stores.all_recoverable_items(mailbox, scope, &filter).await?;
+        items.retain(|item| !item.from.purpose.is_mail() || item.received >= earliest);
+        Ok(items)
+    }
+
+    /// Returns the copies that users can still recover.
+    async fn in_recoverable_items(
+        &self,
+        mailbox: MailboxId,
+    ) -> Result<Vec<RecoverableItem>, RetentionError> {
+        let mut found = Vec::new();
+        for item in self.recently_deleted(mailbox, RecoverableScope::Ordinary).await? {
+            if item.from.purpose.is_mail()
+                && let Some(header) =
+                    unless_purged(self.stores.mailbox(mailbox).header(item.body).await)?
+                && self.log_id_of(&header).is_some()
+            {
+                found.push(item);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Deletes the copies in a mailbox with their events, and returns the number of both. The search
+    /// is repeated until it finds nothing, because the owner may move or recover a copy meanwhile.
+    pub(super) async fn remove(&self, mailbox: MailboxId) -> Result<u64, RetentionError> {
+        let client = self.stores.mailbox(mailbox);
+        let mut removed = 0;
+        loop {
+            let in_folders = self.in_folders(mailbox).await?;
+            let deleted = match self.restricts {
+                true => self.in_recoverable_items(mailbox).await?,
+                false => Vec::new(),
+            };
+            if in_folders.is_empty() && deleted.is_empty() {
+                return Ok(removed);
+            }
+            let mut bodies: Vec<BodyHash> = deleted.iter().map(|item| item.body).collect();
+            bodies.extend(in_folders.iter().flat_map(|(_, items)| items).map(|item| item.body));
+            // The events go first, because only the copies lead to them after an interruption.
+            for invitation in self.invitations_among(mailbox, bodies).await? {
+                removed += self.remove_event(mailbox, &invitation).await?;
+            }
+            for (folder, items) in in_folders {
+                let uids = UidSet::from_uids(items.iter().map(|item| item.uid));
+                removed += client.remove_items(folder.id, uids).await?.uids.count();
+            }
+            let ids: Vec<_> = deleted.iter().map(|item| item.id).collect();
+            client.set_restricted(&ids, true).await?;
         }
     }
 }

@@ -5,26 +5,27 @@ use std::collections::BTreeSet;
 use posthouse_directory::{Directory, RemovedMessage};
 use posthouse_mime::Header;
 use posthouse_store::{
-    BodyHash, CallError, Flags, HeldMessage, ItemParts, MailboxId, Query, Refusal, Stores,
+    BodyHash, CallError, Flags, HeldMessage, MailboxId, Property, Refusal, Stores,
 };
 
 use super::{
     all_mailboxes,
-    copies::{self, STORE_TIMEOUT},
+    copies::{self, CopySearch, STORE_TIMEOUT},
 };
 use crate::RetentionError;
 
 /// The number of different copies whose authors are read.
 const MAX_AUTHOR_READS: usize = 20;
 
-/// One copy of a message.
+/// One copy of a message, or the event that it has created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CopyPreview {
     pub mailbox: MailboxId,
     /// The name of the folder, or `None` for the quarantine.
     pub folder: Option<String>,
     pub flags: Flags,
-    body: BodyHash,
+    /// The message, or `None` for an event.
+    body: Option<BodyHash>,
 }
 
 /// The copies of messages in all mailboxes.
@@ -44,8 +45,8 @@ pub async fn preview(
     messages: &[RemovedMessage],
 ) -> RemovalPreview {
     let stores = stores.with_timeout(STORE_TIMEOUT);
-    let query = copies::query(messages);
-    let search = |mailbox| copies_in(&stores, mailbox, messages, &query);
+    let search = CopySearch::new(directory, &stores, messages);
+    let search = |mailbox| copies_in(&search, mailbox);
     let mut preview = RemovalPreview::default();
     for (mailbox, result) in
         copies::for_each_mailbox(&stores, all_mailboxes(directory), search).await
@@ -60,24 +61,31 @@ pub async fn preview(
 }
 
 async fn copies_in(
-    stores: &Stores,
+    search: &CopySearch<'_>,
     mailbox: MailboxId,
-    messages: &[RemovedMessage],
-    query: &Query,
 ) -> Result<Vec<CopyPreview>, RetentionError> {
-    let client = stores.mailbox(mailbox);
     let mut found = Vec::new();
-    for (folder, uids) in copies::find(stores, mailbox, query).await? {
-        for item in client.items(folder.id, uids, ItemParts::default()).await? {
+    for (folder, items) in search.in_folders(mailbox).await? {
+        for item in items {
             let folder = Some(folder.name.clone());
-            found.push(CopyPreview { mailbox, folder, flags: item.flags, body: item.body });
+            found.push(CopyPreview { mailbox, folder, flags: item.flags, body: Some(item.body) });
         }
     }
-    for held in held_messages(stores, mailbox).await? {
-        let log_id = held.record.release.log_id();
-        if messages.iter().any(|message| message.log_id == log_id) {
+    let bodies = found.iter().filter_map(|copy| copy.body).collect();
+    let mut events = BTreeSet::new();
+    for invitation in search.invitations_among(mailbox, bodies).await? {
+        for (calendar, event) in search.events_of(mailbox, &invitation).await?.unwrap_or_default() {
+            if events.insert(event.row.id) {
+                let title = calendar.property(Property::NAME).unwrap_or(&calendar.slug);
+                let (folder, flags) = (Some(title.to_owned()), Flags::default());
+                found.push(CopyPreview { mailbox, folder, flags, body: None });
+            }
+        }
+    }
+    for held in held_messages(search.stores, mailbox).await? {
+        if search.seeks(&held.record.release.log_id()) {
             let flags = Flags::default();
-            found.push(CopyPreview { mailbox, folder: None, flags, body: held.body });
+            found.push(CopyPreview { mailbox, folder: None, flags, body: Some(held.body) });
         }
     }
     Ok(found)
@@ -98,11 +106,12 @@ async fn authors(stores: &Stores, copies: &[CopyPreview]) -> BTreeSet<String> {
     let mut bodies = Vec::new();
     let mut authors = BTreeSet::new();
     for copy in copies {
-        if bodies.len() == MAX_AUTHOR_READS || bodies.contains(&copy.body) {
+        let Some(body) = copy.body else { continue };
+        if bodies.len() == MAX_AUTHOR_READS || bodies.contains(&body) {
             continue;
         }
-        bodies.push(copy.body);
-        let Ok(bytes) = stores.mailbox(copy.mailbox).header(copy.body).await else { continue };
+        bodies.push(body);
+        let Ok(bytes) = stores.mailbox(copy.mailbox).header(body).await else { continue };
         let header = Header::parse(&bytes);
         let mut from = header.addresses("From");
         let first = from.find_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));

@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashMap};
 
 use futures_util::future::join_all;
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Actor, Change, Directory, MessageRemoval, RemovalProgress};
+use posthouse_directory::{Actor, Change, Directory, Feature, MessageRemoval, RemovalProgress};
 use posthouse_store::{MailboxId, SpoolEntry, SpoolId, Stores, directive};
 use uuid::Uuid;
 
 use super::{
-    all_mailboxes,
-    copies::{self, STORE_TIMEOUT},
+    RemovedMail, actor, all_mailboxes,
+    copies::{self, CopySearch, STORE_TIMEOUT},
     list, mailbox_name,
 };
 use crate::RetentionError;
@@ -31,6 +31,7 @@ struct Backlog {
 /// What one pass over the mailboxes has left to do.
 struct Remainder {
     is_undone: bool,
+    restricts: bool,
     backlog: Backlog,
     mailboxes: Vec<MailboxId>,
 }
@@ -57,8 +58,7 @@ impl RemovalRunner {
     /// Makes one pass for each unfinished removal, newest first. Returns whether there was any.
     pub async fn run(&mut self) -> Result<bool, RetentionError> {
         let mut unfinished = list(&self.directory);
-        unfinished
-            .retain(|(id, removal)| !self.directory.removal_progress(*id, removal).is_finished);
+        unfinished.retain(|(id, removal)| self.is_unfinished(*id, removal));
         self.remainders.retain(|id, _| unfinished.iter().any(|(other, _)| other == id));
         for (id, removal) in &unfinished {
             let previous = self.remainders.remove(id);
@@ -66,6 +66,14 @@ impl RemovalRunner {
             self.remainders.extend(remainder.map(|remainder| (*id, remainder)));
         }
         Ok(!unfinished.is_empty())
+    }
+
+    /// A removal that had to leave events and recoverable items alone is repeated when it can cover
+    /// them.
+    fn is_unfinished(&self, id: Uuid, removal: &MessageRemoval) -> bool {
+        let progress = self.directory.removal_progress(id, removal);
+        let is_partial = !removal.is_undone && !progress.is_restricted;
+        !progress.is_finished || is_partial && self.directory.supports(Feature::PreservedItems)
     }
 
     /// Returns `None` if the request has changed during the pass.
@@ -77,11 +85,13 @@ impl RemovalRunner {
     ) -> Result<Option<Remainder>, RetentionError> {
         // The spools are read first, so a copy that has left them is found in its mailbox.
         let backlog = self.backlog(removal).await;
-        let previous =
-            previous.filter(|it| it.is_undone == removal.is_undone && it.backlog == backlog);
+        let search = CopySearch::new(&self.directory, &self.stores, &removal.messages);
+        let (is_undone, restricts) = (removal.is_undone, search.restricts);
+        let previous = previous.filter(|it| {
+            it.is_undone == is_undone && it.restricts == restricts && it.backlog == backlog
+        });
         let mailboxes = previous.map_or_else(|| all_mailboxes(&self.directory), |it| it.mailboxes);
-        let mut remainder =
-            Remainder { is_undone: removal.is_undone, backlog, mailboxes: Vec::new() };
+        let mut remainder = Remainder { is_undone, restricts, backlog, mailboxes: Vec::new() };
         let mut progress = self.directory.removal_progress(id, removal);
         let mut obstacles = remainder.backlog.obstacles();
         let mut unprocessed = mailboxes.len();
@@ -89,7 +99,8 @@ impl RemovalRunner {
             if self.directory.get::<MessageRemoval>(id)?.as_ref() != Some(removal) {
                 return Ok(None);
             }
-            let work = |mailbox| copies::actor(id).scope(self.process(mailbox, id, removal));
+            let still_removed = is_undone.then(|| RemovedMail::load(&self.directory));
+            let work = |mailbox| actor(id).scope(process(&search, mailbox, still_removed.as_ref()));
             for (mailbox, result) in
                 copies::for_each_mailbox(&self.stores, batch.to_vec(), work).await
             {
@@ -108,24 +119,10 @@ impl RemovalRunner {
             }
         }
         progress.is_finished = obstacles.is_empty();
+        progress.is_restricted = restricts && progress.is_finished;
         progress.obstacles = obstacles.into_iter().take(MAX_OBSTACLES).collect();
         self.save(id, removal, &progress).await?;
         Ok(Some(remainder))
-    }
-
-    async fn process(
-        &self,
-        mailbox: MailboxId,
-        id: Uuid,
-        removal: &MessageRemoval,
-    ) -> Result<MailboxOutcome, RetentionError> {
-        if removal.is_undone {
-            let result = copies::restore(&self.stores, mailbox, id, removal).await?;
-            return Ok(MailboxOutcome { copies: result.items, is_full: result.is_over_quota });
-        }
-        let copies =
-            copies::remove(&self.stores, mailbox, &copies::query(&removal.messages)).await?;
-        Ok(MailboxOutcome { copies, is_full: false })
     }
 
     /// Returns why a mailbox must be processed again.
@@ -148,11 +145,12 @@ impl RemovalRunner {
         removal: &MessageRemoval,
         progress: &RemovalProgress,
     ) -> Result<(), RetentionError> {
-        if self.directory.removal_progress(id, removal) == *progress {
+        let stored = self.directory.removal_progress(id, removal);
+        if stored == *progress {
             return Ok(());
         }
         let mut changes = vec![Change::put(id, progress)];
-        if progress.is_finished {
+        if progress.is_finished && (!stored.is_finished || stored.removed != progress.removed) {
             changes.push(Change::Audit(match progress.is_undone {
                 true => {
                     format!("restored {} copies for the message removal {id}", progress.restored)
@@ -206,6 +204,19 @@ impl RemovalRunner {
             count += addresses.filter(|address| is_local(address)).count();
         }
     }
+}
+
+/// Removes the copies in a mailbox or, given what other removals keep out, puts them back.
+async fn process(
+    search: &CopySearch<'_>,
+    mailbox: MailboxId,
+    still_removed: Option<&RemovedMail>,
+) -> Result<MailboxOutcome, RetentionError> {
+    let Some(still_removed) = still_removed else {
+        return Ok(MailboxOutcome { copies: search.remove(mailbox).await?, is_full: false });
+    };
+    let result = search.restore(mailbox, still_removed).await?;
+    Ok(MailboxOutcome { copies: result.items, is_full: result.is_over_quota })
 }
 
 impl Backlog {

@@ -1,10 +1,11 @@
 use posthouse_directory::{MessageRemoval, RemovalProgress, RemovedMessage};
 use posthouse_store::{
-    DeliveryId, Envelope, FlagChange, ItemParts, NewDelivery, RelayRecipient, SpoolId, UidSet,
+    DeliveryId, Envelope, FlagChange, ItemParts, NewDelivery, ObjectKind, ObjectMetadata,
+    ObjectPut, Precondition, RecoverableFilter, RecoverableScope, RelayRecipient, SpoolId, UidSet,
 };
 
 use super::*;
-use crate::removal::{self, RemovalRunner};
+use crate::removal::{self, RemovalRunner, RemovedMail};
 
 const PHISHING: DeliveryId = DeliveryId(0xbad << 64);
 const GENUINE: DeliveryId = DeliveryId(0x900d << 64);
@@ -15,6 +16,25 @@ fn message(delivery: DeliveryId) -> String {
         "Received: by mail.example.test (Posthouse) with ESMTP id {};\r\n\tnow\r\n\
          From: Bank <Billing@phish.example>\r\nMessage-ID: <1@x>\r\nSubject: Invoice\r\n\r\nx",
         delivery.log_id()
+    )
+}
+
+fn meeting(organizer: &str) -> String {
+    format!(
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:1\r\n\
+         DTSTART:20260601T120000Z\r\nORGANIZER:mailto:{organizer}\r\nEND:VEVENT\r\n\
+         END:VCALENDAR\r\n"
+    )
+}
+
+/// Returns an invitation as the server generates it, or as an outsider imitates it.
+fn invitation(is_generated: bool) -> String {
+    let mark = if is_generated { "X-Posthouse-Sender: calendar\r\n" } else { "" };
+    format!(
+        "{mark}From: anna@example.test\r\nMessage-ID: <{:032x}@mail.example.test>\r\n\
+         Content-Type: text/calendar; method=REQUEST\r\n\r\n{}",
+        PHISHING.0,
+        meeting("anna@example.test")
     )
 }
 
@@ -41,15 +61,47 @@ impl Incident {
 
     async fn run(&mut self, is_undone: bool) -> RemovalProgress {
         self.removal.is_undone = is_undone;
-        self.site
-            .change(Change::All(removal::request(&self.site.directory, self.id, &self.removal)))
-            .await;
+        self.site.change(Change::put(self.id, &self.removal)).await;
         self.runner.run().await.unwrap();
         self.site.directory.removal_progress(self.id, &self.removal)
     }
 
     async fn count(&self, user: &Account, folder: &str) -> u32 {
         self.site.stores.mailbox(MailboxId(user.id.0)).folder(folder).await.unwrap().exists
+    }
+
+    /// Counts the recoverable items that the user sees, and those that are withheld.
+    async fn deleted(&self, user: &Account) -> [usize; 2] {
+        let filter = RecoverableFilter { include_replaced: true, ..Default::default() };
+        let count = async |scope| {
+            let items =
+                self.site.stores.all_recoverable_items(MailboxId(user.id.0), scope, &filter);
+            items.await.unwrap().len()
+        };
+        [count(RecoverableScope::Ordinary).await, count(RecoverableScope::Restricted).await]
+    }
+
+    async fn add_event(&self, user: &Account, organizer: &str) {
+        let client = self.site.stores.mailbox(MailboxId(user.id.0));
+        let calendar = client.create_object_folder(FolderUse::Calendar, "a", Vec::new()).await;
+        let (ident, kind) = ("1".to_owned(), ObjectKind::Event);
+        let put = ObjectPut {
+            folder: calendar.unwrap().id,
+            name: "1.ics".into(),
+            object: Message(meeting(organizer).into()),
+            facts: ObjectMetadata { ident, kind, first: 0, last: 9, flags: 0 },
+            keep_schedule_tag: false,
+            by: None,
+            precondition: Precondition::None,
+            mail: Vec::new(),
+        };
+        client.put_object(put).await.unwrap();
+    }
+
+    /// Counts the messages in the INBOX and the events.
+    async fn contents(&self, user: &Account) -> [u32; 2] {
+        let calendars = self.site.stores.mailbox(MailboxId(user.id.0)).object_folders(None).await;
+        [self.count(user, "INBOX").await, calendars.unwrap()[0].exists]
     }
 }
 
@@ -83,6 +135,7 @@ async fn removal_takes_every_copy_and_undo_restores_only_those() {
         (incident.count(&anna, "INBOX").await, incident.count(&anna, "Projects").await),
         (1, 0)
     );
+    assert_eq!([incident.deleted(&anna).await, incident.deleted(&bob).await], [[0, 2], [0, 1]]);
     assert!(incident.site.directory.is_message_removed(&PHISHING.log_id()));
     assert!(!incident.site.directory.is_message_removed(&GENUINE.log_id()));
 
@@ -93,6 +146,7 @@ async fn removal_takes_every_copy_and_undo_restores_only_those() {
     let items =
         of_anna.items(projects, UidSet::from_uids([2]), ItemParts::default()).await.unwrap();
     assert_eq!(items[0].flags, seen);
+    assert_eq!([incident.deleted(&anna).await, incident.deleted(&bob).await], [[0, 0], [1, 0]]);
     assert!(!incident.site.directory.is_message_removed(&PHISHING.log_id()));
     assert!(!incident.runner.run().await.unwrap());
 }
@@ -152,4 +206,68 @@ async fn undo_waits_for_room_in_a_full_mailbox() {
     incident.site.stores.mailbox(mailbox).create(Quota::default()).await.unwrap();
     let progress = incident.run(true).await;
     assert_eq!((progress.is_finished, progress.restored), (true, 1));
+}
+
+#[tokio::test]
+async fn removal_of_an_invitation_takes_the_events_that_it_has_created() {
+    let mut incident = Incident::new().await;
+    let mut users = Vec::new();
+    // The name, whether the message is genuine, the organizer of the event, and what remains.
+    for (name, is_generated, organizer, remains) in [
+        ("bob", true, "anna@example.test", [0, 0]),
+        ("anna", true, "anna@example.test", [0, 1]),
+        ("chen", true, "other@example.org", [0, 1]),
+        ("dora", false, "anna@example.test", [1, 1]),
+    ] {
+        let user = incident.site.user(name).await;
+        incident.site.append(&user, "INBOX", 0, &[&invitation(is_generated)]).await;
+        incident.add_event(&user, organizer).await;
+        users.push((user, remains));
+    }
+    let site = &incident.site;
+    let preview = removal::preview(&site.directory, &site.stores, &incident.removal.messages).await;
+    assert_eq!((preview.copies.len(), incident.run(false).await.removed), (4, 4));
+    let removed = RemovedMail::load(&incident.site.directory);
+    for (user, remains) in &users {
+        assert_eq!(incident.contents(user).await, *remains, "{}", user.name);
+        assert_eq!(incident.deleted(user).await[0], 0, "{}", user.name);
+        assert_eq!(
+            removed.has_event(MailboxId(user.id.0), "1", incident.site.now),
+            remains[1] == 0
+        );
+    }
+
+    assert_eq!(incident.run(true).await.restored, 4);
+    for (user, _) in &users {
+        assert_eq!(incident.contents(user).await, [1, 1], "{}", user.name);
+    }
+}
+
+#[tokio::test]
+async fn message_returns_only_when_its_last_removal_is_undone() {
+    let mut incident = Incident::new().await;
+    let bob = incident.site.user("bob").await;
+    incident.site.append(&bob, "INBOX", 0, &[&invitation(true)]).await;
+    incident.add_event(&bob, "anna@example.test").await;
+    let [first, second] = [new_id(), new_id()];
+    for (id, is_undone, count) in
+        [(first, false, 0), (second, false, 0), (first, true, 0), (second, true, 1)]
+    {
+        incident.id = id;
+        assert!(incident.run(is_undone).await.is_finished);
+        assert_eq!(incident.contents(&bob).await, [count; 2]);
+        assert_eq!(incident.deleted(&bob).await[0], 0);
+    }
+}
+
+#[tokio::test]
+async fn removal_of_the_previous_release_is_repeated_once() {
+    let mut incident = Incident::new().await;
+    let anna = incident.site.user("anna").await;
+    incident.site.append(&anna, "INBOX", 0, &[&message(PHISHING)]).await;
+    let finished = RemovalProgress { is_finished: true, ..Default::default() };
+    incident.site.change(Change::put(incident.id, &finished)).await;
+    incident.run(false).await;
+    assert_eq!(incident.deleted(&anna).await, [0, 1]);
+    assert!(!incident.runner.run().await.unwrap());
 }

@@ -7,8 +7,8 @@ use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
 use posthouse_accounts::account;
 use posthouse_api_types::{
-    ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
-    RecoverableItemView, RecoveryResultView,
+    ErasurePreview, ItemSelectionInput, MailboxAuditList, RecoverableFolderList,
+    RecoverableItemList, RecoverableItemView, RecoveryResultView,
 };
 use posthouse_auth::Service;
 use posthouse_cluster::Timestamp;
@@ -17,9 +17,10 @@ use posthouse_groupware::{Calendar, Card};
 use posthouse_http::Peer;
 use posthouse_mailbox::MailboxView;
 use posthouse_mime::utc;
+use posthouse_retention::removal;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
-    RecoverableItemId, RecoverableItemsError, Refusal,
+    RecoverableItemId, RecoverableItemsError, RecoverableScope, Refusal,
 };
 use uuid::Uuid;
 
@@ -157,7 +158,12 @@ impl<'a> RecoverableItems<'a> {
             privacy::visible_page(self.context, self.mailbox, (filter, search), after, query.limit)
                 .await?
         } else {
-            stores.recoverable_items(self.mailbox, (filter, search), after, query.limit).await?
+            let scope = match self.administrator {
+                Some(_) => RecoverableScope::Deleted,
+                None => RecoverableScope::Ordinary,
+            };
+            let selection = (scope, filter, search);
+            stores.recoverable_items_in(self.mailbox, selection, after, query.limit).await?
         };
         let days = self.retention_days();
         let items = stream::iter(page.items)
@@ -219,7 +225,11 @@ impl<'a> RecoverableItems<'a> {
         self.audit(&format!("viewed the mailbox audit log{}", describe_search(&text))).await?;
         let (since, after, limit) = (query.since.map(Timestamp), query.after, query.limit);
         let request = AuditLogQuery { text, since, after, limit };
-        let page = self.context.stores.audit_log(self.mailbox, request).await?;
+        let mut page = self.context.stores.audit_log(self.mailbox, request).await?;
+        if self.administrator.is_none() {
+            // The records name the senders and subjects of the removed messages.
+            page.records.retain(|record| !removal::is_actor(&record.by.name));
+        }
         Ok(MailboxAuditList {
             items: page.records.into_iter().map(audit_entry_view).collect(),
             next: page.next,
@@ -240,6 +250,7 @@ impl<'a> RecoverableItems<'a> {
         if self.hides_private() {
             filter.items = Some(privacy::visible_ids(self.context, self.mailbox, &filter).await?);
         }
+        self.check_not_removed(&filter).await?;
         self.audit(&format!(
             "requested the recovery of recoverable items: {}",
             describe_selection(&filter)
@@ -258,6 +269,34 @@ impl<'a> RecoverableItems<'a> {
                 .remedy("Free up space or ask for a larger quota, then try again."));
         }
         Ok(result_view(result))
+    }
+
+    /// Tells an administrator, who sees removed copies, why the store would skip them.
+    async fn check_not_removed(&self, filter: &RecoverableFilter) -> Result<(), Problem> {
+        if self.administrator.is_none() || filter.items.is_none() {
+            return Ok(());
+        }
+        let (stores, scope) = (&self.context.stores, RecoverableScope::Restricted);
+        if stores.all_recoverable_items(self.mailbox, scope, filter).await?.is_empty() {
+            return Ok(());
+        }
+        let text = "a selected item has been removed from all mailboxes";
+        Err(Problem::new(StatusCode::CONFLICT, "removed", text)
+            .remedy("Undo the message removal to put it back."))
+    }
+
+    /// Counts the items that [`Self::erase`] would purge.
+    pub(super) async fn count_erasable(
+        &self,
+        selection: ItemSelectionInput,
+    ) -> Result<ErasurePreview, Problem> {
+        let filter = RecoverableFilter { include_replaced: true, ..parse_selection(selection)? };
+        if self.context.stores.deleted_item_retention(self.mailbox).on_hold {
+            return Err(on_hold());
+        }
+        let count =
+            self.context.stores.count_recoverable_items(self.mailbox, &filter, None).await?;
+        Ok(ErasurePreview { recoverable_items: count, ..ErasurePreview::default() })
     }
 
     pub(super) async fn erase(
@@ -280,12 +319,16 @@ impl<'a> RecoverableItems<'a> {
         let result =
             self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
         if result.is_on_hold {
-            let text = "the mailbox is on legal hold: items cannot be purged";
-            return Err(Problem::new(StatusCode::CONFLICT, "held", text)
-                .remedy("The legal hold must be released first."));
+            return Err(on_hold());
         }
         Ok(result_view(result))
     }
+}
+
+fn on_hold() -> Problem {
+    let text = "the mailbox is on legal hold: items cannot be purged";
+    Problem::new(StatusCode::CONFLICT, "held", text)
+        .remedy("The legal hold must be released first.")
 }
 
 fn describe_search(text: &str) -> String {
