@@ -3,11 +3,13 @@
 //! All items are restored to a mailbox before any are removed from it, so an interrupted job leaves
 //! extra items, never missing ones.
 
+mod removed;
 mod settings;
 pub(super) mod write;
 
 use std::time::Duration;
 
+use posthouse_retention::removal::RemovedMail;
 use posthouse_store::{FolderId, ModSeq};
 
 use super::{
@@ -53,6 +55,7 @@ struct MailboxContext<'a> {
     target: RestoreTarget<'a>,
     live: LiveMailbox<'a>,
     watermark: ModSeq,
+    removed: RemovedMail,
 }
 
 fn json_len(value: &impl serde::Serialize) -> usize {
@@ -262,7 +265,9 @@ impl<'a> JobExecution<'a> {
             None => None,
         };
         let live = LiveMailbox::new(&worker.restores.stores, target.mailbox);
-        let context = MailboxContext { number, repository, point, target, live, watermark };
+        let removed = RemovedMail::load(&worker.restores.directory);
+        let context =
+            MailboxContext { number, repository, point, target, live, watermark, removed };
         let before = self.progress.report.counts;
         if saved.fingerprint.is_none() {
             let owner = browse::mailbox_label(saved);
@@ -429,16 +434,19 @@ impl<'a> JobExecution<'a> {
                 })
                 .map(|(saved, current)| write::PendingItem { saved, current, bytes: None })
                 .collect();
-            let mut counts = RestoreCounts {
-                same: (range.len() - pending.len()) as u64,
-                ..RestoreCounts::default()
-            };
-            if !self.is_preview {
+            let mut counts = RestoreCounts::default();
+            if self.is_preview {
+                removed::fetch_suspects(context, &mut pending).await?;
+            } else {
                 for lost in write::fetch_bodies(context, &mut pending).await? {
                     counts.lost += 1;
                     self.report_damaged_item(context, pair, lost);
                 }
             }
+            if removed::leave_out(context, &mut pending) {
+                self.report_note(removed::NOTE.into());
+            }
+            counts.same = (range.len() - pending.len()) as u64 - counts.lost;
             self.begin_step(
                 step,
                 pending.iter().map(write::PendingItem::counts).fold(counts, RestoreCounts::plus),

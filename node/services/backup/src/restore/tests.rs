@@ -7,6 +7,7 @@ mod diverged;
 mod faults;
 mod mail;
 mod objects;
+mod removed;
 mod settings;
 
 use bytes::Bytes;

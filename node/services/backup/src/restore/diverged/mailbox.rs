@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::AccountId;
+use posthouse_retention::removal::RemovedMail;
 use posthouse_store::{
     BodyHash, CallError, FolderId, MailboxId, Message, NewItem, ObjectPut, ObjectSelector,
     Precondition, QuarantineHold, Refusal, SyncPosition,
@@ -23,9 +24,10 @@ impl Restore<'_> {
             return Ok(());
         }
         let mut merge = MailboxMerge::new(source, self.target(id).await).await?;
+        let removed = RemovedMail::load(self.directory);
         for folder in merge.source.folders().await? {
             for item in merge.source.items(&folder).await? {
-                match merge.restore_item(&folder, &item).await {
+                match merge.restore_item(&folder, &item, &removed).await {
                     Ok(is_restored) => report.restored += u64::from(is_restored),
                     Err(error @ RestoreError::Folder(_)) => {
                         report.note(&self.label(id), Err(error))
@@ -103,12 +105,24 @@ impl<'a> MailboxMerge<'a> {
         self.source.body(body).await?.map(Message).ok_or_else(unreadable)
     }
 
-    /// Restores an item if it is missing, and returns whether it was.
-    async fn restore_item(&mut self, folder: &LiveFolder, item: &LiveItem) -> Result<bool> {
+    /// Restores an item if it is missing and has not been removed, and returns whether it did.
+    async fn restore_item(
+        &mut self,
+        folder: &LiveFolder,
+        item: &LiveItem,
+        removed: &RemovedMail,
+    ) -> Result<bool> {
         if self.bodies.contains(&item.body) {
             return Ok(false);
         }
         let message = self.content(item.body).await?;
+        let is_removed = match &item.object {
+            Some((_, uid)) => removed.has_event(self.source.mailbox, uid, item.received),
+            None => removed.has_message(&message.0),
+        };
+        if is_removed {
+            return Ok(false);
+        }
         let id = self.target_folder(folder).await?;
         if let Some((_, uid)) = &item.object {
             if let Some(current) = self.objects.get(&(id, uid.clone())) {

@@ -39,6 +39,9 @@ impl Restore<'_> {
         entry: SpoolEntry,
         report: &mut DivergedReport,
     ) -> Result<()> {
+        if self.directory.is_message_removed(&delivery.log_id()) {
+            return Ok(());
+        }
         // A DSN has no delivery id.
         if entry.delivery.is_none() && self.has_body(self.store, entry.body).await? {
             return Ok(());
