@@ -28,9 +28,19 @@ impl TestNode {
     /// Connects the services as the server does, and starts the queue runner. The runner's DNS
     /// queries fail temporarily, so mail for other domains stays in the [spool](Self::spool).
     pub fn start_services(&self) -> BoxFuture<'_, Services> {
+        self.start_services_with(self.new_mta())
+    }
+
+    /// Like [`Self::start_services`], with an MTA that the test has configured. The queue runner
+    /// shares its message tracking.
+    pub fn start_services_with(&self, mta: Mta) -> BoxFuture<'_, Services> {
         Box::pin(async move {
-            let mta = Arc::new(self.new_mta());
-            self.start_queue(self.new_queue(mta.clone(), failing_resolver().await));
+            let mta = Arc::new(mta);
+            let mut queue = self.new_queue(mta.clone(), failing_resolver().await);
+            if let Some(tracker) = mta.tracker() {
+                queue = queue.with_tracker(tracker.clone());
+            }
+            self.start_queue(queue);
             let calendar = self.calendar_service(send_policy(mta.clone()));
             mta.set_calendar(&calendar);
             let items = self.item_service(calendar.clone(), mta.clone());

@@ -188,7 +188,7 @@ async fn start_links(
 }
 
 /// Looks up the locations of mailboxes and stores in the directory.
-struct DirectoryLocator(Directory);
+pub struct DirectoryLocator(pub Directory);
 
 impl StoreLocator for DirectoryLocator {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {

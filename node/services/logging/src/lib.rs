@@ -68,6 +68,12 @@ pub fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Initialises logging into [`LOG_BUFFER`] alone, for a test that reads the log through the API.
+pub fn init_buffer() -> anyhow::Result<()> {
+    let filter = filter(DEFAULT_FILTER)?;
+    Ok(tracing_subscriber::registry().with(filter).with(buffer::LogBufferLayer).try_init()?)
+}
+
 /// Records where a panic occurred. Its message goes only to standard error, because it may quote
 /// mail.
 fn record_panics() {
