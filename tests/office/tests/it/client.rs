@@ -11,19 +11,27 @@ mod jmap;
 mod lines;
 mod outlook;
 
-use std::{cell::RefCell, collections::BTreeMap, fmt::Display, rc::Rc};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    io::{Cursor, Read},
+    rc::Rc,
+};
 
 use axum::{
     body::Bytes,
     http::{Request, Response as HttpResponse},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_testkit::{DOMAIN, HOST, PASSWORD};
+use posthouse_testkit::{DOMAIN, HOST};
+use zip::ZipArchive;
 
 use crate::{
     facts::{Event, Fact, Item, Topic},
+    markers::{self, Marker},
     script::{Action, Kind, Place, Protocol, Role, Word},
-    server::{OUTSIDER, Server},
+    server::{OUTSIDE, Server},
 };
 
 /// The server has refused a request, or has never shown the client what the request needs.
@@ -35,13 +43,32 @@ fn require(is_success: bool, response: &dyn Display) -> Result {
     if is_success { Ok(()) } else { Err(Refusal(response.to_string())) }
 }
 
+/// Output that is only searched for markers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Download {
+    /// The deleted items of the user's own mailbox.
+    RecoverableItems,
+    /// What the link of one of the user's calendars shows without a sign-in.
+    Publication(Place),
+    Export(Role),
+    Log,
+    FailedSignIns,
+    SupportBundle,
+    Tracking,
+}
+
 pub(crate) trait Client {
     /// Uses the ids of earlier reads, even if the user has lost access since.
     fn perform(&mut self, action: &Action) -> Result;
 
-    /// Returns what the protocol shows the user in these folders, and possibly in others.
+    /// Returns what the protocol shows the user in these folders, and possibly in others. It also
+    /// fetches the whole content of each item that is new to the client.
     fn read(&mut self, _: Kind, _: &[Place]) -> Result<Vec<Fact>> {
         unreachable!("the protocol has no folders")
+    }
+
+    fn download(&mut self, _: Download) -> Result {
+        unreachable!("only the API has downloads")
     }
 
     /// Returns the id of an item, if the protocol keeps it across edits.
@@ -68,6 +95,26 @@ pub(crate) fn connect(protocol: Protocol, wire: Wire) -> Result<Box<dyn Client>>
     })
 }
 
+/// Tries to sign in with the password as the user name, which must fail.
+pub(crate) fn mistype(protocol: Protocol, wire: Wire) -> Result {
+    let is_refused = connect(protocol, Wire { is_mistyped: true, ..wire }).is_err();
+    require(is_refused, &"the password is accepted as a user name")
+}
+
+/// Returns the body of a response as text, or the contents of the files in a ZIP file.
+fn unpack(body: &[u8]) -> String {
+    if !body.starts_with(b"PK\x03\x04") {
+        return String::from_utf8_lossy(body).into_owned();
+    }
+    let mut archive = ZipArchive::new(Cursor::new(body)).unwrap();
+    let mut content = Vec::new();
+    for index in 0..archive.len() {
+        archive.by_index(index).unwrap().read_to_end(&mut content).unwrap();
+        content.push(b'\n');
+    }
+    String::from_utf8_lossy(&content).into_owned()
+}
+
 /// The ids that one protocol has given to folders and items.
 #[derive(Default)]
 pub(crate) struct Ids {
@@ -80,7 +127,10 @@ pub(crate) struct Wire {
     server: Rc<Server>,
     names: BTreeMap<Role, Vec<String>>,
     user: Role,
+    is_mistyped: bool,
     seen: Ids,
+    /// The messages whose whole content the client has fetched.
+    fetched: BTreeSet<(Place, String)>,
     /// The ids that any user has seen. With them, a request for a hidden item reaches the server.
     pooled: Rc<RefCell<Ids>>,
 }
@@ -94,7 +144,15 @@ impl Wire {
     ) -> Self {
         let mut names = names.clone();
         names.insert(Role::Admin, vec!["admin".into()]);
-        Self { server: server.clone(), names, user, seen: Ids::default(), pooled }
+        Self {
+            server: server.clone(),
+            names,
+            user,
+            is_mistyped: false,
+            seen: Ids::default(),
+            fetched: BTreeSet::new(),
+            pooled,
+        }
     }
 
     fn name(&self, who: Role) -> &str {
@@ -102,14 +160,37 @@ impl Wire {
     }
 
     fn login(&self) -> String {
-        format!("{}@{DOMAIN}", self.name(self.user))
+        if self.is_mistyped {
+            self.password()
+        } else {
+            format!("{}@{DOMAIN}", self.name(self.user))
+        }
+    }
+
+    fn password(&self) -> String {
+        markers::password(self.user)
     }
 
     fn address(&self, who: Role) -> String {
         match who {
-            Role::Outsider => OUTSIDER.into(),
+            Role::Outsider => format!("olga{OUTSIDE}"),
             _ => format!("{}@{}", self.name(who), self.server.domain().1),
         }
+    }
+
+    /// Returns an address to send to. The outsider has one for each marker.
+    fn marked_address(&self, who: Role, marker: Marker) -> String {
+        if who == Role::Outsider { format!("{marker}{OUTSIDE}") } else { self.address(who) }
+    }
+
+    /// Returns the address of a recipient of the item with this id.
+    fn recipient(&self, who: Role, id: u32) -> String {
+        self.marked_address(who, Marker::Address(id))
+    }
+
+    /// Returns whether the content of a message has yet to be fetched, which the caller then does.
+    fn is_unfetched(&mut self, at: Place, id: &str) -> bool {
+        self.fetched.insert((at, id.into()))
     }
 
     fn account_id(&self, who: Role) -> String {
@@ -128,11 +209,13 @@ impl Wire {
     fn role(&self, address: &str) -> Option<Role> {
         let name = address.trim_start_matches("mailto:").split('@').next()?;
         let found = self.names.iter().find(|(_, names)| names.iter().any(|one| one == name));
-        found.map(|(who, _)| *who).or(address.ends_with(OUTSIDER).then_some(Role::Outsider))
+        found.map(|(who, _)| *who).or(address.ends_with(OUTSIDE).then_some(Role::Outsider))
     }
 
-    /// Recognises a folder of `mailbox`, or one with its owner's display name in brackets.
-    fn saw_folder(&mut self, mailbox: Role, name: &str, id: &str) -> Option<Place> {
+    /// Recognises a folder of `mailbox`, or one with its owner's display name in brackets. The name
+    /// of a subfolder can be its path.
+    fn saw_folder(&mut self, mailbox: Role, path: &str, id: &str) -> Option<Place> {
+        let name = path.rsplit('/').next()?;
         let at = match name.trim_end_matches(')').split_once(" (") {
             Some((name, owner)) => Role::read(owner)?.at(Word::read(name)?),
             None => mailbox.at(Word::read(name)?),
@@ -163,6 +246,8 @@ impl Wire {
         // attendees has an organiser.
         event.attendees.retain(|who, _| Some(*who) != event.organizer);
         event.organizer.take_if(|who| event.topic.is_none() && *who == at.mailbox);
+        // They also differ in whether they call a booking private, of which they show only the time.
+        event.is_private &= at.mailbox != Role::Room;
         if let Some(topic) = event.topic {
             self.saw_item(at, topic, id);
         }
@@ -202,8 +287,8 @@ impl Wire {
     ) -> Result<HttpResponse<Bytes>> {
         let (method, path) = line.split_once(' ').unwrap();
         let mut request = Request::builder().method(method).uri(path).header("host", HOST);
-        if !path.starts_with("/api/") {
-            let credentials = STANDARD.encode(format!("{}:{PASSWORD}", self.login()));
+        if !path.starts_with("/api/") && !path.starts_with("/dav/published/") {
+            let credentials = STANDARD.encode(format!("{}:{}", self.login(), self.password()));
             request = request.header("authorization", format!("Basic {credentials}"));
         }
         let request =
@@ -218,7 +303,7 @@ impl Wire {
     fn http(&self, line: &str, headers: &[(&str, &str)], body: &str) -> Result<String> {
         self.server.trace(">", &format!("{line} {headers:?} {body}"));
         let response = self.exchange(line, headers, body.into());
-        let text = response.map(|one| String::from_utf8_lossy(one.body()).into_owned());
+        let text = response.map(|one| unpack(one.body()));
         let (Ok(received) | Err(Refusal(received))) = &text;
         self.server.record(received);
         text

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use crate::script::{Place, Response, Role, Word};
 
 /// The word in the subject and the text by which the test recognises an item and its version.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Topic {
     pub(crate) id: u32,
     pub(crate) version: u32,
@@ -16,15 +16,11 @@ impl Topic {
         Self { id, version: 0 }
     }
 
-    pub(crate) fn all_in(text: &str) -> impl Iterator<Item = Self> {
-        text.split("topic").skip(1).filter_map(|rest| {
+    pub(crate) fn find(text: &str) -> Option<Self> {
+        text.split("topic").skip(1).find_map(|rest| {
             let (id, version) = rest.split_once('x')?.0.split_once('v')?;
             Some(Self { id: id.parse().ok()?, version: version.parse().ok()? })
         })
-    }
-
-    pub(crate) fn find(text: &str) -> Option<Self> {
-        Self::all_in(text).next()
     }
 }
 
@@ -62,10 +58,14 @@ pub(crate) enum Item {
         is_answered: bool,
     },
     Bounce,
+    /// A message that one user has sent, and that has only another one in `From`.
+    Forgery,
     /// The number of results of a search for a word that all ordinary mail contains.
     SearchHits(usize),
     /// A meeting that is not cancelled.
     Event(Event),
+    /// A contact.
+    Card(Topic),
 }
 
 #[derive(Clone, PartialEq)]

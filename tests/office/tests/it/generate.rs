@@ -23,9 +23,11 @@ const HOURS: &[u32] = &[9, 10];
 const ACTORS: &[Role] = &[Owner, Delegate, Delegate, Member1, Member2, Outsider, Admin];
 const OWNERS: &[Role] = &[Owner, Owner, Delegate, Member1, Member2, Shared];
 const GUESTS: &[Role] = &[Owner, Owner, Delegate, Member1, Member2, Shared, Outsider];
-const ADDRESSES: &[Role] = &[Alias, Alias, Group, GroupAlias, GroupAlias, List, List, Room];
+const ADDRESSES: &[Role] = &[Alias, Alias, Group, GroupAlias, Parent, Parent, List, List, Room];
 /// The number of random steps that are tried before an action is postponed.
 const ATTEMPTS: usize = 200;
+/// The number of steps after which the actions in [`Scope::wanted`] are tried again.
+const WANTED_INTERVAL: usize = 4;
 
 /// Returns each action with each protocol that supports it.
 pub(crate) fn combinations() -> Vec<(Verb, Protocol)> {
@@ -34,8 +36,8 @@ pub(crate) fn combinations() -> Vec<(Verb, Protocol)> {
 
 fn weight(verb: Verb) -> usize {
     match verb {
-        Verb::Send | Verb::Invite | Verb::Edit | Verb::Rename | Verb::Join => 3,
-        Verb::Create | Verb::Enable | Verb::Rsvp => 2,
+        Verb::Send | Verb::Invite | Verb::Edit | Verb::Rename | Verb::Join | Verb::Card => 3,
+        Verb::Create | Verb::Enable | Verb::Rsvp | Verb::Hold | Verb::Backup | Verb::Restore => 2,
         _ => 1,
     }
 }
@@ -45,11 +47,18 @@ pub(crate) struct Scope {
     actors: Vec<Role>,
     addresses: Vec<Role>,
     pub(crate) actions: Vec<(Verb, Protocol)>,
+    /// The actions that are performed once as soon as they are possible.
+    pub(crate) wanted: Vec<(Verb, Protocol)>,
 }
 
 impl Scope {
     pub(crate) fn all() -> Self {
-        Self { actors: ACTORS.into(), addresses: ADDRESSES.into(), actions: combinations() }
+        Self {
+            actors: ACTORS.into(),
+            addresses: ADDRESSES.into(),
+            actions: combinations(),
+            wanted: Vec::new(),
+        }
     }
 
     /// Excludes the clients that mail their own scheduling messages.
@@ -74,7 +83,7 @@ impl Scope {
 }
 
 pub(crate) fn script(seed: u64, length: usize, scope: Scope) -> Vec<Step> {
-    let Scope { actors, addresses, actions } = scope;
+    let Scope { actors, addresses, actions, mut wanted } = scope;
     let random = ChaCha8Rng::seed_from_u64(seed);
     let model = Model::after_setup();
     let editors = actions.iter().filter(|one| one.0 == Verb::Edit).map(|one| one.1).collect();
@@ -82,6 +91,9 @@ pub(crate) fn script(seed: u64, length: usize, scope: Scope) -> Vec<Step> {
     // Drawing without replacement covers all combinations in far fewer steps.
     let mut deck = Vec::new();
     while generator.steps.len() < length {
+        if generator.steps.len().is_multiple_of(WANTED_INTERVAL) {
+            wanted.retain(|&(verb, protocol)| !generator.add(verb, protocol));
+        }
         deck.shuffle(&mut generator.random);
         match deck.iter().position(|&(verb, protocol)| generator.add(verb, protocol)) {
             Some(index) => drop(deck.swap_remove(index)),
@@ -165,8 +177,11 @@ impl Generator {
         let new = self.steps.len() as u32 + 1;
         let mailbox = self.pick(OWNERS);
         let who = self.pick(Role::PEOPLE);
-        let of = self.pick(&[Shared, Group, List, Alias]);
+        let of = self.pick(&[Shared, Shared, Group, Parent, List, Alias]);
+        let member = if of == Parent && self.one_in(2) { Group } else { who };
         let folder = self.pick(&[Folder::Inbox, Folder::Archive]);
+        let mail_folder =
+            self.pick(&[Folder::Inbox, Folder::Archive, Folder::Cases, Folder::Cases]);
         let hour = self.pick(HOURS);
         let response = self.pick(&Response::ALL[1..]);
         let private = self.one_in(3);
@@ -181,6 +196,7 @@ impl Generator {
                     from,
                     to: self.recipients(&self.addresses.clone()),
                     private,
+                    resent: self.one_in(8),
                 }
             }
             Verb::Reply => Action::Reply {
@@ -189,15 +205,28 @@ impl Generator {
                 at: message?.1,
                 to: self.pick(GUESTS),
             },
-            Verb::File => Action::File { id: message?.0, at: message?.1, to: mailbox.at(folder) },
+            Verb::File => {
+                Action::File { id: message?.0, at: message?.1, to: mailbox.at(mail_folder) }
+            }
             Verb::Delete => Action::Delete { id: message?.0, at: message?.1 },
             Verb::Draft => Action::Draft { id: new, at: mailbox.at(Folder::Drafts) },
             Verb::Revise => Action::Revise { id: message?.0, at: message?.1, version: new },
             Verb::Filter => Action::Filter { into: folder },
             Verb::Forward => Action::Forward { to: self.pick(GUESTS) },
+            Verb::Discard => Action::Discard {},
+            Verb::Divert => Action::Divert {},
+            Verb::AddFolder => Action::AddFolder { under: folder },
+            Verb::MoveFolder => Action::MoveFolder { under: folder },
+            Verb::RemoveFolder => Action::RemoveFolder {},
+            Verb::Card => {
+                let card = self.model.all_cards().choose(&mut self.random).copied();
+                let unused = (new, mailbox.at(Folder::Contacts));
+                let (id, at) = card.filter(|_| self.one_in(2)).unwrap_or(unused);
+                Action::Card { id, at, version: new, private: self.one_in(2) }
+            }
             Verb::Share => Action::Share {
                 at: mailbox.at(self.pick(Folder::ALL)),
-                with: self.pick(&[who, who, Group]),
+                with: self.pick(&[who, who, who, Group, Parent]),
                 access: self.pick(Access::ALL),
             },
             Verb::Appoint if self.one_in(2) => Action::Appoint { who: Delegate, private: true },
@@ -213,6 +242,7 @@ impl Generator {
                 let value = if field == Field::Hour { hour } else { new };
                 Action::Edit { id: event?.0, at: event?.1, field, value, stale: self.one_in(2) }
             }
+            Verb::Conceal => Action::Conceal { id: event?.0, at: event?.1 },
             Verb::Answer => Action::Answer { id: event?.0, at: event?.1, response },
             Verb::Rsvp => {
                 let copy = self.model.delegated_invitations().choose(&mut self.random).copied();
@@ -226,6 +256,8 @@ impl Generator {
                 Action::RemoveCalendar { at: who.at(Folder::Projects) }
             }
             Verb::RemoveCalendar => Action::RemoveCalendar { at: event?.1 },
+            Verb::Publish => Action::Publish { at: event?.1, details: !self.one_in(3) },
+            Verb::Mistype => Action::Mistype {},
             Verb::Rename => Action::Rename {
                 who: self.pick(Role::MAILBOXES),
                 name: name?,
@@ -236,8 +268,12 @@ impl Generator {
             Verb::Enable => Action::Enable { who },
             Verb::Remove => Action::Remove { who },
             Verb::Create => Action::Create { who, name: name? },
-            Verb::Join => Action::Join { who, of },
-            Verb::Leave => Action::Leave { who, of },
+            Verb::Join => Action::Join { who: member, of },
+            Verb::Leave => Action::Leave { who: member, of },
+            Verb::Hold => Action::Hold { who: mailbox },
+            Verb::Recall => Action::Recall { id: message?.0 },
+            Verb::Backup => Action::Backup {},
+            Verb::Restore => Action::Restore { at: mailbox.at(mail_folder) },
         })
     }
 }

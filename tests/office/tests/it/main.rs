@@ -1,12 +1,14 @@
 //! The office test, which `docs/testing.md` describes.
 //!
 //! [`generate`] derives a [`script`] from a seed. [`run`] applies each step to the [`model`] and,
-//! through a [`client`], to the [`server`], and then compares the [`facts`] that both show.
+//! through a [`client`], to the [`server`], and then compares the [`facts`] that both show. It also
+//! searches everything that the server emits for [`markers`] that the recipient may not see.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod client;
 mod facts;
 mod generate;
+mod markers;
 mod model;
 mod run;
 mod script;

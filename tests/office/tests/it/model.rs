@@ -1,17 +1,26 @@
 //! The rules of the office, stated without any code of the server. This file has accounts and rights.
 
+mod contacts;
+mod folders;
 mod mail;
 mod meetings;
+mod retention;
+mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use self::secrets::{Audience, History};
 use self::{
     Outcome::{Accepted, Inapplicable, NoEffect, Refused, Reported},
+    contacts::Card,
+    folders::Subfolder,
     mail::{Message, Rule},
     meetings::Meeting,
+    retention::Backup,
 };
 use crate::{
-    facts::{Fact, Item},
+    facts::{Fact, Item, Topic},
+    markers::Marker,
     script::{self, Access, Action, Folder, Kind, Place, Protocol, Role, Step, Verb},
 };
 
@@ -46,18 +55,31 @@ pub(crate) struct Model {
     /// The names of each existing account, with the primary one first.
     pub(crate) names: BTreeMap<Role, Vec<String>>,
     disabled: BTreeSet<Role>,
-    /// Pairs of the shared mailbox, the group, the list, the alias or the room, and a member.
+    /// Pairs of the shared mailbox, a group, the list, the alias or the room, and a direct member.
     members: BTreeSet<(Role, Role)>,
     /// For each owner and delegate, whether the delegate may see private items.
     delegates: BTreeMap<(Role, Role), bool>,
     folders: BTreeSet<Place>,
+    subfolders: BTreeMap<Role, Subfolder>,
     shares: BTreeMap<(Place, Role), Access>,
     rules: BTreeMap<Role, Rule>,
     /// The list's inbox stands for held posts, and the outsider's for the outgoing queue.
     messages: Vec<Message>,
     /// The messages that have left a folder of the shared mailbox, whose activity log names them.
     logged: BTreeSet<u32>,
+    /// The invitations that users have in Trash, which the model does not have as a folder.
+    trash: BTreeSet<(Role, u32)>,
+    last_serial: u32,
     meetings: BTreeMap<u32, Meeting>,
+    /// For each published calendar, whether it shows titles.
+    publications: BTreeMap<Place, bool>,
+    cards: BTreeMap<u32, Card>,
+    holds: BTreeSet<Role>,
+    /// What a mailbox has sent, discarded or stored in the last step, beyond the topics of its items.
+    passing: Vec<(Role, Marker)>,
+    /// The messages that the administrator has removed from all mailboxes.
+    recalled: BTreeSet<u32>,
+    backup: Backup,
 }
 
 impl Model {
@@ -69,6 +91,7 @@ impl Model {
 
     pub(crate) fn apply(&mut self, step: &Step) -> Outcome {
         let mut next = self.clone();
+        next.passing.clear();
         let reduced = next.report_refusals(step);
         let step = reduced.as_ref().unwrap_or(step);
         match next.check_client(step).and_then(|()| next.perform(step)) {
@@ -92,6 +115,9 @@ impl Model {
         applies(match (protocol, action) {
             (Protocol::Pop3, Action::Delete { at, .. }) => *at == actor.at(Folder::Inbox),
             (Protocol::Jmap, Action::File { at, to, .. }) => at.mailbox == to.mailbox,
+            (_, Action::Share { at, .. }) if at.kind() == Kind::Contacts => {
+                protocol == Protocol::Api
+            }
             (Protocol::Imap, Action::Share { at, .. }) => at.kind() == Kind::Mail,
             (Protocol::Dav, Action::Share { at, .. }) => at.kind() == Kind::Calendar,
             _ if Protocol::OWN_MAIL.contains(&protocol) => self.can_mail(actor, protocol, action),
@@ -101,7 +127,13 @@ impl Model {
 
     fn perform(&mut self, &Step { actor, protocol, ref action }: &Step) -> Result {
         match *action {
-            Action::Send { id, from, ref to, private } => {
+            // The claim gives no right to a colleague's address, so the message becomes the actor's.
+            Action::Send { id, from, ref to, private, resent: true } => {
+                applies(protocol == Protocol::Smtp && actor.is_person() && self.is_user(from))?;
+                applies(!self.acts_for(actor, from) && !to.contains(&Role::List))?;
+                self.send(actor, actor, to, Message::ordinary(id, private))
+            }
+            Action::Send { id, from, ref to, private, .. } => {
                 self.send(actor, from, to, Message::ordinary(id, private))
             }
             Action::Reply { id, original, at, to } => {
@@ -116,6 +148,13 @@ impl Model {
             Action::Revise { id, at, version } => self.revise(actor, id, at, version),
             Action::Filter { into } => self.set_rule(actor, Rule::File(into)),
             Action::Forward { to } => self.set_rule(actor, Rule::Forward(Some(to))),
+            Action::Discard {} => self.set_rule(actor, Rule::Discard),
+            Action::Divert {} => self.divert(actor),
+            Action::AddFolder { under } => self.add_folder(actor, under),
+            Action::MoveFolder { under } => self.move_folder(actor, under),
+            Action::RemoveFolder {} => self.remove_folder(actor),
+            Action::Card { id, at, version, private } => self
+                .save_card(actor, Card { at, topic: Topic { id, version }, is_private: private }),
             Action::Share { at, with, access } => self.share(actor, at, with, access),
             Action::Appoint { who, private } => {
                 applies(actor.is_person() && who != actor && self.is_active(who))?;
@@ -124,16 +163,21 @@ impl Model {
             Action::Dismiss { who } => {
                 // In EWS, the shares of the default folders are part of the delegation.
                 if protocol == Protocol::Ews {
-                    self.shares.remove(&(actor.at(Folder::Inbox), who));
-                    self.shares.remove(&(actor.at(Folder::Calendar), who));
+                    for folder in [Folder::Inbox, Folder::Calendar, Folder::Contacts] {
+                        self.shares.remove(&(actor.at(folder), who));
+                    }
                 }
                 applies(self.delegates.remove(&(actor, who)).is_some())
             }
             Action::Invite { id, at, ref to, hour, private } => {
                 self.invite(actor, at, Meeting::new(id, at, to, hour, private))?;
+                if !Protocol::OWN_MAIL.contains(&protocol) {
+                    self.passing.push((at.mailbox, Marker::Category(id)));
+                }
                 applies(protocol != Protocol::OutlookMailFirst || self.keeps_early_reply(id))
             }
             Action::Edit { id, at, field, value, .. } => self.edit(actor, id, at, field, value),
+            Action::Conceal { id, at } => self.conceal(actor, id, at),
             Action::Answer { id, at, response } => self.answer(actor, id, at, response),
             Action::Rsvp { id, at, response } => {
                 self.answer_invitation(actor, protocol, id, at, response)
@@ -146,6 +190,8 @@ impl Model {
                 applies(self.manages(actor, at) && self.folders.insert(at))
             }
             Action::RemoveCalendar { at } => self.remove_calendar(actor, at),
+            Action::Publish { at, details } => self.publish(actor, at, details),
+            Action::Mistype {} => applies(self.is_active(actor)),
             Action::Rename { who, ref name, keep } => self.rename(who, name, keep),
             Action::RenameDomain { .. } => Ok(()),
             Action::Disable { who } => applies(self.is_user(who) && self.disabled.insert(who)),
@@ -153,19 +199,27 @@ impl Model {
             Action::Remove { who } => self.remove(who),
             Action::Create { who, ref name } => self.create(who, name),
             Action::Join { who, of } => {
-                applies(self.is_active(who) && self.members.insert((of, who)))?;
+                let can_join = self.is_active(who) || (who, of) == (Role::Group, Role::Parent);
+                applies(can_join && self.members.insert((of, who)))?;
                 self.members.retain(|pair| of != Role::Alias || pair.0 != of || pair.1 == who);
                 Ok(())
             }
             Action::Leave { who, of } => {
                 applies(of != Role::Alias && self.members.remove(&(of, who)))
             }
+            Action::Hold { who } => self.hold(who),
+            Action::Recall { id } => self.recall(id),
+            Action::Backup {} => self.back_up(),
+            Action::Restore { at } => self.restore(at),
         }
     }
 
     fn share(&mut self, actor: Role, at: Place, with: Role, access: Access) -> Result {
         applies(self.manages(actor, at) && self.folders.contains(&at))?;
-        applies(with != at.mailbox && (with == Role::Group || self.is_active(with)))?;
+        let is_group = matches!(with, Role::Group | Role::Parent);
+        applies(with != at.mailbox && (is_group || self.is_active(with)))?;
+        // The model has no exceptions from an inherited share.
+        applies(self.source_of_shares(at) == at)?;
         applies(self.shares.insert((at, with), access).unwrap_or(Access::None) != access)
     }
 
@@ -174,7 +228,10 @@ impl Model {
         self.names.insert(who, vec![name.to_owned()]);
         let has = |folder: &&Folder| match who {
             Role::Room => **folder == Folder::Calendar,
-            _ => Role::MAILBOXES.contains(&who) && **folder != Folder::Projects,
+            _ => {
+                Role::MAILBOXES.contains(&who)
+                    && !matches!(**folder, Folder::Cases | Folder::Projects)
+            }
         };
         self.folders.extend(Folder::ALL.iter().filter(has).map(|folder| who.at(*folder)));
         Ok(())
@@ -191,13 +248,17 @@ impl Model {
 
     /// Nothing remains that the next account with this role or name could inherit.
     fn remove(&mut self, who: Role) -> Result {
-        applies(self.is_user(who))?;
+        applies(self.is_user(who) && !self.holds.contains(&who))?;
         self.names.remove(&who);
         self.disabled.remove(&who);
         self.members.retain(|pair| pair.1 != who);
         self.delegates.retain(|pair, _| pair.0 != who && pair.1 != who);
         self.folders.retain(|at| at.mailbox != who);
         self.shares.retain(|(at, with), _| at.mailbox != who && *with != who);
+        self.subfolders.remove(&who);
+        self.publications.retain(|at, _| at.mailbox != who);
+        self.cards.retain(|_, card| card.at.mailbox != who);
+        self.backup.forget(who);
         self.forget_mail_of(who);
         self.meetings.values_mut().for_each(|meeting| meeting.forget(who));
         Ok(())
@@ -220,7 +281,8 @@ impl Model {
     }
 
     fn is_member(&self, who: Role, of: Role) -> bool {
-        self.members.contains(&(of, who))
+        let contains = |of, who| self.members.contains(&(of, who));
+        contains(of, who) || contains(of, Role::Group) && contains(Role::Group, who)
     }
 
     fn manages(&self, actor: Role, at: Place) -> bool {
@@ -241,12 +303,13 @@ impl Model {
     }
 
     fn access(&self, user: Role, at: Place) -> Access {
-        let share = |with| self.shares.get(&(at, with)).copied().unwrap_or(Access::None);
+        let source = self.source_of_shares(at);
+        let share = |with| self.shares.get(&(source, with)).copied().unwrap_or(Access::None);
+        let groups = [Role::Group, Role::Parent].into_iter().filter(|of| self.is_member(user, *of));
         match at.mailbox {
             owner if self.has_full_access(user, owner) => Access::Write,
             Role::Room if self.is_member(user, Role::Room) => Access::Read,
-            _ if self.is_member(user, Role::Group) => share(user).max(share(Role::Group)),
-            _ => share(user),
+            _ => groups.map(share).fold(share(user), Access::max),
         }
     }
 
@@ -255,8 +318,11 @@ impl Model {
         allowed(self.access(user, at) == Access::Write)
     }
 
+    /// Nobody reads the content of the room's bookings.
     fn may_read(&self, user: Role, at: Place, is_private: bool) -> bool {
-        self.access(user, at) > Access::None && (!is_private || self.sees_private(user, at.mailbox))
+        at.mailbox != Role::Room
+            && self.access(user, at) > Access::None
+            && (!is_private || self.sees_private(user, at.mailbox))
     }
 
     fn check_item(&self, user: Role, at: Place, is_private: bool) -> Result {
@@ -272,16 +338,15 @@ impl Model {
         let mut facts = Vec::new();
         for &at in self.folders.iter().filter(|at| at.kind() == kind) {
             if self.access(user, at) > Access::None {
-                let items = [vec![Item::Folder], self.mail_in(user, at), self.events_in(user, at)];
-                facts.extend(items.concat().into_iter().map(|item| Fact(at, item)));
+                let items = match kind {
+                    Kind::Mail => self.mail_in(user, at),
+                    Kind::Calendar => self.events_in(user, at),
+                    Kind::Contacts => self.cards_in(user, at),
+                };
+                facts.push(Fact(at, Item::Folder));
+                facts.extend(items.into_iter().map(|item| Fact(at, item)));
             }
         }
         facts
-    }
-
-    /// Returns whether any response to a user may contain the topic of this item.
-    pub(crate) fn may_know(&self, user: Role, id: u32) -> bool {
-        let is_in_log = self.logged.contains(&id) && self.is_member(user, Role::Shared);
-        is_in_log || self.has_mail_about(user, id) || self.has_meeting(user, id)
     }
 }

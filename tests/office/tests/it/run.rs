@@ -1,5 +1,7 @@
 //! Runs a script against the model and a new server, and compares them after each step.
 
+mod disclosure;
+
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
@@ -9,17 +11,20 @@ use std::{
 
 use crate::{
     client::{self, Client, Ids, Refusal, Wire},
-    facts::{Event, Fact, Item, Topic, differences},
-    model::{Model, Outcome, SETUP},
+    facts::{Event, Fact, Item, differences},
+    markers::Marker,
+    model::{Audience, History, Model, Outcome, SETUP},
     script::{self, Action, Folder, Kind, Place, Protocol, Response, Role, Step, Verb, Word},
     server::Server,
 };
 
-const READERS: [(Kind, &[Protocol]); 2] = {
+/// For each kind of folder, its protocols and the number of steps in which each has one turn.
+const READERS: [(Kind, &[Protocol], usize); 3] = {
     use Protocol::{ActiveSync, Dav, Ews, Imap, Jmap, Pop3};
     [
-        (Kind::Mail, &[Imap, Pop3, Jmap, ActiveSync, Ews]),
-        (Kind::Calendar, &[Dav, Jmap, ActiveSync, Ews]),
+        (Kind::Mail, &[Imap, Pop3, Jmap, ActiveSync, Ews], 5),
+        (Kind::Calendar, &[Dav, Jmap, ActiveSync, Ews], 4),
+        (Kind::Contacts, &[Dav, Jmap, ActiveSync, Ews], 16),
     ]
 };
 
@@ -79,9 +84,11 @@ pub(crate) fn run(steps: &[Step], link: Link) -> Option<Finding> {
     let mut office = Office {
         server: Rc::new(Server::start(link)),
         model: Model::default(),
+        history: History::default(),
         clients: BTreeMap::new(),
         pooled_ids: BTreeMap::new(),
         checked: BTreeMap::new(),
+        exported: BTreeMap::new(),
         finding: Finding { steps: Vec::new(), differences: BTreeMap::new() },
     };
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| office.play(steps, link))) {
@@ -94,10 +101,13 @@ pub(crate) fn run(steps: &[Step], link: Link) -> Option<Finding> {
 struct Office {
     server: Rc<Server>,
     model: Model,
+    history: History,
     clients: BTreeMap<(Role, Protocol), Box<dyn Client>>,
     pooled_ids: BTreeMap<Protocol, Rc<RefCell<Ids>>>,
     /// What each client was expected to show when it was last read.
     checked: BTreeMap<(Role, Protocol, Kind), Vec<Fact>>,
+    /// What each mailbox under a hold contained when it was last exported.
+    exported: BTreeMap<Role, Vec<Marker>>,
     finding: Finding,
 }
 
@@ -114,12 +124,18 @@ impl Office {
             }
             self.finding.steps.push(step.clone());
             let draft_ids = self.draft_ids(step);
+            let private_topics = self.history.private_topics();
             self.perform(step);
             let next = steps.get(index + 1);
             if next.is_none() {
                 self.checked.clear();
             }
             self.check(next.filter(|next| misses(next, step) && self.has_copy(next)));
+            self.check_other_output(next.is_none() || step.action.verb() == Verb::Recall);
+            // Tracking is written with a delay, which makes reading it slow.
+            if next.is_none() || self.history.private_topics() > private_topics {
+                self.check_tracking();
+            }
             if !draft_ids.is_subset(&self.draft_ids(step)) {
                 self.note(&step.to_string(), "the draft has a new id".into());
             }
@@ -173,7 +189,11 @@ impl Office {
     fn perform(&mut self, step: &Step) {
         self.server.trace("step", &step.to_string());
         let Step { actor, protocol, ref action } = *step;
-        let result = self.client(actor, protocol).and_then(|client| client.perform(action));
+        let result = match action {
+            Action::Mistype {} => client::mistype(protocol, self.wire(actor, protocol)),
+            _ => self.client(actor, protocol).and_then(|client| client.perform(action)),
+        };
+        let before = self.model.clone();
         match (self.model.apply(step), result) {
             (Outcome::Accepted | Outcome::Reported, Err(Refusal(why))) => {
                 self.note(&step.to_string(), format!("refused: {why}"))
@@ -181,6 +201,8 @@ impl Office {
             (Outcome::Refused, Ok(())) => self.note(&step.to_string(), "not refused".into()),
             _ => {}
         }
+        self.history.update(step, &self.model);
+        self.search_responses_to(step, &before);
         self.checked.retain(|key, _| (key.0, key.1) != (actor, protocol));
         match action.verb() {
             // A client may show a former address until the event changes, so all start afresh.
@@ -189,8 +211,9 @@ impl Office {
                 self.pooled_ids.clear();
                 self.checked.clear();
             }
-            // A change of rights can invalidate ids without changing what a user sees.
+            // These steps can invalidate ids without changing what a user sees.
             Verb::Appoint | Verb::Dismiss | Verb::Disable | Verb::Enable => self.checked.clear(),
+            Verb::MoveFolder => self.checked.retain(|key, _| key.2 != Kind::Mail),
             _ => {}
         }
         if let Action::Disable { who } = *action {
@@ -215,13 +238,18 @@ impl Office {
         for difference in differences(&self.model.held(), held) {
             self.note("the queue", difference);
         }
+        self.search("outgoing mail", Audience::User(Role::Outsider));
+        let has_cards = !self.model.all_cards().is_empty();
         for &user in Role::PEOPLE {
-            for (kind, protocols) in READERS {
+            for (kind, protocols, period) in READERS {
+                if kind == Kind::Contacts && !has_cards {
+                    continue;
+                }
                 let view = self.model.view(user, kind);
-                let turn = protocols[(self.finding.steps.len() + user as usize) % protocols.len()];
+                let turn = protocols.get((self.finding.steps.len() + user as usize) % period);
                 for &protocol in protocols {
                     let key = (user, protocol, kind);
-                    let known = self.checked.get(&key).filter(|_| protocol != turn);
+                    let known = self.checked.get(&key).filter(|_| turn != Some(&protocol));
                     let places = places_to_read(kind, known, &view);
                     let is_offline =
                         offline.is_some_and(|one| (one.actor, one.protocol) == (user, protocol));
@@ -247,22 +275,20 @@ impl Office {
         }
         if protocol == Protocol::ActiveSync {
             expected.iter_mut().for_each(silence_if_declined);
+            expected.iter_mut().for_each(drop_organizer_of_booking);
         }
+        // EWS has no folder for free/busy access, and shows the room only in its availability.
+        expected.retain(|fact| protocol != Protocol::Ews || fact.0.mailbox != Role::Room);
         expected.retain(|fact| places.contains(&fact.0));
-        self.server.take_responses();
-        let mut found =
-            match self.client(user, protocol).and_then(|client| client.read(kind, places)) {
-                Ok(mut actual) => {
-                    actual.retain(|fact| places.contains(&fact.0));
-                    [double_bookings(&actual), differences(&expected, actual)].concat()
-                }
-                Err(Refusal(why)) => vec![format!("unreadable: {why}")],
-            };
-        let ids =
-            BTreeSet::from_iter(Topic::all_in(&self.server.take_responses()).map(|one| one.id));
-        let disclosed = ids.into_iter().filter(|id| !self.model.may_know(user, *id));
-        found.extend(disclosed.map(|id| format!("disclosed: the topic of item {id}")));
+        let found = match self.client(user, protocol).and_then(|client| client.read(kind, places)) {
+            Ok(mut actual) => {
+                actual.retain(|fact| places.contains(&fact.0));
+                [double_bookings(&actual), differences(&expected, actual)].concat()
+            }
+            Err(Refusal(why)) => vec![format!("unreadable: {why}")],
+        };
         found.into_iter().for_each(|difference| self.note(&name, difference));
+        self.search(&name, Audience::User(user));
     }
 }
 
@@ -295,7 +321,17 @@ fn silence_if_declined(Fact(at, item): &mut Fact) {
     }
 }
 
-/// Checks the room without the model. A booking whose organiser was removed does not count.
+/// A phone gets the organiser of a booking only as its title, because it has no attendees.
+fn drop_organizer_of_booking(Fact(at, item): &mut Fact) {
+    if let Item::Event(event) = item
+        && at.mailbox == Role::Room
+    {
+        event.organizer = None;
+    }
+}
+
+/// Checks the room without the model. A booking that shows no organiser does not count, because its
+/// organiser may have been removed.
 fn double_bookings(facts: &[Fact]) -> Vec<String> {
     let mut taken = BTreeSet::new();
     let in_room = facts.iter().filter(|fact| fact.0.mailbox == Role::Room);

@@ -33,18 +33,20 @@ macro_rules! words {
 
 words! {
     /// An account, whatever its current name. `Alias` delivers to one person, and `GroupAlias` to
-    /// the group, which accepts mail only from its members.
+    /// the group, which accepts mail only from its members. `Parent` is a group that accepts all
+    /// mail and can contain the other group.
     Role {
-        Owner, Delegate, Member1, Member2, Shared, Room, Group, List, Alias, GroupAlias, Outsider,
-        Admin
+        Owner, Delegate, Member1, Member2, Shared, Room, Group, Parent, List, Alias, GroupAlias,
+        Outsider, Admin
     }
     /// `Outlook` stores a change before it mails the message, and `OutlookMailFirst` afterwards.
     Protocol {
         Smtp, Imap, Pop3, Jmap, Dav, ActiveSync, Ews, Sieve, Api, Outlook, OutlookMailFirst,
         ActiveSync14
     }
-    /// `Projects` is a second calendar, which users add and remove.
-    Folder { Inbox, Archive, Drafts, Sent, Calendar, Projects }
+    /// Users add and remove `Cases`, a subfolder of `Inbox` or `Archive`, and `Projects`, a second
+    /// calendar.
+    Folder { Inbox, Archive, Cases, Drafts, Sent, Calendar, Projects, Contacts }
     Access { None, Read, Write }
     Response { Pending, Accepted, Tentative, Declined }
     Field { Hour, Title, Location, Reminder }
@@ -74,6 +76,7 @@ impl Role {
 pub(crate) enum Kind {
     Mail,
     Calendar,
+    Contacts,
 }
 
 /// A folder of a mailbox.
@@ -85,7 +88,11 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) fn kind(self) -> Kind {
-        if self.folder < Folder::Calendar { Kind::Mail } else { Kind::Calendar }
+        match self.folder {
+            Folder::Calendar | Folder::Projects => Kind::Calendar,
+            Folder::Contacts => Kind::Contacts,
+            _ => Kind::Mail,
+        }
     }
 }
 
@@ -136,7 +143,7 @@ macro_rules! actions {
             }
         }
 
-        /// An `id` names a message or a meeting. A flag that a script omits is false.
+        /// An `id` names a message, a meeting or a contact. A flag that a script omits is false.
         #[derive(Clone, Debug, PartialEq)]
         pub(crate) enum Action { $($(#[$doc])* $verb { $($field: $kind),* }),* }
 
@@ -166,7 +173,9 @@ macro_rules! actions {
 }
 
 actions! {
-    Send { id: u32, from: Role, to: Vec<Role>, private: bool } by Smtp Jmap ActiveSync Ews;
+    /// With `resent`, the actor claims only to pass on a message of `from`.
+    Send { id: u32, from: Role, to: Vec<Role>, private: bool, resent: bool }
+        by Smtp Jmap ActiveSync Ews;
     /// Replies in the name of the mailbox that has the original.
     Reply { id: u32, original: u32, at: Place, to: Role } by Jmap ActiveSync Ews;
     File { id: u32, at: Place, to: Place } by Imap Jmap ActiveSync Ews;
@@ -178,6 +187,16 @@ actions! {
     Filter { into: Folder } by Sieve Jmap;
     /// Activates a rule that forwards a copy of ordinary mail.
     Forward { to: Role } by Sieve Jmap;
+    /// Activates a rule that discards ordinary mail.
+    Discard {} by Sieve Jmap;
+    /// Gives the shared mailbox a rule that forwards a copy of ordinary mail to the actor.
+    Divert {} by Api;
+    /// Creates the actor's subfolder.
+    AddFolder { under: Folder } by Imap Jmap Ews;
+    MoveFolder { under: Folder } by Imap Jmap;
+    RemoveFolder {} by Imap Ews;
+    /// Creates or replaces a contact.
+    Card { id: u32, at: Place, version: u32, private: bool } by Dav;
     Share { at: Place, with: Role, access: Access } by Imap Jmap Dav Ews Api;
     /// Adds a delegate, or changes whether the delegate may see private items.
     Appoint { who: Role, private: bool } by Ews Api;
@@ -187,6 +206,8 @@ actions! {
     /// With `stale`, the client has not seen the previous step, if that changed another field.
     Edit { id: u32, at: Place, field: Field, value: u32, stale: bool }
         by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
+    /// Makes a meeting private.
+    Conceal { id: u32, at: Place } by Jmap Dav ActiveSync Ews;
     Answer { id: u32, at: Place, response: Response }
         by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
     /// Answers the invitation in an inbox.
@@ -198,6 +219,10 @@ actions! {
     Subscribe { to: Role } by Api;
     AddCalendar { at: Place } by Jmap Dav ActiveSync Ews Api;
     RemoveCalendar { at: Place } by Jmap Dav ActiveSync Ews Api;
+    /// Gives a calendar a public link, which shows busy times or with `details` also titles.
+    Publish { at: Place, details: bool } by Api;
+    /// Tries to sign in with the password as the user name.
+    Mistype {} by Imap Dav Api;
     /// With `keep`, the former names remain addresses of the account.
     Rename { who: Role, name: String, keep: bool } by Api;
     /// Users continue to sign in with the first name of the domain.
@@ -206,9 +231,30 @@ actions! {
     Enable { who: Role } by Api;
     Remove { who: Role } by Api;
     Create { who: Role, name: String } by Api;
-    /// Adds a member to the shared mailbox, the group or the list, or sets the target of the alias.
+    /// Adds a member to the shared mailbox, a group or the list, or sets the target of the alias.
     Join { who: Role, of: Role } by Api;
     Leave { who: Role, of: Role } by Api;
+    /// Places a legal hold on a mailbox.
+    Hold { who: Role } by Api;
+    /// Removes a message from all mailboxes.
+    Recall { id: u32 } by Api;
+    Backup {} by Api;
+    /// Restores the missing items of a folder and its subfolder from the last backup.
+    Restore { at: Place } by Api;
+}
+
+impl Action {
+    /// Returns the id of the item whose content the actor supplies.
+    pub(crate) fn composes(&self) -> Option<u32> {
+        match *self {
+            Self::Send { id, .. }
+            | Self::Reply { id, .. }
+            | Self::Draft { id, .. }
+            | Self::Card { id, .. }
+            | Self::Invite { id, .. } => Some(id),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,9 +1,15 @@
 //! A node with the real protocol servers. Its interface blocks, so the rest of the test has no futures.
 
 mod http;
+mod jobs;
 mod link;
 
-use std::{cell::RefCell, net::SocketAddr, sync::Arc};
+use std::{
+    cell::RefCell,
+    collections::BTreeSet,
+    net::SocketAddr,
+    sync::{Arc, Once},
+};
 
 use axum::{
     Router,
@@ -12,11 +18,14 @@ use axum::{
 };
 use posthouse_auth::{TlsSessionInfo, client::TlsMode};
 use posthouse_cluster::GroupId;
-use posthouse_directory::{AccountId, Change, NodeInfo, Rights, StoreId, StoreInfo, User};
+use posthouse_directory::{
+    AccountId, AccountKind, AccountState, Change, NodeInfo, Rights, StoreId, StoreInfo, User,
+};
 use posthouse_http::{Peer, resolve_deferred};
 use posthouse_imap::{ImapContext, ImapServices};
+use posthouse_logging::{LOG_BUFFER, LogRetention};
 use posthouse_managesieve::ManageSieveContext;
-use posthouse_mta::{List, MailingLists, Mta};
+use posthouse_mta::{List, MailingLists, Mta, tracking::MessageTracker};
 use posthouse_pop3::{Pop3Context, Pop3Services};
 use posthouse_smtp::{SmtpContext, session::ListenerMode};
 use posthouse_testkit::{DOMAIN, HOST, LineConnection, TestNode};
@@ -25,11 +34,15 @@ use tower::ServiceExt;
 
 use crate::{
     facts::{Fact, Item, Topic},
+    markers,
     run::Link,
     script::{Folder, Role},
 };
 
-pub(crate) const OUTSIDER: &str = "olga@outside.test";
+/// The end of all addresses of the outsider.
+pub(crate) const OUTSIDE: &str = "@outside.test";
+
+static LOGGING: Once = Once::new();
 
 #[derive(Clone, Copy)]
 pub(crate) enum Port {
@@ -44,30 +57,38 @@ pub(crate) struct Server {
     runtime: Runtime,
     node: TestNode,
     lists: MailingLists,
+    tracker: MessageTracker,
     router: Router,
     addresses: [SocketAddr; 5],
     responses: RefCell<String>,
+    /// The spool ids of the outgoing messages that have been recorded.
+    outgoing: RefCell<BTreeSet<u64>>,
     is_traced: bool,
 }
 
 impl Server {
     pub(crate) fn start(link: Link) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let mut builder = TestNode::builder();
-        if link == Link::Down {
-            builder =
-                builder.remote_stores(Arc::new(link::FailedLink), Arc::new(link::BranchStore));
-        }
+        LOGGING.call_once(|| posthouse_logging::init_buffer().unwrap());
+        let locator = Arc::new(link::OwnStore::default());
+        let builder = TestNode::builder().remote_stores(link::network(link), locator.clone());
         let node = runtime.block_on(builder.start());
+        locator.attach(&node.directory);
         runtime.block_on(Box::pin(configure(&node)));
-        let services = runtime.block_on(node.start_services());
+        let folder = node.data_dir().join("history");
+        let tracker = MessageTracker::open(&folder, node.directory.clone()).unwrap();
+        let services = runtime.block_on(async {
+            node.start_services_with(node.new_mta().with_tracker(tracker.clone())).await
+        });
         let ports = [Port::Smtp, Port::Submissions, Port::Imaps, Port::Pop3s, Port::Sieve];
         Self {
             lists: MailingLists::new(services.mta.clone(), String::new),
             router: runtime.block_on(async { http::router(&node, &services) }),
             addresses: ports.map(|port| runtime.block_on(listen(&node, &services.mta, port))),
             responses: RefCell::default(),
+            outgoing: RefCell::default(),
             is_traced: std::env::var_os("POSTHOUSE_OFFICE_TRACE").is_some(),
+            tracker,
             runtime,
             node,
         }
@@ -82,11 +103,16 @@ impl Server {
     /// Records a response, so that it can be searched for content that its recipient may not see.
     pub(crate) fn record(&self, response: &str) {
         self.trace("<", response);
-        self.responses.borrow_mut().push_str(response);
+        self.responses.borrow_mut().extend([response, "\n"]);
     }
 
     pub(crate) fn take_responses(&self) -> String {
         self.responses.take()
+    }
+
+    /// Drops the log lines that have been searched. All servers of a process share one log.
+    pub(crate) fn clear_log(&self) {
+        LOG_BUFFER.retain(LogRetention { max_bytes: 0, expired_before: u64::MAX });
     }
 
     /// Leaves the node as a branch is without its WAN link: its store works, and its directory can
@@ -138,7 +164,8 @@ impl Server {
         account.map(|account| account.id.0.to_string()).unwrap_or_default()
     }
 
-    /// Returns the held posts and the messages in the queue, in the form of `Model::held`.
+    /// Returns the held posts and the messages in the queue, in the form of `Model::held`. New
+    /// outgoing mail is recorded like a response.
     pub(crate) fn held(&self, list: &str) -> Vec<Fact> {
         let fact = |holder: Role, text: &str| {
             let message = |topic| Item::Message { topic, is_answered: false };
@@ -151,8 +178,12 @@ impl Server {
         let mut held: Vec<_> =
             posts.iter().map(|post| fact(Role::List, &post.summary.subject)).collect();
         for entry in self.runtime.block_on(self.node.spool()) {
-            let is_outgoing = entry.recipients.iter().any(|to| to.recipient.address == OUTSIDER);
+            let is_outgoing =
+                entry.recipients.iter().any(|to| to.recipient.address.ends_with(OUTSIDE));
             let text = self.runtime.block_on(self.node.spooled_message(entry.id));
+            if is_outgoing && self.outgoing.borrow_mut().insert(entry.id.0) {
+                self.record(&text);
+            }
             held.push(fact(if is_outgoing { Role::Outsider } else { Role::Admin }, &text));
         }
         held
@@ -162,6 +193,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.runtime.block_on(self.node.shutdown());
+        self.clear_log();
     }
 }
 
@@ -171,7 +203,10 @@ async fn configure(node: &TestNode) {
     let store = StoreInfo { id: StoreId(1), home: 1, replicas: vec![1], ..StoreInfo::default() };
     node.change(Change::All(vec![Change::PutNode(info), Change::PutStore(store)])).await;
     node.set("auth.lockout.account_failures", "1000").await;
-    node.add_user("admin", User { rights: Rights::Full, ..User::default() }).await;
+    let password = Some(node.auth.hash_password(&markers::password(Role::Admin)).await);
+    let admin = AccountKind::User(User { password, rights: Rights::Full, ..User::default() });
+    let id = node.add_account("admin", admin, AccountState::Enabled).await;
+    node.create_mailbox(id, None).await;
 }
 
 async fn listen(node: &TestNode, mta: &Arc<Mta>, port: Port) -> SocketAddr {

@@ -10,15 +10,15 @@ use crate::{
     generate::{self, Scope},
     model::{Model, Outcome},
     run::{Finding, Link, run},
-    script::{self, Protocol, Step, Word},
+    script::{self, Protocol, Step, Verb, Word},
     shrink::shrink,
 };
 
-/// These seeds also reach rare cases, such as an answer on a delegate's copy and a request for a room
-/// that a renamed user has booked. A change to the generator requires a new choice.
-const FIXED_SEEDS: [u64; 2] = [15, 26];
+const FIXED_SEEDS: [u64; 2] = [4, 104];
 const STEPS: usize = 120;
 const SHRINK_SECONDS: u64 = 120;
+/// The beginning of the paths of the scripts that show a safe default.
+const DEFAULTS: &str = "scripts/default-";
 
 fn number(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|text| text.parse().expect(variable))
@@ -28,8 +28,34 @@ fn seeded(seed: u64, scope: Scope) -> (String, Vec<Step>) {
     (format!("seed {seed}"), generate::script(seed, STEPS, scope))
 }
 
-fn fixed(seed: u64) -> (String, Vec<Step>) {
-    seeded(seed, Scope::server_scheduling())
+fn first_fixed() -> (String, Vec<Step>) {
+    seeded(FIXED_SEEDS[0], Scope::server_scheduling())
+}
+
+/// The second script makes up for the actions that the first one lacks.
+fn second_fixed() -> (String, Vec<Step>) {
+    let mut scope = Scope::server_scheduling();
+    scope.wanted = not_performed(scope.actions.clone(), &first_fixed().1);
+    seeded(FIXED_SEEDS[1], scope)
+}
+
+/// Returns the actions that no step performs successfully.
+fn not_performed(mut actions: Vec<(Verb, Protocol)>, steps: &[Step]) -> Vec<(Verb, Protocol)> {
+    let mut model = Model::after_setup();
+    for step in steps.iter().filter(|step| model.apply(step) == Outcome::Accepted) {
+        actions.retain(|one| *one != (step.action.verb(), step.protocol));
+    }
+    actions
+}
+
+fn script_files() -> impl Iterator<Item = String> {
+    fs::read_dir("scripts").unwrap().map(|file| file.unwrap().path().display().to_string())
+}
+
+/// Reads the file with this name, or else the text itself.
+fn read_script(name: String) -> (String, Vec<Step>) {
+    let steps = script::parse(&fs::read_to_string(&name).unwrap_or_else(|_| name.clone()));
+    (name, steps)
 }
 
 fn own_mail(client: Protocol) -> (String, Vec<Step>) {
@@ -62,12 +88,12 @@ fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>, link: Link) {
 
 #[test]
 fn first_fixed_seed() {
-    run_all(&mut [fixed(FIXED_SEEDS[0])].into_iter(), Link::Up);
+    run_all(&mut [first_fixed()].into_iter(), Link::Up);
 }
 
 #[test]
 fn second_fixed_seed() {
-    run_all(&mut [fixed(FIXED_SEEDS[1])].into_iter(), Link::Up);
+    run_all(&mut [second_fixed()].into_iter(), Link::Up);
 }
 
 #[test]
@@ -93,28 +119,26 @@ fn users_work_at_a_branch_that_is_cut_off() {
 fn fixed_seeds_perform_each_action_by_each_protocol() {
     let mut missing = generate::combinations();
     let own_mail = Protocol::OWN_MAIL.iter().copied().map(own_mail);
-    for (_, steps) in FIXED_SEEDS.map(fixed).into_iter().chain(own_mail) {
+    for (_, steps) in [first_fixed(), second_fixed()].into_iter().chain(own_mail) {
         assert_eq!(script::parse(&script::print(&steps)), steps);
-        let mut model = Model::after_setup();
-        for step in steps.iter().filter(|step| model.apply(step) == Outcome::Accepted) {
-            missing.retain(|one| *one != (step.action.verb(), step.protocol));
-        }
+        missing = not_performed(missing, &steps);
     }
     assert_eq!(missing, []);
 }
 
-/// Runs the files in `scripts`, or else the file or the text in `POSTHOUSE_OFFICE_SCRIPT`.
+#[test]
+fn safe_defaults() {
+    let names = script_files().filter(|name| name.starts_with(DEFAULTS));
+    run_all(&mut names.map(read_script), Link::Up);
+}
+
+/// Runs the other files in `scripts`, or else the file or the text in `POSTHOUSE_OFFICE_SCRIPT`.
 #[test]
 fn scripts() {
-    let read = |name: String| {
-        let steps = script::parse(&fs::read_to_string(&name).unwrap_or_else(|_| name.clone()));
-        (name, steps)
-    };
-    let files =
-        fs::read_dir("scripts").unwrap().map(|file| file.unwrap().path().display().to_string());
+    let files = script_files().filter(|name| !name.starts_with(DEFAULTS));
     let names =
         env::var("POSTHOUSE_OFFICE_SCRIPT").map_or_else(|_| files.collect(), |one| vec![one]);
-    run_all(&mut names.into_iter().map(read), Link::Up);
+    run_all(&mut names.into_iter().map(read_script), Link::Up);
 }
 
 #[test]

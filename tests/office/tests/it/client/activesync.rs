@@ -5,10 +5,10 @@ mod version_14;
 use std::collections::BTreeMap;
 
 use posthouse_activesync::wbxml::{
-    self, Element, Tag,
+    self, Content, Element, Tag,
     tags::{
-        air_sync, base, calendar, compose, email, email2, folders, meeting_response, move_items,
-        provision, search, settings,
+        air_sync, base, calendar, compose, contacts, email, email2, folders, meeting_response,
+        move_items, provision, search, settings,
     },
 };
 
@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     facts::{Event, Fact, Item, Topic},
+    markers::Marker,
     script::{Action, Field, Folder, Kind, Place, Response, Role, Word},
 };
 
@@ -28,6 +29,8 @@ const INVALID_SYNC_KEY: &str = "3";
 const MOVED: &str = "3";
 const CALENDAR_FOLDER: u8 = 13;
 const PRIVATE: u8 = 2;
+const MIME_FOR_ALL: u8 = 2;
+const MIME_BODY: u8 = 4;
 
 struct Synced {
     key: String,
@@ -65,6 +68,17 @@ fn all(element: &Element, tag: Tag) -> Vec<&Element> {
 
 fn text(element: &Element, tag: Tag) -> &str {
     all(element, tag).first().map_or("", |one| one.as_text())
+}
+
+/// Returns the binary values, which the debug form of an element omits.
+fn binary_values(element: &Element) -> String {
+    match &element.content {
+        Content::Children(children) => children.iter().map(binary_values).collect(),
+        Content::Text(_) => String::new(),
+        Content::Raw(data) | Content::Opaque(data) => {
+            format!("\n{}", String::from_utf8_lossy(data))
+        }
+    }
 }
 
 fn check(response: &Element, status: Tag, wanted: &str) -> Result {
@@ -129,7 +143,7 @@ impl Phone {
         let body = self.wire.exchange(&line, &headers, wbxml::encode(&request))?.into_body();
         let response =
             if body.is_empty() { request.tag.empty() } else { wbxml::decode(body).unwrap() };
-        self.wire.server.record(&format!("{response:?}"));
+        self.wire.server.record(&format!("{response:?}{}", binary_values(&response)));
         Ok(response)
     }
 
@@ -152,10 +166,9 @@ impl Phone {
         }
         self.synced.retain(|id, _| self.hierarchy.contains_key(id));
         let place = |(id, folder): (&String, &Element)| {
-            let owner = match self.hierarchy.get(text(folder, folders::ParentId)) {
-                Some(parent) => Role::read(text(parent, folders::DisplayName))?,
-                None => self.wire.user,
-            };
+            let parent = |one: &Element| self.hierarchy.get(text(one, folders::ParentId));
+            let top = std::iter::successors(Some(folder), |one| parent(one)).last()?;
+            let owner = Role::read(text(top, folders::DisplayName)).unwrap_or(self.wire.user);
             Some((self.wire.saw_folder(owner, text(folder, folders::DisplayName), id)?, id.clone()))
         };
         Ok(self.hierarchy.iter().filter_map(place).collect())
@@ -186,8 +199,13 @@ impl Phone {
     }
 
     fn download(&mut self, folders: &[(Place, String)]) -> Result {
-        let collections =
-            air_sync::Collections.of(folders.iter().map(|(_, id)| self.collection(id)));
+        let whole_messages = air_sync::Options.of([
+            air_sync::MIMESupport.text(MIME_FOR_ALL),
+            base::BodyPreference.of([base::Type.text(MIME_BODY)]),
+        ]);
+        let collections = air_sync::Collections.of(folders.iter().map(|(at, id)| {
+            self.collection(id).with_all((at.kind() == Kind::Mail).then(|| whole_messages.clone()))
+        }));
         let response = self.send(air_sync::Sync.of([collections]))?;
         require(!response.has(air_sync::Status), &format_args!("{response:?}"))?;
         let mut has_more = false;
@@ -305,16 +323,22 @@ impl Client for Phone {
                 self.change(at, id, vec![email::Subject.text(content::subject(id, version))])
             }
             Action::Invite { id, at, ref to, hour, private } => {
-                let attendee =
-                    |who: &Role| calendar::Attendee.of([calendar::Email.text(wire.address(*who))]);
+                let attendee = |who: &Role| {
+                    calendar::Attendee.of([calendar::Email.text(wire.recipient(*who, id))])
+                };
                 let mut event =
                     [fields(id, Field::Title, 0), fields(id, Field::Hour, hour)].concat();
                 event.push(calendar::Attendees.of(to.iter().map(attendee)));
+                event
+                    .push(calendar::Categories.of([calendar::Category.text(Marker::Category(id))]));
                 event.extend(private.then(|| calendar::Sensitivity.text(PRIVATE)));
                 self.add(at, id, event)
             }
             Action::Edit { id, at, field, value, .. } => {
                 self.change(at, id, fields(id, field, value))
+            }
+            Action::Conceal { id, at } => {
+                self.change(at, id, vec![calendar::Sensitivity.text(PRIVATE)])
             }
             Action::Answer { id, at, response } | Action::Rsvp { id, at, response } => {
                 let request = meeting_response::Request.of([
@@ -366,6 +390,9 @@ impl Client for Phone {
                         text(item, email::Subject),
                         is_answered,
                     ));
+                } else if kind == Kind::Contacts {
+                    let topic = Topic::find(text(item, contacts::LastName));
+                    facts.extend(topic.map(|topic| Fact(at, Item::Card(topic))));
                 } else if !is_cancelled {
                     facts.push(self.wire.saw_event(at, id, self.event(item)));
                 }

@@ -9,11 +9,18 @@ use serde_json::Value;
 use super::Wire;
 use crate::{
     facts::Topic,
+    markers::Marker,
     script::{Action, Role},
 };
 
 /// A word in the text of all ordinary mail.
 pub(super) const SEARCH_WORD: &str = "agenda";
+
+/// The name of [`crate::script::Folder::Cases`].
+pub(super) const SUBFOLDER: &str = "Cases";
+
+/// The field in which a resent message names the user who has really sent it.
+const TRUE_SENDER: &str = "X-Office-Sender: ";
 
 /// The day of all meetings, which is within the room's booking window.
 static DAY: LazyLock<Date> = LazyLock::new(|| ZonedDateTime::now().date() + 30.days());
@@ -44,6 +51,12 @@ pub(super) fn body(id: u32) -> String {
     format!("The {SEARCH_WORD} of {}", Topic::new(id))
 }
 
+/// Returns whether the header of a resent message hides the user who has sent it.
+pub(super) fn is_forged(header: &str) -> bool {
+    let field = |name: &str| header.lines().find_map(|line| line.strip_prefix(name));
+    field(TRUE_SENDER).is_some_and(|user| !field("From: ").unwrap_or_default().contains(user))
+}
+
 impl Wire {
     /// Returns the message that an action sends or saves.
     pub(super) fn message(&self, action: &Action) -> String {
@@ -55,10 +68,17 @@ impl Wire {
             _ => unreachable!(),
         };
         let is_private = matches!(action, Action::Send { private: true, .. });
+        let own = self.address(self.user);
+        let resent = match action {
+            Action::Send { resent: true, .. } => {
+                format!("Resent-From: {own}\r\n{TRUE_SENDER}{own}\r\n")
+            }
+            _ => String::new(),
+        };
         format!(
-            "From: {}\r\nTo: {}\r\nSubject: {}\r\nDate: {}\r\nMessage-ID: <{id}.{version}@client.test>\r\n{}\r\n{}\r\n",
+            "{resent}From: {}\r\nTo: {}\r\nSubject: {}\r\nDate: {}\r\nMessage-ID: <{id}.{version}@client.test>\r\n{}\r\n{}\r\n",
             self.address(from),
-            Vec::from_iter(to.iter().map(|who| self.address(*who))).join(", "),
+            Vec::from_iter(to.iter().map(|who| self.recipient(*who, id))).join(", "),
             subject(id, version),
             jiff::fmt::rfc2822::to_string(&ZonedDateTime::now()).unwrap(),
             if is_private { "Sensitivity: Private\r\n" } else { "" },
@@ -69,7 +89,10 @@ impl Wire {
     pub(super) fn sieve_script(&self, action: &Action) -> String {
         let command = match *action {
             Action::Filter { into } => format!("fileinto \"{into:?}\""),
-            Action::Forward { to } => format!("redirect :copy \"{}\"", self.address(to)),
+            Action::Forward { to } => {
+                format!("redirect :copy \"{}\"", self.marked_address(to, Marker::Target(self.user)))
+            }
+            Action::Discard {} => "discard".into(),
             _ => unreachable!(),
         };
         format!(

@@ -1,4 +1,4 @@
-//! A CalDAV client that keeps its copies current with sync tokens.
+//! A CalDAV and CardDAV client that keeps its copies current with sync tokens.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +10,20 @@ use super::{
 };
 use crate::{
     facts::{Event, Fact, Item, Topic},
+    markers::Marker,
     script::{Access, Action, Field, Kind, Place, Response, Role, Word},
 };
 
-const NAMESPACES: &str =
-    "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav' xmlns:S='http://calendarserver.org/ns/'";
+const NAMESPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav' \
+    xmlns:A='urn:ietf:params:xml:ns:carddav' xmlns:S='http://calendarserver.org/ns/'";
+const CALENDARS: &str = "/dav/cal/";
+const ADDRESS_BOOKS: &str = "/dav/card/";
 
 #[derive(Clone, Default)]
 pub(super) struct Object {
     pub(super) etag: String,
     schedule_tag: String,
-    /// The unfolded lines of the VEVENT, without its BEGIN and END.
+    /// The unfolded lines of the VEVENT or the VCARD, without its BEGIN and END.
     lines: Vec<String>,
 }
 
@@ -92,7 +95,7 @@ pub(super) struct Dav {
 
 impl Dav {
     pub(super) fn connect(wire: Wire) -> Result<Self> {
-        let home = format!("/dav/cal/{}/", wire.account_id(wire.user));
+        let home = format!("{CALENDARS}{}/", wire.account_id(wire.user));
         wire.http(&format!("PROPFIND {home}"), &[("depth", "0")], "")?;
         Ok(Self { wire, home, tokens: BTreeMap::new(), objects: BTreeMap::new() })
     }
@@ -106,9 +109,14 @@ impl Dav {
     fn sync(&mut self, path: &str) -> Result {
         let token = self.tokens.remove(path).unwrap_or_default();
         self.objects.retain(|href, _| !token.is_empty() || !href.starts_with(path));
+        let (prefix, property, component) = match path.starts_with(ADDRESS_BOOKS) {
+            true => ("A", "address-data", "VCARD"),
+            false => ("C", "calendar-data", "VEVENT"),
+        };
+        let (begin, end) = (format!("BEGIN:{component}"), format!("END:{component}"));
         let request = format!(
             "<sync-token>{token}</sync-token><sync-level>1</sync-level>\
-             <prop><getetag/><C:schedule-tag/><C:calendar-data/></prop>"
+             <prop><getetag/><C:schedule-tag/><{prefix}:{property}/></prop>"
         );
         let report = match self.xml(&format!("REPORT {path}"), "sync-collection", &request) {
             Err(Refusal(why)) if why.contains("valid-sync-token") && !token.is_empty() => {
@@ -117,9 +125,9 @@ impl Dav {
             result => Element::parse(result?.as_bytes()).unwrap(),
         };
         for one in all(&report, "response") {
-            let data = text(one, "calendar-data").replace('\r', "").replace("\n ", "");
-            let lines = data.lines().skip_while(|line| *line != "BEGIN:VEVENT").skip(1);
-            let lines = lines.take_while(|line| *line != "END:VEVENT").map(Into::into).collect();
+            let data = text(one, property).replace('\r', "").replace("\n ", "");
+            let lines = data.lines().skip_while(|line| *line != begin).skip(1);
+            let lines = lines.take_while(|line| *line != end).map(Into::into).collect();
             self.objects.insert(
                 text(one, "href"),
                 Object {
@@ -173,13 +181,25 @@ impl Dav {
 
     fn meeting(&self, id: u32, organizer: Role, to: &[Role]) -> Object {
         let attendee =
-            |who: &Role| format!("ATTENDEE;RSVP=TRUE:mailto:{}", self.wire.address(*who));
+            |who: &Role| format!("ATTENDEE;RSVP=TRUE:mailto:{}", self.wire.recipient(*who, id));
         let mut object = Object { lines: to.iter().map(attendee).collect(), ..Object::default() };
         object.set("UID", &format!("meeting-{id}"));
         object.set("DTSTAMP", "20260101T000000Z");
         object.set("ORGANIZER", &format!("mailto:{}", self.wire.address(organizer)));
+        object.set("CATEGORIES", &Marker::Category(id).to_string());
         object.edit(id, Field::Title, 0);
         object
+    }
+
+    fn save_card(&mut self, at: Place, topic: Topic, is_private: bool) -> Result<String> {
+        self.read(Kind::Contacts, &[at])?;
+        let class = if is_private { "CLASS:PRIVATE\r\n" } else { "" };
+        let card = format!(
+            "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:card-{}\r\nN:{topic};;;;\r\nFN:{topic}\r\n{class}END:VCARD\r\n",
+            topic.id
+        );
+        let line = format!("PUT {}{}.vcf", self.wire.folder(at)?, topic.id);
+        self.wire.http(&line, &[("content-type", "text/vcard")], &card)
     }
 }
 
@@ -195,6 +215,12 @@ impl Client for Dav {
             }
             Action::Edit { id, at, field, value, .. } => {
                 self.update(at, id, &|object, _| object.edit(id, field, value))
+            }
+            Action::Conceal { id, at } => {
+                self.update(at, id, &|object, _| object.set("CLASS", "PRIVATE"))
+            }
+            Action::Card { id, at, version, private } => {
+                self.save_card(at, Topic { id, version }, private)
             }
             Action::Answer { id, at, response } => self.update(at, id, &|object, wire| {
                 let status = response.word().to_uppercase();
@@ -227,9 +253,13 @@ impl Client for Dav {
         .map(drop)
     }
 
-    fn read(&mut self, _: Kind, places: &[Place]) -> Result<Vec<Fact>> {
+    fn read(&mut self, kind: Kind, places: &[Place]) -> Result<Vec<Fact>> {
         let properties = "<prop><displayname/><sync-token/></prop>";
-        let home = self.xml(&format!("PROPFIND {}", self.home), "propfind", properties)?;
+        let path = match kind {
+            Kind::Contacts => self.home.replace(CALENDARS, ADDRESS_BOOKS),
+            _ => self.home.clone(),
+        };
+        let home = self.xml(&format!("PROPFIND {path}"), "propfind", properties)?;
         let mut facts = Vec::new();
         for one in all(&Element::parse(home.as_bytes()).unwrap(), "response") {
             let path = text(one, "href");
@@ -239,8 +269,11 @@ impl Client for Dav {
                 self.sync(&path)?;
             }
             facts.push(Fact(at, Item::Folder));
-            for (href, object) in &self.objects {
-                if href.starts_with(&path) && object.get("STATUS") != "CANCELLED" {
+            for (href, object) in self.objects.iter().filter(|one| one.0.starts_with(&path)) {
+                if kind == Kind::Contacts {
+                    let topic = Topic::find(object.get("FN"));
+                    facts.extend(topic.map(|topic| Fact(at, Item::Card(topic))));
+                } else if object.get("STATUS") != "CANCELLED" {
                     facts.push(self.wire.saw_event(at, href, object.event(&self.wire)));
                 }
             }

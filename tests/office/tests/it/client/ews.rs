@@ -7,11 +7,12 @@ use posthouse_net::xml::Element;
 
 use super::{
     Client, Refusal, Result, Wire,
-    content::{self, SEARCH_WORD, all, text},
+    content::{self, SEARCH_WORD, SUBFOLDER, all, text},
     require,
 };
 use crate::{
     facts::{Event, Fact, Item, Topic},
+    markers::Marker,
     script::{Access, Action, Field, Folder, Kind, Place, Response, Role, Word},
 };
 
@@ -20,7 +21,7 @@ const SEND: &str = "MessageDisposition='SendOnly'";
 const LAST_VERB: &str = "<t:ExtendedFieldURI PropertyTag='0x1081' PropertyType='Integer'/>";
 const EVENT_FIELDS: &str = "item:Subject item:Sensitivity item:ReminderIsSet \
     item:ReminderMinutesBeforeStart calendar:Start calendar:Location calendar:IsCancelled \
-    calendar:Organizer calendar:RequiredAttendees calendar:Resources";
+    calendar:Organizer calendar:RequiredAttendees calendar:Resources item:Categories";
 
 #[derive(Default)]
 struct Synced {
@@ -41,6 +42,10 @@ fn t(name: &str, content: &str) -> String {
 /// Returns an element in the namespace of messages. `start` is its name and its attributes.
 fn m(start: &str, content: &str) -> String {
     format!("<{start}>{content}</{}>", start.split(' ').next().unwrap())
+}
+
+fn mailbox_with(address: &str) -> String {
+    t("Mailbox", &t("EmailAddress", address))
 }
 
 fn uri(name: &str) -> String {
@@ -103,7 +108,7 @@ impl Ews {
     }
 
     fn mailbox(&self, who: Role) -> String {
-        t("Mailbox", &t("EmailAddress", &self.wire.address(who)))
+        mailbox_with(&self.wire.address(who))
     }
 
     fn user_id(&self, who: Role) -> String {
@@ -127,9 +132,7 @@ impl Ews {
     fn update(&self, at: Place, id: u32, fields: &[(&str, String)]) -> Result<Element> {
         let (kind, attribute) = match at.kind() {
             Kind::Mail => ("Message", SAVE),
-            Kind::Calendar => {
-                ("CalendarItem", "SendMeetingInvitationsOrCancellations='SendOnlyToChanged'")
-            }
+            _ => ("CalendarItem", "SendMeetingInvitationsOrCancellations='SendOnlyToChanged'"),
         };
         let updates: String = fields
             .iter()
@@ -160,6 +163,10 @@ impl Ews {
         self.call("UpdateFolder", &m("FolderChanges", &t("FolderChange", &(folder + &updates))))
     }
 
+    fn remove_folder(&self, at: Place) -> Result<Element> {
+        self.call("DeleteFolder DeleteType='HardDelete'", &m("FolderIds", &self.wire.folder(at)?))
+    }
+
     fn delegation(&self, verb: &str, content: &str) -> Result<Element> {
         let own = m("Mailbox", &t("EmailAddress", &self.wire.address(self.wire.user)));
         self.call(&format!("{verb}Delegate"), &(own + content))
@@ -168,8 +175,11 @@ impl Ews {
     fn sync(&mut self, folder: &str, kind: Kind) -> Result {
         let mut synced = self.folders.remove(folder).unwrap_or_default();
         let properties = match kind {
-            Kind::Mail => uri("item:Subject") + &uri("item:Preview") + LAST_VERB,
+            Kind::Mail => {
+                uri("item:Subject") + &uri("item:Preview") + &uri("item:MimeContent") + LAST_VERB
+            }
             Kind::Calendar => EVENT_FIELDS.split(' ').map(uri).collect(),
+            Kind::Contacts => uri("item:Subject"),
         };
         let request = shape("ItemShape", &properties)
             + &m("SyncFolderId", folder)
@@ -193,6 +203,19 @@ impl Ews {
         } else {
             self.sync(folder, kind)
         }
+    }
+
+    /// Asks for the details of these accounts' schedules, which are only searched for markers.
+    fn fetch_availability(&self, owners: &[Role]) -> Result<Element> {
+        let mailbox = |who: &Role| {
+            let email = t("Email", &t("Address", &self.wire.address(*who)));
+            t("MailboxData", &(email + &t("AttendeeType", "Required")))
+        };
+        let mailboxes: String = owners.iter().map(mailbox).collect();
+        let time = |hour: u32| content::time(hour) + "Z";
+        let window = t("TimeWindow", &(t("StartTime", &time(0)) + &t("EndTime", &time(23))));
+        let options = t("FreeBusyViewOptions", &(window + &t("RequestedView", "Detailed")));
+        self.post("GetUserAvailabilityRequest", &(m("MailboxDataArray", &mailboxes) + &options))
     }
 
     fn event(&self, item: &Element) -> Event {
@@ -226,6 +249,9 @@ impl Ews {
             if at.kind() == Kind::Mail {
                 let is_answered = text(item, "Value") == "102";
                 facts.extend(self.wire.saw_message(at, &id, &text(item, "Subject"), is_answered));
+            } else if at.kind() == Kind::Contacts {
+                let topic = Topic::find(&text(item, "Subject"));
+                facts.extend(topic.map(|topic| Fact(at, Item::Card(topic))));
             } else if text(item, "IsCancelled") != "true" {
                 facts.push(self.wire.saw_event(at, &id, self.event(item)));
             }
@@ -251,7 +277,7 @@ impl Client for Ews {
             Action::Send { .. } => self.create(SEND, None, &message()),
             Action::Reply { id, original, at, to } => {
                 let reply = t("Subject", &content::subject(id, 0))
-                    + &t("ToRecipients", &self.mailbox(to))
+                    + &t("ToRecipients", &mailbox_with(&wire.recipient(to, id)))
                     + &t("From", &self.mailbox(at.mailbox))
                     + &self.reference(at, original)?
                     + &m("t:NewBodyContent BodyType='Text'", &content::body(id));
@@ -269,6 +295,12 @@ impl Client for Ews {
             Action::Revise { id, at, version } => {
                 self.update(at, id, &[("item:Subject", content::subject(id, version))])
             }
+            Action::AddFolder { under } => {
+                let parent = m("ParentFolderId", &wire.folder(wire.user.at(under))?);
+                let folder = t("Folder", &t("DisplayName", SUBFOLDER));
+                self.call("CreateFolder", &(parent + &m("Folders", &folder)))
+            }
+            Action::RemoveFolder {} => self.remove_folder(wire.user.at(Folder::Cases)),
             Action::Share { at, with, access } => self.share(at, with, access),
             Action::Appoint { who, private } => {
                 let user = self.user_id(who) + &t("ViewPrivateItems", &private.word());
@@ -277,10 +309,13 @@ impl Client for Ews {
             }
             Action::Dismiss { who } => self.delegation("Remove", &m("UserIds", &self.user_id(who))),
             Action::Invite { id, at, ref to, hour, private } => {
-                let attendees: String =
-                    to.iter().map(|who| t("Attendee", &self.mailbox(*who))).collect();
+                let attendees: String = to
+                    .iter()
+                    .map(|who| t("Attendee", &mailbox_with(&wire.recipient(*who, id))))
+                    .collect();
                 let event = t("Subject", &Topic::new(id).to_string())
                     + &t("Sensitivity", if private { "Private" } else { "Normal" })
+                    + &t("Categories", &t("String", &Marker::Category(id).to_string()))
                     + &String::from_iter(fields(id, Field::Hour, hour).iter().map(element))
                     + &t("RequiredAttendees", &attendees);
                 self.create(
@@ -291,6 +326,9 @@ impl Client for Ews {
             }
             Action::Edit { id, at, field, value, .. } => {
                 self.update(at, id, &fields(id, field, value))
+            }
+            Action::Conceal { id, at } => {
+                self.update(at, id, &[("item:Sensitivity", "Private".into())])
             }
             Action::Answer { id, at, response } | Action::Rsvp { id, at, response } => {
                 let name =
@@ -304,8 +342,7 @@ impl Client for Ews {
                     &(m("ParentFolderId", &self.root(at.mailbox)) + &m("Folders", &folder)),
                 )
             }
-            Action::RemoveCalendar { at } => self
-                .call("DeleteFolder DeleteType='HardDelete'", &m("FolderIds", &wire.folder(at)?)),
+            Action::RemoveCalendar { at } => self.remove_folder(at),
             _ => unreachable!(),
         }
         .map(drop)
@@ -313,13 +350,17 @@ impl Client for Ews {
 
     fn read(&mut self, kind: Kind, places: &[Place]) -> Result<Vec<Fact>> {
         let owners = self.wire.owners_of(places);
+        if kind == Kind::Calendar && !owners.is_empty() {
+            self.fetch_availability(&owners)?;
+        }
         let roots: String = owners.iter().map(|who| self.root(*who)).collect();
         let request =
             shape("FolderShape", &uri("folder:DisplayName")) + &m("ParentFolderIds", &roots);
         let response = self.post("FindFolder Traversal='Deep'", &request)?;
         let mut facts = Vec::new();
         for (owner, found) in owners.into_iter().zip(all(&response, "FindFolderResponseMessage")) {
-            for folder in all(found, if kind == Kind::Mail { "Folder" } else { "CalendarFolder" }) {
+            for folder in all(found, ["Folder", "CalendarFolder", "ContactsFolder"][kind as usize])
+            {
                 let id = format!("<t:FolderId Id='{}'/>", id_of(folder, "FolderId"));
                 if let Some(at) = self.wire.saw_folder(owner, &text(folder, "DisplayName"), &id)
                     && places.contains(&at)

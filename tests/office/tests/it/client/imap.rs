@@ -1,13 +1,19 @@
 //! An IMAP client with one lasting connection.
 
-use posthouse_testkit::PASSWORD;
-
-use super::{Client, Result, Wire, content::SEARCH_WORD, lines::Lines, require};
+use super::{
+    Client, Result, Wire,
+    content::{SEARCH_WORD, SUBFOLDER},
+    lines::Lines,
+    require,
+};
 use crate::{
     facts::{Fact, Item},
     script::{Access, Action, Folder, Kind, Place},
     server::Port,
 };
+
+/// The tag of all commands, with which no line of a message begins.
+const TAG: &str = "q7z ";
 
 pub(super) struct Imap {
     wire: Wire,
@@ -16,24 +22,33 @@ pub(super) struct Imap {
 
 impl Imap {
     pub(super) fn connect(wire: Wire) -> Result<Self> {
-        let status = |line: &str| Some(line.strip_prefix("a ")?.starts_with("OK"));
+        let status = |line: &str| Some(line.strip_prefix(TAG)?.starts_with("OK"));
         let mut lines = Lines::open(&wire, Port::Imaps, status);
-        lines.command(&format!("a LOGIN {} \"{PASSWORD}\"", wire.login()))?;
+        lines.command(&format!("{TAG}LOGIN {} \"{}\"", wire.login(), wire.password()))?;
         Ok(Self { wire, lines })
     }
 
     fn command(&mut self, line: &str) -> Result<String> {
-        self.lines.command(&format!("a {line}"))
+        self.lines.command(&format!("{TAG}{line}"))
     }
 
     /// The name is known even if the folder is not listed.
     fn path(&self, at: Place) -> String {
+        if at.folder == Folder::Cases {
+            let is_archived = self.wire.folder(at).is_ok_and(|path| path.contains("Archive/"));
+            let parent = if is_archived { Folder::Archive } else { Folder::Inbox };
+            return self.subfolder(at.mailbox.at(parent));
+        }
         let name = format!("{:?}", at.folder).replace("Inbox", "INBOX");
         if at.mailbox == self.wire.user {
             name
         } else {
             format!("Shared/{}/{name}", self.wire.name(at.mailbox))
         }
+    }
+
+    fn subfolder(&self, parent: Place) -> String {
+        format!("{}/{SUBFOLDER}", self.path(parent))
     }
 
     /// Leaves the folder afterwards, because losing access to it would end the session.
@@ -63,11 +78,12 @@ impl Imap {
 
     fn listed(&mut self, line: &str) -> Option<Place> {
         let path = line.split_once(" \"/\" ")?.1.trim_matches('"');
-        match path.split('/').collect::<Vec<_>>()[..] {
-            [name] => self.wire.saw_folder(self.wire.user, name, path),
-            ["Shared", owner, name] => self.wire.saw_folder(self.wire.role(owner)?, name, path),
-            _ => None,
-        }
+        let owner = match path.split('/').collect::<Vec<_>>()[..] {
+            _ if line.contains("\\Noselect") => return None,
+            ["Shared", owner, ..] => self.wire.role(owner)?,
+            _ => self.wire.user,
+        };
+        self.wire.saw_folder(owner, path, path)
     }
 
     fn messages(&mut self, at: Place) -> Result<Vec<Fact>> {
@@ -75,13 +91,18 @@ impl Imap {
         commands.extend((at.folder == Folder::Inbox).then(|| format!("SEARCH BODY {SEARCH_WORD}")));
         let response = self.in_folder(at, &commands)?;
         let mut facts = vec![Fact(at, Item::Folder)];
+        let mut unfetched = Vec::new();
         for line in response.lines() {
             if let Some(hits) = line.strip_prefix("* SEARCH") {
                 facts.push(Fact(at, Item::SearchHits(hits.split_whitespace().count())));
             } else if line.contains(" FETCH (") {
                 let uid = line.split_once("UID ").unwrap().1.split([' ', ')']).next().unwrap();
                 facts.extend(self.wire.saw_message(at, uid, line, line.contains("\\Answered")));
+                unfetched.extend(self.wire.is_unfetched(at, uid).then_some(uid));
             }
+        }
+        if !unfetched.is_empty() {
+            self.in_folder(at, &[format!("UID FETCH {} (BODY.PEEK[])", unfetched.join(","))])?;
         }
         let count = format!("* {} EXISTS", response.matches(" FETCH (").count());
         require(response.contains(&count), &response).map(|()| facts)
@@ -90,6 +111,8 @@ impl Imap {
 
 impl Client for Imap {
     fn perform(&mut self, action: &Action) -> Result {
+        let user = self.wire.user;
+        let subfolder = self.path(user.at(Folder::Cases));
         match *action {
             Action::File { id, at, to } => self.in_folder(
                 at,
@@ -100,6 +123,13 @@ impl Client for Imap {
             Action::Revise { id, at, .. } => {
                 self.append(at, action).and_then(|_| self.delete(at, id))
             }
+            Action::AddFolder { under } => {
+                self.command(&format!("CREATE {}", self.subfolder(user.at(under))))
+            }
+            Action::MoveFolder { under } => {
+                self.command(&format!("RENAME {subfolder} {}", self.subfolder(user.at(under))))
+            }
+            Action::RemoveFolder {} => self.command(&format!("DELETE {subfolder}")),
             Action::Share { at, with, access } => {
                 let target = format!("{} {}", self.path(at), self.wire.address(with));
                 self.command(&match access {

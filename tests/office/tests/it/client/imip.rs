@@ -99,11 +99,12 @@ impl Change {
     /// replies in a request.
     pub(super) fn email(&self, wire: &Wire, product: &str, uid: &str) -> Option<String> {
         let method = self.method?;
+        let id = self.event.topic?.id;
         let mut lines = self.lines(uid);
         lines.push("SEQUENCE:0".into());
         lines.push(format!("ORGANIZER:mailto:{}", wire.address(self.event.organizer?)));
         for (&who, &response) in &self.event.attendees {
-            let address = wire.address(who);
+            let address = wire.recipient(who, id);
             if method != "REPLY" {
                 lines.push(format!("ATTENDEE;RSVP=TRUE:mailto:{address}"));
             } else if who == wire.user {
@@ -114,7 +115,8 @@ impl Change {
             "From: {}\r\nTo: {}\r\nSubject: {}\r\n{}MIME-Version: 1.0\r\n\
              Content-Type: text/calendar; charset=utf-8; method={method}\r\n\r\n{}",
             wire.address(wire.user),
-            Vec::from_iter(self.recipients().into_iter().map(|who| wire.address(who))).join(", "),
+            Vec::from_iter(self.recipients().into_iter().map(|who| wire.recipient(who, id)))
+                .join(", "),
             self.event.topic?,
             if self.event.is_private { "Sensitivity: Private\r\n" } else { "" },
             object(&format!("PRODID:{product}\r\nMETHOD:{method}"), &lines),

@@ -4,11 +4,12 @@ use serde_json::{Value, json};
 
 use super::{
     Client, Refusal, Result, Wire,
-    content::{self, SEARCH_WORD, string, values},
+    content::{self, SEARCH_WORD, SUBFOLDER, string, values},
     require,
 };
 use crate::{
     facts::{Event, Fact, Item, Topic},
+    markers::Marker,
     script::{Access, Action, Field, Folder, Kind, Place, Response, Role, Word},
 };
 
@@ -23,7 +24,11 @@ fn session(wire: &Wire) -> Result<Value> {
 
 /// Returns the names of the folder type and the item type.
 fn types(kind: Kind) -> (&'static str, &'static str) {
-    if kind == Kind::Mail { ("Mailbox", "Email") } else { ("Calendar", "CalendarEvent") }
+    match kind {
+        Kind::Mail => ("Mailbox", "Email"),
+        Kind::Calendar => ("Calendar", "CalendarEvent"),
+        Kind::Contacts => ("AddressBook", "ContactCard"),
+    }
 }
 
 fn patch(id: u32, field: Field, value: u32) -> Value {
@@ -172,6 +177,17 @@ impl Jmap {
         }
     }
 
+    fn fetch_content(&mut self, owner: Role, emails: &Value) -> Result {
+        let mut ids: Vec<_> = values(emails).into_iter().map(|one| string(&one["id"])).collect();
+        ids.retain(|id| self.wire.is_unfetched(owner.at(Folder::Inbox), id));
+        if !ids.is_empty() {
+            let properties = ["headers", "bodyValues", "attachments"];
+            let request = json!({"ids": ids, "properties": properties, "fetchAllBodyValues": true});
+            self.call(owner, "Email/get", request)?;
+        }
+        Ok(())
+    }
+
     fn read_account(&mut self, owner: Role, kind: Kind) -> Result<Vec<Fact>> {
         let (folder_type, item_type) = types(kind);
         let query = format!("{item_type}/query");
@@ -184,6 +200,9 @@ impl Jmap {
             (format!("{item_type}/get"), json!({"#ids": ids, "properties": properties})),
         ];
         let [folders, _, items] = self.call_all(owner, calls)?;
+        if kind == Kind::Mail {
+            self.fetch_content(owner, &items["list"])?;
+        }
         let mut facts = Vec::new();
         for folder in values(&folders["list"]) {
             let key = string(&folder["id"]);
@@ -203,6 +222,9 @@ impl Jmap {
                     ));
                 } else if item["calendarIds"][key] == true && item["status"] != "cancelled" {
                     facts.push(self.wire.saw_event(at, id, self.event(item)));
+                } else if item["addressBookIds"][key] == true {
+                    let topic = Topic::find(string(&item["name"]["full"]));
+                    facts.extend(topic.map(|topic| Fact(at, Item::Card(topic))));
                 }
             }
             if at.folder == Folder::Inbox {
@@ -231,7 +253,16 @@ impl Client for Jmap {
                 self.save_draft(at, action)?;
                 self.destroy(at, &wire.item(at, id)?)
             }
-            Action::Filter { .. } | Action::Forward { .. } => self.activate_script(action),
+            Action::Filter { .. } | Action::Forward { .. } | Action::Discard {} => self.activate_script(action),
+            Action::AddFolder { under } => {
+                let folder = json!({"name": SUBFOLDER, "parentId": wire.folder(wire.user.at(under))?});
+                self.call(wire.user, "Mailbox/set", json!({"create": {"x": folder}}))
+            }
+            Action::MoveFolder { under } => {
+                let id = wire.folder(wire.user.at(Folder::Cases))?;
+                let patch = json!({"parentId": wire.folder(wire.user.at(under))?});
+                self.call(wire.user, "Mailbox/set", json!({"update": {id: patch}}))
+            }
             Action::Share { at, with, access } => self.share(at, with, access),
             Action::Invite { id, at, ref to, hour, private } => {
                 let mut event = json!({
@@ -239,14 +270,16 @@ impl Client for Jmap {
                     "start": content::time(hour), "timeZone": "Etc/UTC", "duration": "PT1H",
                     "privacy": if private { "private" } else { "public" },
                 });
+                event["keywords"][Marker::Category(id).to_string()] = true.into();
                 for who in to {
-                    let address = format!("mailto:{}", wire.address(*who));
+                    let address = format!("mailto:{}", wire.recipient(*who, id));
                     event["participants"][who.word()] =
                         json!({"calendarAddress": address, "roles": {"required": true}, "expectReply": true});
                 }
                 self.call(at.mailbox, "CalendarEvent/set", json!({"create": {"x": event}}))
             }
             Action::Edit { id, at, field, value, .. } => self.update(at, id, patch(id, field, value)),
+            Action::Conceal { id, at } => self.update(at, id, json!({"privacy": "private"})),
             Action::Answer { id, at, response } => self.answer(at, id, response),
             Action::AddCalendar { at } => {
                 self.call(at.mailbox, "Calendar/set", json!({"create": {"x": {"name": at.folder.word()}}}))
@@ -262,10 +295,8 @@ impl Client for Jmap {
 
     fn read(&mut self, kind: Kind, places: &[Place]) -> Result<Vec<Fact>> {
         let accounts = session(&self.wire)?["accounts"].take();
-        let capability = format!(
-            "urn:ietf:params:jmap:{}",
-            if kind == Kind::Mail { "mail" } else { "calendars" }
-        );
+        let name = ["mail", "calendars", "contacts"][kind as usize];
+        let capability = format!("urn:ietf:params:jmap:{name}");
         let mut facts = Vec::new();
         for owner in self.wire.owners_of(places) {
             if accounts[self.account(owner)]["accountCapabilities"][&capability].is_object() {

@@ -3,14 +3,17 @@
 use std::rc::Rc;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_testkit::{LineConnection, PASSWORD};
+use posthouse_testkit::LineConnection;
 
-use super::{Client, Refusal, Result, Wire, require};
+use super::{Client, Refusal, Result, Wire, content::is_forged, require};
 use crate::{
-    facts::Fact,
+    facts::{Fact, Item},
     script::{Action, Folder, Kind, Place, Role},
     server::{Port, Server},
 };
+
+/// More lines than any message of the test has.
+const ALL_LINES: u32 = 10_000;
 
 /// Returns whether a line reports success, or `None` if the response continues.
 type Status = fn(&str) -> Option<bool>;
@@ -44,7 +47,7 @@ impl Lines {
 }
 
 fn sasl_plain(wire: &Wire) -> String {
-    STANDARD.encode(format!("\0{}\0{PASSWORD}", wire.login()))
+    STANDARD.encode(format!("\0{}\0{}", wire.login(), wire.password()))
 }
 
 pub(super) struct Smtp(Wire);
@@ -66,11 +69,11 @@ impl Smtp {
         Ok(lines)
     }
 
-    pub(super) fn send(wire: &Wire, from: Role, to: &[Role], message: &str) -> Result {
+    pub(super) fn send(wire: &Wire, id: u32, from: Role, to: &[Role], message: &str) -> Result {
         let mut lines = Self::open(wire)?;
         lines.command(&format!("MAIL FROM:<{}>", wire.address(from)))?;
         for who in to {
-            lines.command(&format!("RCPT TO:<{}>", wire.address(*who)))?;
+            lines.command(&format!("RCPT TO:<{}>", wire.recipient(*who, id)))?;
         }
         lines.command("DATA")?;
         lines.command(&format!("{message}.")).map(drop)
@@ -79,8 +82,9 @@ impl Smtp {
 
 impl Client for Smtp {
     fn perform(&mut self, action: &Action) -> Result {
-        let Action::Send { from, to, .. } = action else { unreachable!() };
-        Self::send(&self.0, *from, to, &self.0.message(action))
+        let Action::Send { id, from, ref to, resent, .. } = *action else { unreachable!() };
+        let sender = if resent { self.0.user } else { from };
+        Self::send(&self.0, id, sender, to, &self.0.message(action))
     }
 }
 
@@ -96,15 +100,24 @@ impl Pop3 {
         lines.command(&format!("AUTH PLAIN {}", sasl_plain(wire))).map(|_| lines)
     }
 
+    /// Unlike RETR, this does not mark the message as read.
+    fn top(lines: &mut Lines, number: u32, body_lines: u32) -> Result<String> {
+        lines.command(&format!("TOP {number} {body_lines}"))?;
+        lines.response(|line| (line == ".").then_some(true))
+    }
+
     /// Lists the messages, whose numbers are valid in this session.
     fn list(&mut self, lines: &mut Lines) -> Result<Vec<Fact>> {
         let count: u32 = lines.command("STAT")?.split(' ').nth(1).unwrap().parse().unwrap();
         let inbox = self.0.user.at(Folder::Inbox);
         let mut facts = Vec::new();
         for number in 1..=count {
-            lines.command(&format!("TOP {number} 0"))?;
-            let header = lines.response(|line| (line == ".").then_some(true))?;
+            let header = Self::top(lines, number, 0)?;
+            if self.0.is_unfetched(inbox, &header) {
+                Self::top(lines, number, ALL_LINES)?;
+            }
             facts.extend(self.0.saw_message(inbox, &number.to_string(), &header, false));
+            facts.extend(is_forged(&header).then_some(Fact(inbox, Item::Forgery)));
         }
         Ok(facts)
     }

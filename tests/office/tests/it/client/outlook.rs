@@ -87,7 +87,7 @@ impl Outlook {
                 Role::Room => "CUTYPE=RESOURCE;PARTSTAT=ACCEPTED".into(),
                 _ => format!("PARTSTAT={status};RSVP=TRUE;SCHEDULE-AGENT=CLIENT"),
             };
-            format!("ATTENDEE;{parameters}:mailto:{}", wire.address(who))
+            format!("ATTENDEE;{parameters}:mailto:{}", wire.recipient(who, event.topic.unwrap().id))
         }));
         let alarm = |minutes| {
             format!("BEGIN:VALARM\r\nACTION:DISPLAY\r\nTRIGGER:-PT{minutes}M\r\nEND:VALARM")
@@ -123,7 +123,7 @@ impl Outlook {
     fn mail(&self, uid: &str, change: &Change) -> Result {
         let wire = &self.dav.wire;
         let Some(email) = change.email(wire, OUTLOOK, uid) else { return Ok(()) };
-        Smtp::send(wire, wire.user, &change.recipients(), &email)
+        Smtp::send(wire, change.event.topic.unwrap().id, wire.user, &change.recipients(), &email)
     }
 }
 

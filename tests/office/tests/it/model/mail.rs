@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{Inapplicable, Model, Result, allowed, applies};
 use crate::{
     facts::{Fact, Item, Topic},
+    markers::Marker,
     script::{Action, Folder, Place, Protocol, Role, Step},
 };
 
@@ -13,13 +14,14 @@ pub(super) enum Rule {
     File(Folder),
     /// `None` if the recipient has been removed.
     Forward(Option<Role>),
+    Discard,
+    /// The shared mailbox forwards to the member who made the rule, while that member has access.
+    Divert(Role),
 }
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Content {
     Ordinary,
-    /// A reply, which may quote the message with this id.
-    Reply(u32),
     Bounce,
     /// The bounce for a forward, which contains the whole message.
     Returned,
@@ -33,6 +35,10 @@ pub(super) struct Message {
     pub(super) at: Place,
     pub(super) topic: Topic,
     pub(super) content: Content,
+    /// The id of the message that a reply may quote.
+    pub(super) quoted: Option<u32>,
+    /// Tells copies apart. A message gets a new number whenever it enters a folder.
+    pub(super) serial: u32,
     pub(super) is_private: bool,
     pub(super) is_answered: bool,
 }
@@ -44,13 +50,15 @@ impl Message {
             at,
             topic: Topic::new(id),
             content: Content::Ordinary,
+            quoted: None,
+            serial: 0,
             is_private,
             is_answered: false,
         }
     }
 
-    fn is_ordinary(&self) -> bool {
-        matches!(self.content, Content::Ordinary | Content::Reply(_))
+    pub(super) fn is_ordinary(&self) -> bool {
+        self.content == Content::Ordinary
     }
 
     fn item(&self) -> Item {
@@ -63,22 +71,34 @@ impl Message {
 
 /// The model does not decide whose membership counts for mail in another's name.
 fn checks_sender(recipient: Role) -> bool {
-    matches!(recipient, Role::Group | Role::GroupAlias | Role::List)
+    matches!(recipient, Role::Group | Role::GroupAlias | Role::Parent | Role::List)
 }
 
 impl Model {
     pub(super) fn store(&mut self, at: Place, message: Message) {
-        self.messages.push(Message { at, ..message });
+        self.last_serial += 1;
+        self.messages.push(Message { at, serial: self.last_serial, ..message });
     }
 
+    /// Returns the users who are direct members.
     fn members_of(&self, of: Role) -> Vec<Role> {
-        Role::PEOPLE.iter().copied().filter(|who| self.is_member(*who, of)).collect()
+        Role::PEOPLE.iter().copied().filter(|who| self.members.contains(&(of, *who))).collect()
+    }
+
+    /// The restriction of the inner group also holds for mail to its parent.
+    fn reached_through_parent(&self, sender: Role) -> Result<Vec<Role>> {
+        let mut reached = self.members_of(Role::Parent);
+        applies(!reached.is_empty())?;
+        if self.is_member(Role::Group, Role::Parent) && !self.refuses(sender, Role::Group) {
+            reached.extend(self.members_of(Role::Group));
+        }
+        Ok(reached)
     }
 
     /// ActiveSync cannot name a refused recipient, so the server returns the message by mail. Returns
     /// the step with the other recipients, or `None` if it has no such recipient.
     pub(super) fn report_refusals(&mut self, step: &Step) -> Option<Step> {
-        let Action::Send { id, from, ref to, private } = step.action else { return None };
+        let Action::Send { id, from, ref to, private, resent } = step.action else { return None };
         let others = Vec::from_iter(
             to.iter().copied().filter(|to| !self.exists(*to) || !self.refuses(step.actor, *to)),
         );
@@ -88,7 +108,10 @@ impl Model {
         }
         let returned = Message { content: Content::Returned, ..Message::ordinary(id, private) };
         self.store(step.actor.at(Folder::Inbox), returned);
-        Some(Step { action: Action::Send { id, from, to: others, private }, ..step.clone() })
+        Some(Step {
+            action: Action::Send { id, from, to: others, private, resent },
+            ..step.clone()
+        })
     }
 
     fn refuses(&self, sender: Role, recipient: Role) -> bool {
@@ -115,12 +138,14 @@ impl Model {
         if author != actor {
             self.store(author.at(Folder::Sent), message);
         }
+        self.passing.push((author, Marker::Topic(message.topic)));
         let mut mailboxes = BTreeSet::new();
         for &recipient in to {
             allowed(!self.refuses(actor, recipient))?;
             match recipient {
                 Role::List => self.post(actor, message),
                 Role::Group | Role::GroupAlias => mailboxes.extend(self.members_of(Role::Group)),
+                Role::Parent => mailboxes.extend(self.reached_through_parent(actor)?),
                 Role::Alias => mailboxes.extend(self.members_of(recipient)),
                 Role::Room => self.bounce(author, message),
                 _ => mailboxes.extend([recipient]),
@@ -156,18 +181,34 @@ impl Model {
                 let returned = Message { content: Content::Returned, ..message };
                 self.store(mailbox.at(Folder::Inbox), returned);
             }
-            None => {}
+            Some(Rule::Discard) => {
+                return self.passing.push((mailbox, Marker::Topic(message.topic)));
+            }
+            Some(Rule::Divert(to)) if self.is_active(to) && self.is_member(to, mailbox) => {
+                self.deliver(to, message)
+            }
+            Some(Rule::Divert(_)) | None => {}
         }
         self.store(mailbox.at(Folder::Inbox), message);
     }
 
     pub(super) fn set_rule(&mut self, actor: Role, rule: Rule) -> Result {
         if let Rule::Forward(Some(to)) = rule {
-            let could_loop = to == actor || matches!(self.rules.get(&to), Some(Rule::Forward(_)));
+            let could_loop = to == actor || self.forwards(to);
             applies(self.exists(to) && !could_loop)?;
         }
         self.rules.insert(actor, rule);
         Ok(())
+    }
+
+    fn forwards(&self, mailbox: Role) -> bool {
+        matches!(self.rules.get(&mailbox), Some(Rule::Forward(_) | Rule::Divert(_)))
+    }
+
+    pub(super) fn divert(&mut self, actor: Role) -> Result {
+        applies(actor.is_person() && !self.forwards(actor))?;
+        self.rules.insert(Role::Shared, Rule::Divert(actor));
+        allowed(self.is_member(actor, Role::Shared))
     }
 
     /// Returns the index of a message, if it is the only one with this id in its folder.
@@ -193,16 +234,17 @@ impl Model {
     ) -> Result<Message> {
         let index = self.writable_message(actor, original, at).or(Err(Inapplicable))?;
         let found = &mut self.messages[index];
-        applies(at.folder != Folder::Drafts && found.content == Content::Ordinary)?;
+        applies(at.folder != Folder::Drafts && found.quoted.is_none())?;
         found.is_answered = true;
-        Ok(Message { content: Content::Reply(original), ..Message::ordinary(id, found.is_private) })
+        Ok(Message { quoted: Some(original), ..Message::ordinary(id, found.is_private) })
     }
 
     pub(super) fn file(&mut self, actor: Role, id: u32, at: Place, to: Place) -> Result {
         applies(at != to && at.folder != Folder::Drafts && self.folders.contains(&to))?;
         let index = self.writable_message(actor, id, at)?;
-        self.log(self.messages[index]);
-        self.messages[index].at = to;
+        let message = self.messages.remove(index);
+        self.log(message);
+        self.store(to, message);
         self.check_writable(actor, to)
     }
 
@@ -212,7 +254,7 @@ impl Model {
         Ok(())
     }
 
-    fn log(&mut self, Message { at, topic, is_private, .. }: Message) {
+    pub(super) fn log(&mut self, Message { at, topic, is_private, .. }: Message) {
         if at.mailbox == Role::Shared && at.folder != Folder::Drafts && !is_private {
             self.logged.insert(topic.id);
         }
@@ -235,7 +277,8 @@ impl Model {
         for one in self.messages.iter_mut().filter(|one| one.content == Content::Invitation(who)) {
             one.content = Content::OtherScheduling;
         }
-        self.rules.remove(&who);
+        self.trash.retain(|pair| pair.0 != who);
+        self.rules.retain(|mailbox, rule| *mailbox != who && *rule != Rule::Divert(who));
         for rule in self.rules.values_mut().filter(|rule| **rule == Rule::Forward(Some(who))) {
             *rule = Rule::Forward(None);
         }
@@ -253,7 +296,7 @@ impl Model {
     }
 
     pub(super) fn has_mail_about(&self, user: Role, id: u32) -> bool {
-        self.readable_mail(user).any(|one| one.topic.id == id || one.content == Content::Reply(id))
+        self.readable_mail(user).any(|one| one.topic.id == id || one.quoted == Some(id))
     }
 
     /// Returns the held posts and the mail that waits for the outsider's server.

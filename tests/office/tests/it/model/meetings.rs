@@ -8,7 +8,8 @@ use super::{
 };
 use crate::{
     facts::{Event, Item, Topic},
-    script::{Access, Action, Field, Folder, Place, Protocol, Response, Role},
+    markers::Marker,
+    script::{Access, Action, Field, Folder, Kind, Place, Protocol, Response, Role},
 };
 
 #[derive(Clone)]
@@ -56,6 +57,12 @@ impl Meeting {
         event
     }
 
+    /// Returns what the room's calendar shows.
+    fn booking(&self) -> Event {
+        let organizer = self.event.organizer.filter(|_| !self.event.is_private);
+        Event { hour: self.event.hour, organizer, ..Event::default() }
+    }
+
     fn is_open(&self) -> bool {
         !self.is_cancelled && self.event.organizer.is_some()
     }
@@ -80,6 +87,9 @@ impl Model {
         self.check_writable(actor, at)?;
         allowed(self.acts_for(actor, at.mailbox))?;
         let id = meeting.event.topic.unwrap().id;
+        if meeting.event.attendees.contains_key(&Role::Outsider) {
+            self.passing.push((at.mailbox, Marker::Address(id)));
+        }
         self.meetings.insert(id, meeting);
         self.request(id);
         Ok(())
@@ -220,6 +230,22 @@ impl Model {
         Ok(())
     }
 
+    /// The earlier messages become private too, in every mailbox that has the meeting.
+    pub(super) fn conceal(&mut self, actor: Role, id: u32, at: Place) -> Result {
+        let event = self.open_event(id, at)?;
+        applies(!event.is_private && event.organizer == Some(at.mailbox))?;
+        applies(!self.meetings[&id].has_removed_attendee)?;
+        self.check_schedules(actor, at, &event)?;
+        applies(self.sees_private(actor, at.mailbox))?;
+        self.meeting(id).event.is_private = true;
+        self.request(id);
+        let copies = &self.meetings[&id].copies;
+        for message in self.messages.iter_mut().filter(|one| one.topic.id == id) {
+            message.is_private |= copies.keys().any(|copy| copy.mailbox == message.at.mailbox);
+        }
+        Ok(())
+    }
+
     pub(super) fn answer(&mut self, actor: Role, id: u32, at: Place, response: Response) -> Result {
         let event = self.open_event(id, at)?;
         applies(event.attendees.get(&at.mailbox).is_some_and(|before| *before != response))?;
@@ -250,9 +276,9 @@ impl Model {
             applies(at.mailbox == actor && owners.eq([attendee]))?;
         }
         self.answer(actor, id, calendar, response)?;
-        // The invitation goes to Trash, which the model does not have.
         if by == Protocol::ActiveSync && at == actor.at(Folder::Inbox) {
             self.messages.remove(index);
+            self.trash.insert((actor, id));
         }
         Ok(())
     }
@@ -283,10 +309,27 @@ impl Model {
     pub(super) fn remove_calendar(&mut self, actor: Role, at: Place) -> Result {
         applies(self.manages(actor, at) && at.folder == Folder::Projects)?;
         self.shares.retain(|(place, _), _| *place != at);
+        self.publications.remove(&at);
         for (id, _) in self.all_events().into_iter().filter(|(_, place)| *place == at) {
             self.call_off(id, at);
         }
         applies(self.folders.remove(&at))
+    }
+
+    pub(super) fn publish(&mut self, actor: Role, at: Place, has_details: bool) -> Result {
+        applies(actor == at.mailbox && at.kind() == Kind::Calendar && self.folders.contains(&at))?;
+        applies(self.publications.insert(at, has_details) != Some(has_details))
+    }
+
+    /// Returns the published calendars whose links work.
+    pub(crate) fn published(&self) -> Vec<Place> {
+        self.publications.keys().copied().filter(|at| self.is_active(at.mailbox)).collect()
+    }
+
+    /// Returns whether the link of a calendar shows the title of a meeting.
+    pub(super) fn publishes(&self, at: Place, id: u32) -> bool {
+        let is_shown = |one: &Meeting| one.copies.contains_key(&at) && !one.event.is_private;
+        self.publications.get(&at) == Some(&true) && self.meetings.get(&id).is_some_and(is_shown)
     }
 
     pub(super) fn events_in(&self, user: Role, at: Place) -> Vec<Item> {
@@ -294,6 +337,7 @@ impl Model {
             let reminder = meeting.copies.get(&at)?.filter(|_| self.shares_reminders(user, at));
             let event = match self.may_read(user, at, meeting.event.is_private) {
                 true => Event { reminder, ..meeting.copy_of(at.mailbox) },
+                false if at.mailbox == Role::Room => meeting.booking(),
                 false => Event { hour: meeting.event.hour, is_private: true, ..Event::default() },
             };
             let is_shown =
@@ -303,9 +347,23 @@ impl Model {
         self.meetings.values().filter_map(show).collect()
     }
 
-    pub(super) fn has_meeting(&self, user: Role, id: u32) -> bool {
-        self.meetings.get(&id).is_some_and(|meeting| {
-            meeting.copies.keys().any(|at| self.may_read(user, *at, meeting.event.is_private))
+    /// Returns the owners of the copies that a user may read.
+    pub(super) fn readable_copies(&self, user: Role, id: u32) -> Vec<Role> {
+        let Some(meeting) = self.meetings.get(&id) else { return Vec::new() };
+        let is_readable = |at: &&Place| self.may_read(user, **at, meeting.event.is_private);
+        meeting.copies.keys().filter(is_readable).map(|at| at.mailbox).collect()
+    }
+
+    /// A category stays in the organiser's copy.
+    pub(super) fn may_know_category(&self, user: Role, id: u32) -> bool {
+        let organizer = self.meetings.get(&id).and_then(|meeting| meeting.event.organizer);
+        organizer.is_some_and(|who| self.readable_copies(user, id).contains(&who))
+    }
+
+    /// Returns every copy of a meeting, with whether it is private.
+    pub(super) fn all_copies(&self) -> impl Iterator<Item = (Place, Topic, bool)> {
+        self.meetings.values().flat_map(|Meeting { event, copies, .. }| {
+            copies.keys().map(move |at| (*at, event.topic.unwrap(), event.is_private))
         })
     }
 

@@ -29,9 +29,12 @@ impl Phone14 {
 
     fn fields(&self, uid: &str, event: &Event) -> Vec<Element> {
         let wire = &self.0.wire;
+        let id = event.topic.unwrap().id;
         let attendees = event.attendees.keys().map(|who| {
-            calendar::Attendee
-                .of([calendar::Email.text(wire.address(*who)), calendar::AttendeeType.text(1)])
+            calendar::Attendee.of([
+                calendar::Email.text(wire.recipient(*who, id)),
+                calendar::AttendeeType.text(1),
+            ])
         });
         let status = if event.organizer == Some(wire.user) { MEETING } else { RECEIVED_MEETING };
         let mut fields = vec![
