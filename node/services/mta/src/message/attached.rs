@@ -4,30 +4,52 @@ use std::ops::Range;
 
 use memchr::memmem;
 use posthouse_filter::auth_results::{INTERNAL_PREFIX, strip_internal};
-use posthouse_mime::{BodyPart, Header, MessageStructure};
+use posthouse_mime::{
+    BodyPart, Header, MessageStructure, base64,
+    compose::{MimeWriter, TransferEncoding},
+    decode_quoted_printable,
+};
+
+/// How many encoded messages within each other are decoded. Each level is held in memory.
+const MAX_ENCODED_DEPTH: usize = 5;
+
+/// Bytes that replace a range of the message.
+type Replacement = (Range<usize>, Vec<u8>);
 
 /// Returns whether [`strip_attached`] may change the message. This is much cheaper than parsing.
 pub(crate) fn may_have_attached_fields(message: &[u8]) -> bool {
     let body = memmem::find(message, b"\r\n\r\n").map(|start| &message[start..]);
-    body.is_some_and(|body| memmem::find(body, INTERNAL_PREFIX.as_bytes()).is_some())
+    let has_prefix = |body| memmem::find(body, INTERNAL_PREFIX.as_bytes()).is_some();
+    // The case of a letter in the name of the encoding is arbitrary.
+    let is_base64 = |at: usize| {
+        let name = at.checked_sub(4).and_then(|start| message.get(start..at));
+        name.is_some_and(|name| name.eq_ignore_ascii_case(b"base"))
+    };
+    body.is_some_and(has_prefix) || memmem::find_iter(message, b"64").any(is_base64)
 }
 
 /// Returns the message without the internal fields of its attached messages, or `None` if it needs
 /// no change. Content that a signature covers stays as it is. This function is CPU-intensive.
 pub(crate) fn strip_attached(message: &[u8]) -> Option<Vec<u8>> {
-    let mut headers = Vec::new();
-    find_attached_headers(message, &MessageStructure::parse(message).root, &mut headers);
-    let (mut stripped, mut copied) = (Vec::new(), 0);
-    for header in headers {
-        let Some(kept) = strip_internal(message.get(header.clone())?) else { continue };
-        stripped.extend_from_slice(message.get(copied..header.start)?);
-        stripped.extend(kept);
-        copied = header.end;
-    }
-    (copied > 0).then(|| [&stripped, &message[copied..]].concat())
+    strip_at_depth(message, 0)
 }
 
-fn find_attached_headers(message: &[u8], part: &BodyPart, found: &mut Vec<Range<usize>>) {
+fn strip_at_depth(message: &[u8], depth: usize) -> Option<Vec<u8>> {
+    let mut replacements = Vec::new();
+    find_replacements(message, &MessageStructure::parse(message).root, depth, &mut replacements);
+    if replacements.is_empty() {
+        return None;
+    }
+    let (mut stripped, mut copied) = (Vec::new(), 0);
+    for (range, bytes) in replacements {
+        stripped.extend_from_slice(message.get(copied..range.start)?);
+        stripped.extend(bytes);
+        copied = range.end;
+    }
+    Some([&stripped, message.get(copied..)?].concat())
+}
+
+fn find_replacements(message: &[u8], part: &BodyPart, depth: usize, found: &mut Vec<Replacement>) {
     let header = Header::parse(message.get(header_of(part)).unwrap_or_default());
     let is_signed = header.all("DKIM-Signature").next().is_some()
         || (part.kind == "multipart" && part.subtype == "signed");
@@ -35,12 +57,38 @@ fn find_attached_headers(message: &[u8], part: &BodyPart, found: &mut Vec<Range<
         return;
     }
     if let Some(attached) = &part.message {
-        found.push(header_of(&attached.root));
-        find_attached_headers(message, &attached.root, found);
+        let header = header_of(&attached.root);
+        let kept = message.get(header.clone()).and_then(strip_internal);
+        found.extend(kept.map(|kept| (header, kept)));
+        find_replacements(message, &attached.root, depth, found);
+    } else if part.children.is_empty() && depth < MAX_ENCODED_DEPTH && is_message_file(part) {
+        let body = part.body as usize..part.end as usize;
+        let kept = message.get(body.clone()).and_then(|raw| strip_file(raw, &part.encoding, depth));
+        found.extend(kept.map(|kept| (body, kept)));
     }
     for child in &part.children {
-        find_attached_headers(message, child, found);
+        find_replacements(message, child, depth, found);
     }
+}
+
+/// Clients attach a saved message like any other file: encoded, and often without its media type.
+fn is_message_file(part: &BodyPart) -> bool {
+    (part.kind == "message" && matches!(part.subtype.as_str(), "rfc822" | "global"))
+        || part.file_name().is_some_and(|name| name.to_ascii_lowercase().ends_with(".eml"))
+}
+
+/// Returns the body of a part that holds a message, stripped and in the same transfer encoding.
+fn strip_file(raw: &[u8], encoding: &str, depth: usize) -> Option<Vec<u8>> {
+    let (decoded, encoding) = match encoding {
+        "base64" => (base64(raw), TransferEncoding::Base64),
+        "quoted-printable" => (decode_quoted_printable(raw), TransferEncoding::QuotedPrintable),
+        _ => (raw.to_vec(), TransferEncoding::EightBit),
+    };
+    let own = strip_internal(&decoded);
+    let stripped = strip_at_depth(own.as_deref().unwrap_or(&decoded), depth + 1).or(own)?;
+    let part = MimeWriter::new().body(encoding, &stripped);
+    let (_, body) = part.split_at_checked(memmem::find(&part, b"\r\n\r\n")? + 4)?;
+    Some(body.to_vec())
 }
 
 fn header_of(part: &BodyPart) -> Range<usize> {
@@ -84,5 +132,33 @@ mod tests {
             assert_eq!(strip_attached(message.as_bytes()), expected, "{template}");
         }
         assert!(!may_have_attached_fields(format!("{RATING}\r\ntext").as_bytes()));
+    }
+
+    #[test]
+    fn encoded_message_files_lose_internal_fields_too() {
+        const FILE: &str = "application/octet-stream; name=\"Offer.EML\"";
+        let encode = |media_type: &str, encoding, content: &str| {
+            let part = MimeWriter::new().field("Content-Type", media_type);
+            String::from_utf8(part.body(encoding, content.as_bytes())).unwrap()
+        };
+        for encoding in [
+            TransferEncoding::Base64,
+            TransferEncoding::QuotedPrintable,
+            TransferEncoding::EightBit,
+        ] {
+            for (media_type, is_message) in
+                [("message/rfc822", true), (FILE, true), ("text/plain; name=header.txt", false)]
+            {
+                let build = |field: &str| {
+                    let offer = format!("{field}Subject: Offer\r\n\r\nPrices\r\n");
+                    let forward = format!("{field}{}", encode(FILE, encoding, &offer));
+                    multipart("mixed", &encode(media_type, encoding, &forward))
+                };
+                let message = build(RATING);
+                assert!(may_have_attached_fields(message.as_bytes()));
+                let expected = is_message.then(|| build("").into_bytes());
+                assert_eq!(strip_attached(message.as_bytes()), expected, "{message}");
+            }
+        }
     }
 }
