@@ -52,6 +52,8 @@ pub(crate) struct FolderSelector<'a> {
     is_junk: bool,
     /// The ids of domains for whose users the message is junk despite the overall verdict.
     junk_in: Vec<Uuid>,
+    /// The domain of the `Delivered-To` address. It is read only if `junk_in` is not empty.
+    delivered_to_domain: Option<String>,
     author: OnceLock<AuthorInfo>,
     /// The sender lists of the mailboxes that have been loaded.
     lists: HashMap<MailboxId, SenderList>,
@@ -64,10 +66,18 @@ impl<'a> FolderSelector<'a> {
         let header = Header::parse(message);
         let ids =
             header.all(JUNK_IN_FIELD).filter_map(|field| header.text(&field).trim().parse().ok());
+        let junk_in: Vec<Uuid> = ids.collect();
+        let mut own_fields =
+            header.fields().take_while(|field| !junk_in.is_empty() && !field.is("Received"));
+        let delivered_to = own_fields.find(|field| field.is("Delivered-To"));
+        let delivered_to_domain = delivered_to.and_then(|field| {
+            header.text(&field).rsplit_once('@').map(|(_, domain)| domain.trim().to_owned())
+        });
         Self {
             message,
             is_junk: is_junk(message),
-            junk_in: ids.collect(),
+            junk_in,
+            delivered_to_domain,
             author: OnceLock::new(),
             lists: HashMap::new(),
             with_rules: HashSet::new(),
@@ -139,7 +149,12 @@ impl<'a> FolderSelector<'a> {
         let is_own_domain = |domain: &Uuid| {
             directory.account(AccountId(mailbox.0)).is_some_and(|one| one.domain.0 == *domain)
         };
-        match self.is_junk || self.junk_in.iter().any(is_own_domain) {
+        // The address that has led to the mailbox may be in another domain, whose verdict counts too.
+        let is_junk_for_address = self
+            .delivered_to_domain
+            .as_ref()
+            .is_some_and(|domain| self.is_junk_in(directory, domain));
+        match self.is_junk || is_junk_for_address || self.junk_in.iter().any(is_own_domain) {
             true => FolderUse::Junk,
             false => FolderUse::Inbox,
         }

@@ -24,7 +24,7 @@ use posthouse_filter::{
     auth_results,
     bayes_training::{BayesTableCache, TrainingQueue, training_sample},
     dnsbl::{DnsblClient, DnsblKind},
-    rules::{ActiveMailRules, resolved_sender_list},
+    rules::{ActiveMailRules, MailScope, resolved_sender_list},
     scan::{ScanRequest, ScanResult, ScannerAddress},
     spam_score::{Points, RuleHit, ScoreInputs, ScoringConfig},
     verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
@@ -40,9 +40,9 @@ use uuid::Uuid;
 use super::{Mta, collected::CollectedMail, mail::InboundMail, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
-    mail_flow::belongs_to,
+    mail_flow::{belongs_to, tested_addresses},
     message::log_id,
-    transaction::{AuthenticatedUser, Peer, Transaction},
+    transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
     unpack::unpack,
 };
 use external_filter::ExternalFilter;
@@ -307,13 +307,25 @@ impl Mta {
         let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();
         let scoring = ScoringConfig::load(&self.directory)?;
         let mut domains = Vec::new();
-        for (id, name) in self.recipient_domains(transaction) {
+        let addressed = self.recipient_domains(transaction);
+        let reached = self.other_mailbox_domains(transaction, &addressed);
+        for (id, name) in addressed.into_iter().chain(reached.iter().cloned()) {
+            let is_indirect = reached.iter().any(|(other, _)| *other == id);
             let bayes =
                 self.filter.bayes_tables.get(&self.directory, id, self.env.clock.monotonic());
             let (bayes, senders) = (bayes.await, resolved_sender_list(&self.directory, id.0)?);
-            domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes });
+            domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes, is_indirect });
         }
         let has = |group: &str| self.recipients_in_group(transaction, group);
+        let tested = |to: &Recipient| {
+            let given = to.address.to_string();
+            match to.targets.is_empty() {
+                true => vec![given],
+                false => {
+                    tested_addresses(&self.directory, (given, &to.targets), MailScope::Inbound)
+                }
+            }
+        };
         let raters = ScannerAddress::parse_list(&self.directory.text(key::FILTER_EXTERNAL_SCORER))
             .unwrap_or_default();
         Ok(InboundCheck {
@@ -326,6 +338,7 @@ impl Mta {
             host: self.host.clone(),
             sender,
             recipients: transaction.recipients.iter().map(|to| to.address.to_string()).collect(),
+            tested_recipients: transaction.recipients.iter().flat_map(tested).collect(),
             authors,
             reputation,
             thresholds: self.spam_thresholds(),
@@ -366,6 +379,27 @@ impl Mta {
             max_outage: (minutes > 0).then(|| Duration::from_secs(minutes * 60)),
             directory: self.directory.clone(),
         }
+    }
+
+    /// Returns the domains of the mailboxes that the message reaches from the `addressed` ones.
+    fn other_mailbox_domains(
+        &self,
+        transaction: &Transaction,
+        addressed: &[(DomainId, String)],
+    ) -> Vec<(DomainId, String)> {
+        let is_in = |target: &DeliveryTarget, domain: DomainId| match target {
+            DeliveryTarget::Mailbox(id) => {
+                self.directory.entry(*id).is_some_and(|entry| entry.view().domain == domain)
+            }
+            DeliveryTarget::Remote(_) => false,
+        };
+        let targets = || transaction.recipients.iter().flat_map(|to| &to.targets);
+        let mut others = self.directory.domains();
+        others.retain(|domain| {
+            addressed.iter().all(|(id, _)| *id != domain.id)
+                && targets().any(|target| is_in(target, domain.id))
+        });
+        others.iter().map(|domain| (domain.id, domain.name.clone())).collect()
     }
 
     /// Returns the id and name of each distinct local recipient domain.

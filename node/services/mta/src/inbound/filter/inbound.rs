@@ -95,6 +95,8 @@ pub(super) struct DomainPolicy {
     pub(super) domain: Option<(DomainId, String)>,
     pub(super) senders: SenderList,
     pub(super) bayes: Option<Arc<BayesTable>>,
+    /// No recipient is in the domain, but an alias or a group leads to one of its mailboxes.
+    pub(super) is_indirect: bool,
 }
 
 /// The connection details and local knowledge about a message, collected before any external
@@ -111,6 +113,8 @@ pub(super) struct InboundCheck {
     pub(super) host: String,
     pub(super) sender: String,
     pub(super) recipients: Vec<String>,
+    /// The values that the `recipient` condition of a rule tests.
+    pub(super) tested_recipients: Vec<String>,
     /// The `From` addresses and the envelope sender.
     pub(super) authors: Vec<String>,
     pub(super) reputation: ScoreInputs,
@@ -183,7 +187,7 @@ impl InboundCheck {
         };
         let scanned = if disinfection.is_some() { ScanResult::Clean } else { scanned };
         let (infected, virus_removed) = disinfection.map(|one| (one.removals, one.reason)).unzip();
-        let seen = RuleInput::new(&message, client, sender, &self.recipients);
+        let seen = RuleInput::new(&message, client, sender, &self.tested_recipients);
         let (sender, reputation) = dns_results;
         let attachments =
             self.check_attachments(&found, &sender, &seen, infected.unwrap_or_default());
@@ -271,7 +275,8 @@ impl InboundCheck {
         let verdicts: Vec<_> = self.domains.iter().map(|one| (one, in_domain(one))).collect();
         // There is one SMTP reply for all recipients, so the mildest verdict applies. Domains with
         // a stricter verdict file the message as junk.
-        let mildest = verdicts.iter().map(|(_, verdict)| verdict).min_by_key(|one| one.action);
+        let addressed = verdicts.iter().filter(|(policy, _)| !policy.is_indirect);
+        let mildest = addressed.map(|(_, verdict)| verdict).min_by_key(|one| one.action);
         let mut verdict = mildest.cloned().unwrap_or_else(|| in_domain(&DomainPolicy::default()));
         let mut fields = verdict.header_field();
         if self.dns.is_some() {
