@@ -14,6 +14,7 @@ pub(crate) mod level;
 mod local_blocks;
 mod networks;
 pub(crate) mod proxies;
+mod routes;
 mod sharing;
 mod sites;
 
@@ -354,35 +355,13 @@ impl Directory {
     }
 
     /// Returns the account that owns `address` if `sender` may not send to it. `sender` is `None`
-    /// for an unauthenticated client. For an alias, see [`Self::closed_groups_behind_alias`].
-    /// Restrictions do not apply to a nested group.
+    /// for an unauthenticated client. [`Self::resolve_for`] also looks behind the address.
     pub fn restricted_recipient<'a>(
         &self,
         address: &str,
         sender: impl Into<SenderIdentity<'a>>,
     ) -> Result<Option<AccountId>, UnreadableDocument> {
         self.read(|index| index.restricted_recipient(address, sender.into()))
-    }
-
-    /// Returns the groups that `address` reaches through aliases and to which `sender` may not
-    /// send.
-    pub fn closed_groups_behind_alias<'a>(
-        &self,
-        address: &str,
-        sender: impl Into<SenderIdentity<'a>>,
-    ) -> Result<Vec<AccountId>, UnreadableDocument> {
-        let now = self.inner.environment.clock.now();
-        self.read(|index| index.closed_groups_behind_alias(address, sender.into(), now))
-    }
-
-    /// Returns the targets that a local address has if aliases do not deliver to these groups.
-    pub fn targets_without_groups(
-        &self,
-        address: &str,
-        groups: &[AccountId],
-    ) -> HashSet<DeliveryTarget> {
-        let now = self.inner.environment.clock.now();
-        self.read(|index| index.targets_without_groups(address, groups, now))
     }
 
     /// Returns the pending mailbox transfer of a user who is being removed.

@@ -126,7 +126,9 @@ pub use person::{
 pub use publication::Publication;
 pub use quarantine_summary::QuarantineSummaryMark;
 pub use relay::{Relay, RelayDkim, RelayOAuth, RelayTls};
-pub use resolve::{DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep};
+pub use resolve::{
+    DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep, SenderResolution,
+};
 pub use retained_mailbox::RetainedMailbox;
 pub use retention::{RetentionPolicy, RetentionScope};
 pub use send_as::SendAs;

@@ -34,6 +34,17 @@ pub struct ResolveStep {
     pub found: String,
 }
 
+/// The result of resolving an address for one sender.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SenderResolution {
+    /// The targets that the sender may reach.
+    pub targets: Vec<DeliveryTarget>,
+    /// The accounts on the way whose sender restrictions refuse the sender.
+    pub refused_by: BTreeSet<AccountId>,
+    /// See [`Resolution::via`].
+    pub via: BTreeSet<AccountId>,
+}
+
 /// The result of resolving an address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resolution {

@@ -78,6 +78,8 @@ pub enum SenderIdentity<'a> {
     /// An unauthenticated client that sends from this address. The caller must verify the address.
     External(&'a str),
     Anonymous,
+    /// The null sender of a bounce or an automatic reply.
+    Report,
 }
 
 impl From<Option<AccountId>> for SenderIdentity<'_> {

@@ -15,14 +15,14 @@ mod leaver;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use posthouse_cluster::Timestamp;
 
 use super::Index;
 use crate::{
     AccountId, AccountKindView, AccountStateView, AccountView, DeliveryTarget, DomainId,
-    Resolution, ResolveStep, audit,
+    Resolution, ResolveStep, SenderIdentity, SenderResolution, UnreadableDocument, audit,
     claim::{DomainLookup, ParsedAddress, parse_address},
     name,
 };
@@ -67,34 +67,34 @@ struct Resolver<'a> {
     followed_forwards: HashSet<(PathFlags, AccountId)>,
     /// The number of consecutive forwards on the current path.
     forward_depth: usize,
-    /// The groups that were reached through aliases alone.
-    aliased_groups: Vec<AccountId>,
-    /// The groups to which aliases do not deliver.
-    closed_groups: &'a [AccountId],
+    /// The sender whose mail is routed, if sender restrictions are applied.
+    sender: Option<SenderIdentity<'a>>,
+    /// The accounts that were skipped because they refuse the sender.
+    refused_by: BTreeSet<AccountId>,
+    /// Sender restrictions that were needed and could not be read.
+    unreadable: Option<UnreadableDocument>,
 }
 
 impl Index {
     /// Resolves `address` at the time `now` and records the steps taken.
     pub(crate) fn resolve(&self, address: &str, now: Timestamp) -> Resolution {
         let mut resolver = Resolver::new(self, now);
-        // An unqualified address belongs to the primary domain, as an unqualified name does.
-        let found = match address.rsplit_once('@') {
-            Some((local, host)) => self.classify_address(local, host),
-            None => self.primary().map(|d| ParsedAddress::Local(d.id, name::fold(address.trim()))),
-        };
-        match found {
-            None => resolver.trace(address, "not a valid address".into()),
-            Some(ParsedAddress::External(address)) => resolver.add_remote(address),
-            Some(ParsedAddress::Local(domain, local)) => {
-                resolver.resolution.local_domain = true;
-                resolver.visit(domain, local.clone());
-                let base = || self.is_role_subaddress(&local);
-                if resolver.resolution.targets.is_empty() && (name::is_role(&local) || base()) {
-                    resolver.deliver_to_administrators(domain, &local);
-                }
-            }
-        }
+        resolver.start(address);
         resolver.resolution
+    }
+
+    /// See [`crate::Directory::resolve_for`].
+    pub(crate) fn resolve_for(
+        &self,
+        address: &str,
+        sender: SenderIdentity<'_>,
+        now: Timestamp,
+    ) -> Result<SenderResolution, UnreadableDocument> {
+        let mut resolver = Resolver { sender: Some(sender), ..Resolver::new(self, now) };
+        resolver.start(address);
+        let Resolver { resolution, refused_by, unreadable, .. } = resolver;
+        let Resolution { targets, via, .. } = resolution;
+        unreadable.map_or(Ok(SenderResolution { targets, refused_by, via }), Err)
     }
 
     fn classify_address(&self, local: &str, host: &str) -> Option<ParsedAddress> {
@@ -122,32 +122,6 @@ impl Index {
         }
     }
 
-    /// Returns the groups to which an address leads through aliases alone.
-    pub(super) fn aliased_groups(&self, address: &str, now: Timestamp) -> Vec<AccountId> {
-        let Some((domain, local)) = self.effective_address(address) else { return Vec::new() };
-        // Most recipients are accounts, which need not be resolved a second time.
-        if self.aliases.get((domain, local.as_str())).is_empty() && self.is_known(domain, &local) {
-            return Vec::new();
-        }
-        let mut resolver = Resolver::new(self, now);
-        resolver.visit(domain, local);
-        resolver.aliased_groups
-    }
-
-    /// See [`crate::Directory::targets_without_groups`].
-    pub(crate) fn targets_without_groups(
-        &self,
-        address: &str,
-        closed_groups: &[AccountId],
-        now: Timestamp,
-    ) -> HashSet<DeliveryTarget> {
-        let mut resolver = Resolver { closed_groups, ..Resolver::new(self, now) };
-        if let Some((domain, local)) = self.effective_address(address) {
-            resolver.visit(domain, local);
-        }
-        resolver.seen
-    }
-
     pub(super) fn enabled_alias(&self, id: AccountId) -> Option<AccountView<'_>> {
         self.view(id).filter(|alias| alias.state == AccountStateView::Enabled)
     }
@@ -169,9 +143,42 @@ impl<'a> Resolver<'a> {
             active_forwards: HashSet::new(),
             followed_forwards: HashSet::new(),
             forward_depth: 0,
-            aliased_groups: Vec::new(),
-            closed_groups: &[],
+            sender: None,
+            refused_by: BTreeSet::new(),
+            unreadable: None,
         }
+    }
+
+    fn start(&mut self, address: &str) {
+        let index = self.index;
+        // An unqualified address belongs to the primary domain, as an unqualified name does.
+        let found = match address.rsplit_once('@') {
+            Some((local, host)) => index.classify_address(local, host),
+            None => index.primary().map(|d| ParsedAddress::Local(d.id, name::fold(address.trim()))),
+        };
+        match found {
+            None => self.trace(address, "not a valid address".into()),
+            Some(ParsedAddress::External(address)) => self.add_remote(address),
+            Some(ParsedAddress::Local(domain, local)) => {
+                self.resolution.local_domain = true;
+                self.visit(domain, local.clone());
+                let base = || index.is_role_subaddress(&local);
+                if self.resolution.targets.is_empty() && (name::is_role(&local) || base()) {
+                    self.deliver_to_administrators(domain, &local);
+                }
+            }
+        }
+    }
+
+    /// Returns whether the account accepts the sender's mail, and records a refusal.
+    fn accepts_sender(&mut self, account: AccountId) -> bool {
+        let Some(sender) = self.sender else { return true };
+        match self.index.accepts_sender(account, sender) {
+            Ok(true) => return true,
+            Ok(false) => _ = self.refused_by.insert(account),
+            Err(error) => self.unreadable = Some(error),
+        }
+        false
     }
 
     fn trace(&mut self, address: &str, found: String) {
@@ -236,7 +243,10 @@ impl<'a> Resolver<'a> {
         if !exact.is_empty() {
             let index = self.index;
             self.resolution.diverted.extend(index.user_by_address(domain, &name.1).map(|it| it.id));
-            return self.expand_aliases(&address, name, exact);
+            return match self.is_confined_leaver(&name) {
+                true => self.expand_aliases_of_leaver(&address, name, exact),
+                false => self.expand_aliases(&address, name, exact),
+            };
         }
         if self.deliver(&name) {
             return;
@@ -321,19 +331,15 @@ impl<'a> Resolver<'a> {
         }
         let address = self.format_address(name.0, &name.1);
         for account in holders.filter_map(|id| index.view(id)) {
-            let is_aliased = !self.path.is_empty() && !self.flags.forwarded;
-            if is_aliased && matches!(account.kind, AccountKindView::Group(_)) {
-                self.aliased_groups.push(account.id);
-                if self.closed_groups.contains(&account.id) {
-                    continue;
-                }
-            }
             self.deliver_to(&address, &account, self.path.len());
         }
         true
     }
 
     fn deliver_to(&mut self, address: &str, account: &AccountView<'a>, depth: usize) {
+        if !self.accepts_sender(account.id) {
+            return;
+        }
         match &account.kind {
             AccountKindView::User(_) => {
                 self.trace(address, format!("user {}", account.name));

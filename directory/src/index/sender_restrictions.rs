@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use posthouse_cluster::Timestamp;
-
 use super::Index;
-use crate::{AccountId, SenderIdentity, SenderRestrictions, SourceAttributes, UnreadableDocument};
+use crate::{
+    AccountId, SendAs, SenderIdentity, SenderRestrictions, SourceAttributes, UnreadableDocument,
+};
 
 impl Index {
     /// Returns the mail attributes that the account's source defines.
@@ -46,7 +46,7 @@ impl Index {
         }
     }
 
-    fn accepts_sender(
+    pub(super) fn accepts_sender(
         &self,
         account: AccountId,
         sender: SenderIdentity<'_>,
@@ -58,7 +58,8 @@ impl Index {
         let sender = match sender {
             SenderIdentity::User(user) => user,
             SenderIdentity::External(from) if restrictions.names_external(from) => return Ok(true),
-            SenderIdentity::External(_) | SenderIdentity::Anonymous => {
+            SenderIdentity::Report if self.can_be_sender(account)? => return Ok(true),
+            SenderIdentity::External(_) | SenderIdentity::Anonymous | SenderIdentity::Report => {
                 return Ok(!restrictions.authenticated_only && restrictions.only.is_none());
             }
         };
@@ -68,20 +69,10 @@ impl Index {
         Ok(restrictions.only.is_none_or(|only| is_among(&only)) && !is_among(&restrictions.never))
     }
 
-    /// See [`crate::Directory::closed_groups_behind_alias`].
-    pub(crate) fn closed_groups_behind_alias(
-        &self,
-        address: &str,
-        sender: SenderIdentity<'_>,
-        now: Timestamp,
-    ) -> Result<Vec<AccountId>, UnreadableDocument> {
-        let mut closed = Vec::new();
-        for group in self.aliased_groups(address, now) {
-            if !self.accepts_sender(group, sender)? {
-                closed.push(group);
-            }
-        }
-        Ok(closed)
+    /// Returns whether mail can be sent from the account's address, so that reports must reach it.
+    fn can_be_sender(&self, account: AccountId) -> Result<bool, UnreadableDocument> {
+        let is_user = self.view(account).is_some_and(|account| account.user().is_some());
+        Ok(is_user || self.get::<SendAs>(account)?.is_some_and(|right| right.members))
     }
 
     /// See [`crate::Directory::restricted_recipient`].
@@ -106,8 +97,11 @@ impl Index {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_cluster::Timestamp;
+
     use crate::{
-        Change, DocumentSpace, SenderRestrictions, SourceAttributes, UnreadableDocument,
+        Change, DeliveryTarget, DocumentSpace, Forward, ForwardTo, SenderIdentity,
+        SenderRestrictions, SourceAttributes, UnreadableDocument,
         testing::{OTHER, TestDirectory, alias, group, id, user},
     };
 
@@ -163,7 +157,7 @@ mod tests {
         .set(id(20)));
         for (address, want) in [
             ("Staff+x@example.org", true),
-            // The targets of an alias are checked by `closed_groups_behind_alias`.
+            // The targets of an alias are checked by `resolve_for`.
             ("everybody@example.test", false),
             ("chiefs@example.test", false),
             ("nobody@example.test", false),
@@ -178,6 +172,47 @@ mod tests {
         assert!(is_restricted(&fixture, "staff@example.test", None));
         fixture.ok(Change::RemoveAccount(id(20)));
         assert!(fixture.shared.index.read().source_attributes(id(20)).is_none());
+    }
+
+    #[test]
+    fn restriction_holds_on_every_route() {
+        let mut fixture = TestDirectory::new();
+        for account in [
+            user(10, "anna", &[]),
+            user(11, "bob", &[]),
+            user(12, "carl", &[]),
+            group(20, "Board", &["board"], &[10]),
+            group(21, "Staff", &["staff"], &[11, 20]),
+            alias(30, "chiefs", &["board"]),
+            alias(31, "abuse", &["board"]),
+            alias(32, "boss", &["anna"]),
+        ] {
+            fixture.put(account);
+        }
+        let forward = Some(Forward { to: ForwardTo::Account(id(20)), copy: false });
+        fixture.ok(SourceAttributes { forward, ..SourceAttributes::default() }.set(id(12)));
+        let shared = fixture.shared.clone();
+        let reaches = |name: &str, sender: SenderIdentity<'_>, mailbox: u128| {
+            let address = format!("{name}@example.test");
+            let found = shared.index.read().resolve_for(&address, sender, Timestamp(0)).unwrap();
+            found.targets.contains(&DeliveryTarget::Mailbox(id(mailbox)))
+        };
+        let only_anna =
+            SenderRestrictions { only: Some(vec![id(10)]), ..SenderRestrictions::default() };
+        let (anna, bob) = (SenderIdentity::User(id(10)), SenderIdentity::User(id(11)));
+        for closed in [20, 10] {
+            fixture.ok(SenderRestrictions::set(id(closed), Some(&only_anna)));
+            for name in ["board", "staff", "chiefs", "abuse", "carl"] {
+                assert!(reaches(name, anna, 10), "{closed} {name}");
+                assert!(!reaches(name, bob, 10), "{closed} {name}");
+                assert!(!reaches(name, SenderIdentity::Anonymous, 10), "{closed} {name}");
+                assert_eq!(reaches(name, SenderIdentity::Report, 10), closed == 10, "{name}");
+            }
+            assert_eq!(reaches("boss", bob, 10), closed == 20);
+            assert!(reaches("staff", bob, 11), "the other members get the message");
+            assert!(reaches("carl", bob, 12), "a refused forward leaves the mail in its mailbox");
+            fixture.ok(SenderRestrictions::set(id(closed), None));
+        }
     }
 
     #[test]

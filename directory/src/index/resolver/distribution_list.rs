@@ -45,7 +45,10 @@ impl<'a> Resolver<'a> {
         let count = resource.managers.len();
         self.trace(address, format!("resource {} ({count} managers)", account.name));
         let before = self.deliveries;
+        // Whoever may write to a resource may book it, whether or not its managers accept the sender.
+        let sender = self.sender.take();
         self.expand_members(resource.managers.iter().copied(), depth + 1);
+        self.sender = sender;
         self.groups.insert((self.flags, account.id), self.deliveries > before);
     }
 
@@ -68,7 +71,9 @@ impl<'a> Resolver<'a> {
         for account in members.filter_map(|id| index.view(id)) {
             let within_limit = match &account.kind {
                 // Individual users are not traced, because groups can be large.
-                AccountKindView::User(_) => self.deliver_to_user(&account),
+                AccountKindView::User(_) => {
+                    !self.accepts_sender(account.id) || self.deliver_to_user(&account)
+                }
                 AccountKindView::Contact(_)
                 | AccountKindView::Group(_)
                 | AccountKindView::Resource(_) => {

@@ -8,7 +8,7 @@
 use posthouse_cluster::Timestamp;
 use uuid::Uuid;
 
-use super::{PathFlags, Resolver};
+use super::{LocalAddress, PathFlags, Resolver};
 use crate::{
     AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, LeaverMail, LeaverPolicy,
     QueuedRecipientFlags, Resolution, UnreadableDocument,
@@ -77,7 +77,34 @@ impl Index {
     }
 }
 
-impl Resolver<'_> {
+impl<'a> Resolver<'a> {
+    /// Returns whether the address belongs to a leaver whose mail must stay in the local domains.
+    pub(super) fn is_confined_leaver(&self, (domain, local): &LocalAddress) -> bool {
+        let index = self.index;
+        let user = index.user_by_address(*domain, local).filter(|_| !self.ignore_forwarding);
+        user.is_some_and(|user| {
+            user.has_left(self.now)
+                && !index.leaver_policy(user.domain).is_ok_and(|policy| policy.outside)
+        })
+    }
+
+    /// An alias with a leaver's address is a forward, so it reaches only local recipients. If there
+    /// are none, the mail is routed as if the alias did not exist.
+    pub(super) fn expand_aliases_of_leaver(
+        &mut self,
+        address: &str,
+        name: LocalAddress,
+        aliases: Vec<AccountView<'a>>,
+    ) {
+        let (before, previous_flags) = (self.deliveries, self.flags);
+        self.flags.local_only = true;
+        self.expand_aliases(address, name.clone(), aliases);
+        self.flags = previous_flags;
+        if self.deliveries == before {
+            self.deliver(&name);
+        }
+    }
+
     /// Routes mail for a user. Returns false once the target limit is exceeded.
     pub(super) fn deliver_to_user(&mut self, account: &AccountView<'_>) -> bool {
         let index = self.index;

@@ -126,6 +126,25 @@ fn external_forward_requires_every_policy_on_path_to_allow_it() {
 }
 
 #[test]
+fn alias_with_the_address_of_a_leaver_is_suspended_like_any_forward() {
+    let mut fixture = fixture();
+    fixture.put(alias(33, "anna", &["anna", "anna@remote.test"]));
+    fixture.put(alias(34, "carl", &["friend"]));
+    fixture.put(alias(35, "dora", &["ben", "dora@remote.test"]));
+    for (name, confined, allowed) in [
+        ("anna", "anna", &["anna", "anna@remote.test"][..]),
+        ("carl", "carl", &["pal@remote.test"]),
+        ("dora", "ben", &["ben", "dora@remote.test"]),
+    ] {
+        let address = format!("{name}@example.test");
+        set_policy(&mut fixture, LeaverMail::Keep, false);
+        assert_eq!(fixture.targets(&address), [confined]);
+        set_policy(&mut fixture, LeaverMail::Keep, true);
+        assert_eq!(fixture.targets(&address), allowed);
+    }
+}
+
+#[test]
 fn user_becomes_leaver_at_expiry_time() {
     let mut fixture = TestDirectory::new();
     let info = User { expires: Some(NOW), ..User::default() };

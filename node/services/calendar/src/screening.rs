@@ -1,8 +1,8 @@
-//! Subjects scheduling messages to the mail flow rules and to journaling.
+//! Subjects scheduling messages to delivery restrictions, the mail flow rules and journaling.
 
-use posthouse_directory::Directory;
+use posthouse_directory::{Directory, SenderIdentity};
 use posthouse_store::{
-    MailboxId, OutgoingMessage,
+    MailboxId, OutgoingMessage, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind},
 };
 
@@ -11,12 +11,18 @@ pub(crate) fn screened(
     directory: &Directory,
     mut mail: Vec<OutgoingMessage>,
 ) -> Vec<OutgoingMessage> {
-    if !directory.screens_generated_mail() {
-        return mail;
-    }
     for one in mail.iter_mut().filter(|one| !one.recipients.is_empty()) {
         let author = directory.address_owner(&one.envelope.sender);
-        let author = author.map(|account| MailboxId(account.id.0));
+        let author = author.map(|account| account.id);
+        let is_open = |to: &RelayRecipient| {
+            let restricted =
+                |id| directory.restricted_targets(&to.address, SenderIdentity::User(id));
+            author.is_none_or(|id| restricted(id) == Ok(None))
+        };
+        if !directory.screens_generated_mail() && one.recipients.iter().all(is_open) {
+            continue;
+        }
+        let author = author.map(|id| MailboxId(id.0));
         let origin = MailOrigin { kind: MailOriginKind::Scheduling, author, via: None };
         let recipients = std::mem::take(&mut one.recipients);
         one.recipients = vec![Directive::Screen { origin, recipients }.into()];

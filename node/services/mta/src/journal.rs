@@ -10,12 +10,12 @@ use posthouse_mime::{
     Header,
     compose::{MimeWriter, TransferEncoding, single_line},
 };
-use posthouse_store::DeliveryId;
+use posthouse_store::{DeliveryId, RelayRecipient, directive::Directive};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    mail_flow::target_address,
+    mail_flow::{is_in_scope, target_address, targets_of},
     message::{date_time, strip_delivery_fields},
 };
 
@@ -49,6 +49,17 @@ impl Journaling {
     /// Returns the journal address if mail in one of these scopes is journaled.
     pub(crate) fn address_for(self, scopes: &[MailScope]) -> Option<String> {
         scopes.iter().any(|scope| self.scopes.contains(scope)).then_some(self.address)
+    }
+
+    /// Returns the directive that journals a message which the server itself sends to `address`,
+    /// and to which no rule applies.
+    pub(crate) fn directive(&self, directory: &Directory, address: &str) -> Option<RelayRecipient> {
+        let mut scopes = self.scopes.iter().filter(|scope| **scope != MailScope::Inbound);
+        let targets = targets_of(directory, address);
+        scopes.any(|scope| targets.iter().any(|to| is_in_scope(directory, to, *scope))).then(|| {
+            let recipients = recipient_lines(directory, "Recipient", address, &targets);
+            Directive::Journal { to: self.address.clone(), recipients }.into()
+        })
     }
 }
 

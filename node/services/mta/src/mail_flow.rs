@@ -1,14 +1,19 @@
 //! What mail flow rules and journaling need to know about recipients, both at acceptance and in the
 //! queue.
 
-use posthouse_directory::{AccountId, DeliveryTarget, Directory};
+use posthouse_directory::{
+    AccountId, DeliveryTarget, Directory, SenderIdentity, UnreadableDocument,
+};
 use posthouse_filter::rules::{MailScope, is_external, reaches_external};
 use posthouse_store::{
-    RelayRecipient,
-    directive::{Directive, MailOrigin},
+    QueuedMailbox, RelayRecipient,
+    directive::{Directive, MailOrigin, MailOriginKind},
 };
 
-use crate::mailboxes::postmaster_account;
+use crate::{
+    journal::Journaling,
+    mailboxes::{is_deliverable, postmaster_account},
+};
 
 /// Returns the spool recipients of a message that the server sends on somebody's behalf. Every such
 /// message must be spooled with them, or it evades the rules and the journal.
@@ -17,10 +22,103 @@ pub(crate) fn screened(
     origin: MailOrigin,
     recipients: Vec<RelayRecipient>,
 ) -> Vec<RelayRecipient> {
-    if recipients.is_empty() || !directory.screens_generated_mail() {
+    let is_open = |to: &RelayRecipient| {
+        restricted_sender(&origin)
+            .is_none_or(|sender| directory.restricted_targets(&to.address, sender) == Ok(None))
+    };
+    if recipients.is_empty()
+        || !directory.screens_generated_mail() && recipients.iter().all(is_open)
+    {
         return recipients;
     }
     vec![Directive::Screen { origin, recipients }.into()]
+}
+
+/// How a bounce reaches the envelope sender.
+pub(crate) enum BounceRoute {
+    /// Through [`Directive::Screen`], which is the only spool recipient.
+    Screened(RelayRecipient),
+    /// As usual, together with the directive that journals it, if any.
+    Direct(Option<RelayRecipient>),
+}
+
+impl BounceRoute {
+    /// The envelope sender may be the forged address of a restricted group, and a returned message
+    /// may be one that must not leave. A local user gets it back regardless of the rules, because
+    /// it may be the only copy.
+    pub(crate) fn new(directory: &Directory, sender: &str, returns_message: bool) -> Self {
+        let is_open = directory.restricted_targets(sender, SenderIdentity::Report) == Ok(None);
+        if is_open && !(returns_message && directory.screens_generated_mail()) {
+            return Self::Direct(None);
+        }
+        if is_open
+            && !reaches_external(directory, sender)
+            && let Ok(journaling) = Journaling::load(directory)
+        {
+            return Self::Direct(journaling.directive(directory, sender));
+        }
+        let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author: None, via: None };
+        let recipients = vec![RelayRecipient::new(sender.to_owned(), None, 0)];
+        Self::Screened(Directive::Screen { origin, recipients }.into())
+    }
+}
+
+/// Returns the sender to whom screening applies the delivery restrictions. For the other kinds of
+/// mail, they are applied before the message is spooled.
+pub(crate) fn restricted_sender(origin: &MailOrigin) -> Option<SenderIdentity<'static>> {
+    match origin.kind {
+        MailOriginKind::Scheduling => Some(SenderIdentity::User(AccountId(origin.author?.0))),
+        MailOriginKind::AutomaticReply => Some(SenderIdentity::Report),
+        MailOriginKind::Forward
+        | MailOriginKind::InboundForward
+        | MailOriginKind::LocalPost
+        | MailOriginKind::ExternalPost => None,
+    }
+}
+
+/// Returns what the sender may reach of a recipient. The queue would expand its address in full, so
+/// it is replaced with the remaining targets if a restriction excludes any.
+pub(crate) fn permitted_recipients(
+    directory: &Directory,
+    sender: SenderIdentity<'_>,
+    to: RelayRecipient,
+) -> Result<Vec<RelayRecipient>, UnreadableDocument> {
+    let Some(targets) = directory.restricted_targets(&to.address, sender)? else {
+        return Ok(vec![to]);
+    };
+    let recipient = |target: DeliveryTarget| {
+        let address = match target {
+            DeliveryTarget::Remote(address) => address,
+            DeliveryTarget::Mailbox(user) => match directory.old_server_address(user) {
+                Some(address) => address,
+                None => return mailbox_recipient(directory, user, &to),
+            },
+        };
+        Some(in_place_of(&to, address, to.notify()))
+    };
+    Ok(targets.into_iter().filter(is_deliverable).filter_map(recipient).collect())
+}
+
+fn mailbox_recipient(
+    directory: &Directory,
+    user: AccountId,
+    given: &RelayRecipient,
+) -> Option<RelayRecipient> {
+    let own = directory.addresses_of(user).into_iter().next();
+    let mailbox = QueuedMailbox {
+        delivered_to: Some(&given.address),
+        policy_applied: directory.is_delivery_final(user),
+        by_id: own.is_none(),
+    };
+    let (_, domain) = given.address.rsplit_once('@')?;
+    let address = own.unwrap_or_else(|| format!("{}@{domain}", user.0.simple()));
+    Some(RelayRecipient::mailbox(address, mailbox, given.notify()))
+}
+
+/// Returns a recipient that gets the mail for `given`, and that reports name as `given`.
+pub(crate) fn in_place_of(given: &RelayRecipient, address: String, notify: u8) -> RelayRecipient {
+    let original = given.original().map_or_else(|| format!("rfc822;{}", given.address), Into::into);
+    RelayRecipient::new(address, Some(original), notify)
 }
 
 /// A mailing list is both outbound and internal, because its members are determined later.
@@ -51,10 +149,11 @@ pub(crate) fn tested_addresses(
     (address, targets): (String, &[DeliveryTarget]),
     scope: MailScope,
 ) -> Vec<String> {
+    // An inbound rule for one member must not reject or redirect all the mail of a group.
+    let tests_targets = scope != MailScope::Inbound || targets.len() == 1;
     let mut targets = targets.iter().filter(|one| is_in_scope(directory, one, scope)).peekable();
     let given = targets.peek().map(|_| address);
-    // The filter evaluates the other inbound rules, and tests only the envelope.
-    let targets = targets.filter(|_| scope != MailScope::Inbound);
+    let targets = targets.filter(|_| tests_targets);
     given.into_iter().chain(targets.filter_map(|one| target_address(directory, one))).collect()
 }
 

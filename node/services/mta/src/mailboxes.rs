@@ -54,6 +54,14 @@ pub(crate) fn parse_remote(text: &str) -> Option<Address> {
     address
 }
 
+/// Returns whether a target is a mailbox or a well-formed address.
+pub(crate) fn is_deliverable(target: &DeliveryTarget) -> bool {
+    match target {
+        DeliveryTarget::Mailbox(_) => true,
+        DeliveryTarget::Remote(text) => parse_remote(text).is_some(),
+    }
+}
+
 /// Returns an account's own mailbox quota, or else the default quota.
 pub(crate) fn mailbox_quota(directory: &Directory, account: AccountId) -> Quota {
     let limits = directory.account(account).map(|account| directory.quota(&account));

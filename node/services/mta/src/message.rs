@@ -14,6 +14,7 @@ mod submission;
 mod trace;
 
 pub use dedup::{dedup_key, log_id};
+pub(crate) use dsn::used_address;
 pub use dsn::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn};
 pub(crate) use instruction::Instruction;
 pub use long_lines::{has_long_line, wrap_long_lines};

@@ -129,7 +129,7 @@ async fn add_list(site: &TestServer) {
 }
 
 /// Creates Ben's meeting, or removes it if it exists.
-async fn change_meeting(site: &TestServer, attendee: &str, send_messages: bool) {
+pub(crate) async fn change_meeting(site: &TestServer, attendee: &str, send_messages: bool) {
     let policy: SendPolicy = Box::new(|_, _| Box::pin(async { Ok(()) }));
     let service = site.calendar_service(policy);
     let ben = site.directory.user_by_login("ben").unwrap();

@@ -303,10 +303,11 @@ async fn esmtp_parameters_are_relayed_without_downgrade() {
         .await;
     client
         .expect(
-            "RCPT TO:<jürgen@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test",
+            "RCPT TO:<j+x@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test",
             250,
         )
         .await;
+    client.expect("RCPT TO:<jürgen@partner.test>", 250).await;
     client.expect("DATA", 354).await;
     client.send("From: anna@example.test\r\nSubject: Grüße\r\n\r\nGrüße\r\n".as_bytes()).await;
     client.expect(".", 250).await;
@@ -314,8 +315,11 @@ async fn esmtp_parameters_are_relayed_without_downgrade() {
     let commands = hop.commands();
     assert!(commands[1].ends_with(" BODY=8BITMIME SMTPUTF8 RET=FULL ENVID=a+2Bb"), "{commands:?}");
     assert_eq!(
-        commands[2],
-        "RCPT TO:<jürgen@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test"
+        commands[2..4],
+        [
+            "RCPT TO:<j+x@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test",
+            "RCPT TO:<jürgen@partner.test>"
+        ]
     );
     site.wait_for_spool(<[_]>::is_empty).await;
     assert!(site.inbox("anna").await.is_empty(), "the next hop reports success itself");

@@ -218,7 +218,10 @@ async fn group_restriction_holds_through_aliases() {
     assert!(site.inbox("anna").await.is_empty());
 
     let carl = site.directory.account(carl).unwrap();
-    assert!(site.new_mta().check_invitation_recipients(&carl, &[mixed.into()]).await.is_err());
+    for (to, is_allowed) in [(mixed, true), ("everyone@example.test", false)] {
+        let checked = site.new_mta().check_invitation_recipients(&carl, &[to.into()]).await;
+        assert_eq!(checked.is_ok(), is_allowed, "{to}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

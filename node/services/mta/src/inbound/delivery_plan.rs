@@ -9,7 +9,7 @@ use posthouse_store::{
     RelayRecipient, StoreClient,
 };
 
-use crate::transaction::Transaction;
+use crate::{message::used_address, transaction::Transaction};
 
 /// Maximum number of mailboxes and remote addresses of one message after groups and aliases are
 /// expanded.
@@ -67,10 +67,11 @@ impl DeliveryPlan {
                 return plan;
             }
             let relay = |address: String| {
-                let original = recipient.original.clone().or_else(|| {
-                    let given = recipient.address.to_string();
-                    (given != address && given.is_ascii()).then(|| format!("rfc822;{given}"))
-                });
+                let (given, original) = (recipient.address.to_string(), recipient.original.clone());
+                // The client's ORCPT must not make a target pass for the address that was used.
+                let is_kept =
+                    given == address || used_address(&address, original.as_deref()).is_some();
+                let original = if is_kept { original } else { Some(format!("rfc822;{given}")) };
                 RelayRecipient::new(address, original, recipient.notify)
             };
             let alone = recipient.targets.len() == 1;

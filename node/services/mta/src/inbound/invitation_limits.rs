@@ -1,7 +1,8 @@
 //! Applies the delivery restrictions and the outbound rate limit ([`crate::rate_limit`]) to mail
 //! that users send without SMTP.
 
-use posthouse_directory::Account;
+use posthouse_directory::{Account, DeliveryTarget};
+use posthouse_filter::rules::is_external;
 use posthouse_smtp_proto::Reply;
 
 use super::{Mta, restrictions::SenderKind};
@@ -23,13 +24,11 @@ impl Mta {
             let refusal = |reply: Reply| format!("{text}: {}", reply.parts().2);
             self.apply_restrictions(SenderKind::User(account.id), &address, &mut targets)
                 .map_err(refusal)?;
-            // The queue expands an invited alias in full, so it cannot leave out a closed group.
-            let closed =
-                self.closed_groups_behind_alias(&address, Some(account.id)).map_err(refusal)?;
-            if !closed.is_empty() {
-                return Err(refusal(Reply::RecipientRestricted));
+            for target in &targets {
+                if let DeliveryTarget::Remote(to) = target {
+                    external += u64::from(is_external(&self.directory, to));
+                }
             }
-            external += u64::from(self.directory.domain_by_name(address.domain()).is_none());
         }
         self.outbound_limiter.count(account.id, external, fingerprint(to, &[])).await.map_err(
             |refused| {

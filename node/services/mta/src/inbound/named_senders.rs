@@ -62,10 +62,9 @@ impl Mta {
     ) -> Result<BTreeSet<AccountId>, Reply> {
         let mut closed = BTreeSet::new();
         for Recipient { address, .. } in recipients {
+            // A role address accepts everybody, so it must not cause a rejection.
             if !name::is_role(address.local()) {
-                let direct = self.directory.restricted_recipient(&address.to_string(), sender);
-                closed.extend(direct.map_err(|_| Reply::ConfigurationError)?);
-                closed.extend(self.closed_groups_behind_alias(address, sender)?);
+                closed.extend(self.resolve_for(address, sender)?.refused_by);
             }
         }
         Ok(closed)

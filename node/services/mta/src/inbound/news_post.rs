@@ -4,17 +4,20 @@
 use std::net::IpAddr;
 
 use posthouse_directory::{AccountId, DeliveryTarget};
-use posthouse_filter::rules::sending_lock::is_locked;
+use posthouse_filter::rules::{Decision, MailRule, sending_lock::is_locked};
 use posthouse_smtp_proto::{Address, MailFrom, MailParameters, Rejection, Reply};
 use posthouse_store::{
     CallError, DeliveryFolder, DeliveryId, Flags, Folder, FolderDelivery, LocalRecipient,
-    MailboxId, Message, NewDelivery, Refusal,
+    MailboxId, Message, NewDelivery, Refusal, RelayRecipient, directive::Directive,
 };
 
 use super::{
     Mta, commit::envelope, mail::InboundMail, provenance::provenance, recipient::store_error_reply,
 };
-use crate::transaction::{AuthenticatedUser, Peer, Recipient, Transaction};
+use crate::{
+    journal::Journaling,
+    transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
+};
 
 /// A newsgroup to which the caller has verified that the user may post.
 pub struct PostTarget<'a> {
@@ -78,14 +81,16 @@ impl Mta {
         if is_locked(&self.directory, user.account) {
             return Err(Reply::SendingLocked.into());
         }
+        let rules = self.match_routing_rules(mail).await?;
         self.filter(mail).await?;
+        let relay = self.article_directives(mail, &rules, groups)?;
         let message = self.complete_for_user(mail, user, self.env.clock.now())?;
         self.preserve_for_holds(mail, &message).await?;
         let new = NewDelivery {
             delivery: mail.delivery,
             envelope: envelope(&mail.transaction, &message),
             local: groups.iter().map(PostTarget::delivery).collect(),
-            relay: Vec::new(),
+            relay,
             message: Message(message.into()),
         };
         let origin = || provenance(Some(mail.peer), Some(user), &mail.transaction);
@@ -94,6 +99,33 @@ impl Mta {
             Err(CallError::Refused(Refusal::OverQuota(_))) => Err(Reply::MailboxFull.into()),
             Err(error) => Err(store_error_reply(&error).into()),
         }
+    }
+
+    /// Applies the internal rules, and returns the directives for their copies and for the journal.
+    /// Only mail can be released or redirected, so the rules for that refuse an article.
+    fn article_directives(
+        &self,
+        mail: &mut InboundMail<'_>,
+        rules: &[MailRule],
+        groups: &[PostTarget<'_>],
+    ) -> Result<Vec<RelayRecipient>, Rejection> {
+        let refuses =
+            |rule: &&MailRule| matches!(rule.decision, Decision::Hold | Decision::Redirect);
+        if let Some(rule) = rules.iter().find(refuses) {
+            mail.verdict = None;
+            return Err(Rejection::new(Reply::RuleRejected, rule.name.clone()));
+        }
+        self.apply_routing_rules(mail, rules)?;
+        let journaling =
+            Journaling::load(&self.directory).map_err(|_| Reply::ConfigurationError)?;
+        let journal = journaling.address_for(&mail.rules.scopes).map(|to| {
+            let recipients =
+                groups.iter().map(|group| format!("To: {}", group.address())).collect();
+            Directive::Journal { to, recipients }
+        });
+        let copies = mail.rules.copies.clone();
+        let copy = (!copies.is_empty()).then_some(Directive::Copy(copies));
+        Ok(journal.into_iter().chain(copy).map(Into::into).collect())
     }
 }
 

@@ -8,7 +8,9 @@ use posthouse_store::{CallError, MailboxId, Quota, QuotaUsage, Refusal, StoreErr
 
 use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::ClientKind, restrictions::SenderKind};
 use crate::{
-    mailboxes::{administrators, create_mailboxes, is_local, mailbox_quota, parse_remote},
+    mailboxes::{
+        administrators, create_mailboxes, is_deliverable, is_local, mailbox_quota, parse_remote,
+    },
     message::srs,
     queue::srs_key,
     transaction::{Channel, Recipient},
@@ -193,10 +195,7 @@ impl Mta {
             return Err(Reply::Loop);
         }
         let mut targets = resolution.targets;
-        targets.retain(|target| match target {
-            DeliveryTarget::Mailbox(_) => true,
-            DeliveryTarget::Remote(text) => parse_remote(text).is_some(),
-        });
+        targets.retain(is_deliverable);
         if targets.is_empty() && may_relay && is_room(&self.directory, &address.to_string()) {
             // A room without a manager has no mailbox to deliver to. The message is spooled for the
             // room's address, so that the room still replies to invitations.

@@ -4,14 +4,17 @@
 use std::collections::HashSet;
 
 use posthouse_directory::{
-    AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, SenderIdentity, name,
+    AccountId, DeliveryTarget, MailLimitViolations, SenderIdentity, SenderResolution, name,
 };
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
 use posthouse_store::NOTIFY_SUCCESS;
 
 use super::Mta;
-use crate::transaction::{AuthenticatedUser, Recipient, Transaction};
+use crate::{
+    mailboxes::is_deliverable,
+    transaction::{AuthenticatedUser, Recipient, Transaction},
+};
 
 /// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,13 +74,17 @@ impl Mta {
             SenderKind::User(account) => (Some(account), None),
             SenderKind::External(envelope) => (None, Some(envelope.to_string())),
             SenderKind::Unauthenticated => (None, None),
-            SenderKind::Null => return self.restrict_null_sender(address, targets),
+            SenderKind::Null => {
+                return self.remove_refusing(SenderIdentity::Report, address, targets);
+            }
         };
-        let identity = claimed.as_deref().map_or(user.into(), SenderIdentity::External);
-        // Postmaster must always be reachable (RFC 5321 §4.5.1), and the same applies to the abuse
-        // address.
-        if name::is_role(address.local()) {
-            return Ok(false);
+        // The claim of an external sender is not verified for a role address.
+        let is_role = name::is_role(address.local());
+        let claimed = claimed.as_deref().filter(|_| !is_role);
+        let identity = claimed.map_or(user.into(), SenderIdentity::External);
+        let is_restricted = self.remove_refusing(identity, address, targets)?;
+        if is_role {
+            return Ok(is_restricted);
         }
         // If the user who owns the address remains a target, the removed targets would only have
         // received copies, so the recipient need not be rejected.
@@ -86,19 +93,6 @@ impl Mta {
             DeliveryTarget::Mailbox(account) => self.directory.is_address_of(*account, &text),
             DeliveryTarget::Remote(_) => false,
         };
-        let closed = self
-            .directory
-            .restricted_recipient(&text, identity)
-            .map_err(|_| Reply::ConfigurationError)?;
-        if let Some(closed) = closed {
-            self.retain_address_owner(closed, &text, targets);
-        }
-        let groups = self.closed_groups_behind_alias(address, identity)?;
-        self.remove_groups(&groups, &text, targets);
-        let is_restricted = closed.is_some() || !groups.is_empty();
-        if is_restricted && targets.is_empty() {
-            return Err(user.map_or(Reply::ExternalSenderDenied, |_| Reply::RecipientRestricted));
-        }
         let limited: MailLimitViolations = self
             .directory
             .apply_mail_limits(user, targets)
@@ -114,76 +108,38 @@ impl Mta {
         }
     }
 
-    /// Returns the groups that an alias leads to and that refuse the sender. Role addresses are exempt.
-    pub(super) fn closed_groups_behind_alias<'a>(
+    pub(super) fn resolve_for(
         &self,
         address: &Address,
-        sender: impl Into<SenderIdentity<'a>>,
-    ) -> Result<Vec<AccountId>, Reply> {
-        if name::is_role(address.local()) {
-            return Ok(Vec::new());
-        }
-        let closed = self.directory.closed_groups_behind_alias(&address.to_string(), sender);
-        closed.map_err(|_| Reply::ConfigurationError)
+        sender: SenderIdentity<'_>,
+    ) -> Result<SenderResolution, Reply> {
+        let resolved = self.directory.resolve_for(&address.to_string(), sender);
+        resolved.map_err(|_| Reply::ConfigurationError)
     }
 
-    /// Removes the targets that an alias reaches only through these groups.
-    fn remove_groups(&self, groups: &[AccountId], alias: &str, targets: &mut Vec<DeliveryTarget>) {
-        if !groups.is_empty() {
-            let allowed = self.directory.targets_without_groups(alias, groups);
-            targets.retain(|target| allowed.contains(target));
-        }
-    }
-
-    fn is_list(&self, account: AccountId) -> bool {
-        self.directory.account(account).is_some_and(|account| account.user().is_none())
-    }
-
-    /// Removes the targets of the restricted recipient `closed`. If it is a list that shares its
-    /// address with a user, that user or the user's forwarding targets remain.
-    fn retain_address_owner(
+    /// Routes the mail around the accounts that refuse the sender, and returns whether there are any.
+    fn remove_refusing(
         &self,
-        closed: AccountId,
-        address: &str,
-        targets: &mut Vec<DeliveryTarget>,
-    ) {
-        if !self.is_list(closed) {
-            return targets.clear();
-        }
-        let own = self.directory.resolve_user(address, QueuedRecipientFlags::default()).targets;
-        targets.retain(|target| match target {
-            // This comparison also matches subaddresses.
-            DeliveryTarget::Mailbox(user) if self.directory.is_address_of(*user, address) => true,
-            target => own.contains(target),
-        });
-    }
-
-    /// Applies the restrictions for the null sender. DSNs and other reports may reach users, and
-    /// lists whose members can send as the list. They may not reach any other restricted list,
-    /// because its address is never the sender of a message.
-    fn restrict_null_sender(
-        &self,
+        sender: SenderIdentity<'_>,
         address: &Address,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<bool, Reply> {
-        if name::is_role(address.local()) {
+        let SenderResolution { targets: mut permitted, refused_by, .. } =
+            self.resolve_for(address, sender)?;
+        if refused_by.is_empty() {
             return Ok(false);
         }
-        let text = address.to_string();
-        let closed = self
-            .directory
-            .restricted_recipient(&text, None)
-            .map_err(|_| Reply::ConfigurationError)?;
-        let never_sends =
-            |list: &AccountId| self.is_list(*list) && !self.directory.send_as(*list).members;
-        let mut groups = self.closed_groups_behind_alias(address, None)?;
-        groups.retain(never_sends);
-        match closed.filter(never_sends) {
-            Some(closed) => self.retain_address_owner(closed, &text, targets),
-            None if groups.is_empty() => return Ok(false),
-            None => self.remove_groups(&groups, &text, targets),
+        permitted.retain(is_deliverable);
+        if !permitted.is_empty() {
+            *targets = permitted;
+            return Ok(true);
         }
-        if targets.is_empty() { Err(Reply::ExternalSenderDenied) } else { Ok(true) }
+        match sender {
+            // Postmaster must be reachable (RFC 5321 §4.5.1), even if no administrator can stand in.
+            _ if name::is_role(address.local()) => Ok(false),
+            SenderIdentity::User(_) => Err(Reply::RecipientRestricted),
+            _ => Err(Reply::ExternalSenderDenied),
+        }
     }
 
     /// Applies the restrictions for unauthenticated senders to a null-sender message that is not a

@@ -1,6 +1,6 @@
 //! Delivery status notifications (RFC 3464, RFC 6522).
 
-use std::fmt::Write;
+use std::{collections::HashSet, fmt::Write};
 
 use posthouse_cluster::Timestamp;
 use posthouse_filter::auth_results::strip_internal;
@@ -60,6 +60,46 @@ pub struct DsnRecipient {
     pub remote: Option<String>,
     /// The remote MTA's reply, or a description of the local error.
     pub diagnostic: String,
+}
+
+impl DsnRecipient {
+    /// Returns the recipients as the sender may see them. Of the targets behind an address, only the
+    /// status is disclosed, because a host name or a reply can name them too (RFC 3461 §5.2.7.4).
+    pub(crate) fn for_sender(all: &[Self]) -> Vec<Self> {
+        let mut seen = HashSet::new();
+        let disclosed =
+            all.iter().map(|to| match used_address(&to.address, to.original.as_deref()) {
+                Some(used) => Self {
+                    address: sanitise(used, true),
+                    remote: None,
+                    diagnostic: explain_status(to.action, &to.status).to_owned(),
+                    ..to.clone()
+                },
+                None => to.clone(),
+            });
+        disclosed.filter(|to| seen.insert((to.address.clone(), to.status.clone()))).collect()
+    }
+}
+
+/// Returns the address that the sender has used, if it is not that of the final recipient.
+/// `original` is the recipient's ORCPT.
+pub(crate) fn used_address<'a>(address: &str, original: Option<&'a str>) -> Option<&'a str> {
+    let (_, used) = original?.split_once(';')?;
+    (!used.eq_ignore_ascii_case(address)).then_some(used)
+}
+
+/// Describes the result for a recipient whom the report does not name.
+fn explain_status(action: DsnAction, status: &str) -> &'static str {
+    match (action, status.get(2..).unwrap_or_default()) {
+        (DsnAction::Delivered | DsnAction::Relayed, _) => {
+            "passed on to a recipient of this address"
+        }
+        (_, "1.1") => "a recipient of this address does not exist",
+        (_, "2.2") => "a recipient of this address cannot be reached: the mailbox is full",
+        (_, "2.3" | "3.4") => "the message is too large for a recipient of this address",
+        (_, "4.7") => "the message expired before it reached a recipient of this address",
+        _ => "a recipient of this address has not received the message",
+    }
 }
 
 /// The part of the original message that a failure DSN contains.

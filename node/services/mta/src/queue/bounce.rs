@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use posthouse_cluster::{Timestamp, env::Random};
 use posthouse_store::{
-    NOTIFY_DELAY, NOTIFY_FAILURE, NOTIFY_SUCCESS, SpoolEntry, SpoolOutcome, SpoolRecipient,
+    NOTIFY_DELAY, NOTIFY_FAILURE, NOTIFY_SUCCESS, RelayRecipient, SpoolEntry, SpoolOutcome,
+    SpoolRecipient,
 };
 
 use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
-use crate::message::{DsnAction, DsnRecipient};
+use crate::message::{DsnAction, DsnRecipient, used_address};
 
 /// The message ages at which a delay warning is sent and at which the message expires.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +51,14 @@ pub(super) struct EntryUpdate {
     pub(super) unreported: Vec<DsnRecipient>,
     /// The earliest retry time among the deferred recipients.
     pub(super) due: Option<Timestamp>,
+}
+
+/// Returns the NOTIFY value for the next hop. Its success DSN would name the target of an alias.
+pub(super) fn relayed_notify(to: &RelayRecipient) -> u8 {
+    match used_address(&to.address, to.original()) {
+        Some(_) => to.notify() & !NOTIFY_SUCCESS,
+        None => to.notify(),
+    }
 }
 
 /// Returns whether a recipient has waited long enough for its one delay warning.
@@ -109,7 +118,10 @@ impl EntryUpdate {
                 SpoolOutcome::Done
             }
             DeliveryOutcome::Sent { host, supports_dsn } => {
-                if notify & NOTIFY_SUCCESS != 0 && !supports_dsn {
+                // The next hop reports the success only if it was asked to.
+                let is_delegated =
+                    *supports_dsn && relayed_notify(&state.recipient) & NOTIFY_SUCCESS != 0;
+                if notify & NOTIFY_SUCCESS != 0 && !is_delegated {
                     let text = format!("accepted by {host}");
                     self.add_dsn(state, DsnAction::Relayed, &DeliveryFailure::local("2.1.9", text));
                 }
@@ -188,7 +200,7 @@ fn dsn_recipient(
 
 #[cfg(test)]
 mod tests {
-    use posthouse_store::{BodyHash, Envelope, RelayRecipient, SpoolId};
+    use posthouse_store::{BodyHash, Envelope, SpoolId};
 
     use super::*;
 

@@ -56,8 +56,8 @@ impl ActiveEntry<'_> {
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
             Directive::Journal { to, recipients } => self.journal(to, recipients, message).await,
             Directive::Readdress(to) => {
-                self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), message)
-                    .await
+                let relay = vec![RelayRecipient::journal_report(to)];
+                self.spool(self.derived_id("journal"), relay, message).await
             }
             Directive::Screen { origin, recipients } => {
                 self.screen(origin, recipients, message).await
@@ -85,12 +85,12 @@ impl ActiveEntry<'_> {
     async fn spool(
         &self,
         delivery: DeliveryId,
-        to: RelayRecipient,
+        relay: Vec<RelayRecipient>,
         message: Message,
     ) -> Result<(), String> {
         let envelope =
             Envelope { sender: String::new(), envelope_id: None, ..self.entry.envelope.clone() };
-        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay: vec![to], message };
+        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
         let stores = self.context.stores.with_timeout(STORE_TIMEOUT).without_archiving();
         stores.in_store(self.store).deliver_once(new).await.map_err(|error| error.to_string())
     }
@@ -100,11 +100,13 @@ impl ActiveEntry<'_> {
     async fn copy(&self, addresses: Vec<String>, message: Message) -> Result<(), String> {
         let log_id = DeliveryId(delivery(self.store, self.entry).0 & !u128::from(u64::MAX));
         let message_id = first_field(&Header::parse(&message.0), "Message-ID");
+        let journaling = self.context.journaling_for(&message.0)?;
         for address in addresses {
             let address = rule_recipient(&self.context.directory, &address);
             let id = derive_id(log_id, &format!("copy {message_id} {address}"));
-            let to = RelayRecipient::new(address, None, 0);
-            self.spool(id, to, message.clone()).await?;
+            let mut relay = Vec::from_iter(journaling.directive(&self.context.directory, &address));
+            relay.push(RelayRecipient::new(address, None, 0));
+            self.spool(id, relay, message.clone()).await?;
         }
         Ok(())
     }
@@ -128,7 +130,8 @@ impl ActiveEntry<'_> {
             message: &message.0,
         };
         let report = Message(report.build().into());
-        self.spool(self.derived_id("journal"), RelayRecipient::journal_report(to), report).await
+        self.spool(self.derived_id("journal"), vec![RelayRecipient::journal_report(to)], report)
+            .await
     }
 
     async fn hold(

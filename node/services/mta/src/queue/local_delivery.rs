@@ -19,6 +19,7 @@ use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     CallError, DeliveryId, FolderUse, MailboxId, Message, NewDelivery, QueuedMailbox,
     RecipientKind, RelayRecipient, SpoolEntry, SpoolRecipient, StoreError,
+    directive::{MailOrigin, MailOriginKind},
 };
 
 use super::{
@@ -29,7 +30,11 @@ use super::{
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 use crate::{
-    legal_hold::preserve, mailboxes::parse_remote, message::with_delivered_to, unpack::unpack,
+    legal_hold::preserve,
+    mail_flow::{in_place_of, screened},
+    mailboxes::parse_remote,
+    message::with_delivered_to,
+    unpack::unpack,
 };
 
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
@@ -351,8 +356,7 @@ impl QueueContext {
             match target {
                 DeliveryTarget::Mailbox(account) => route.mailboxes.push(MailboxId(account.0)),
                 DeliveryTarget::Remote(address) if parse_remote(&address).is_some() => {
-                    let original = recipient.original().map(str::to_owned);
-                    route.relay.push(RelayRecipient::new(address, original, recipient.notify()));
+                    route.relay.push(in_place_of(recipient, address, recipient.notify()));
                 }
                 DeliveryTarget::Remote(_) => {}
             }
@@ -407,11 +411,18 @@ impl QueueContext {
             return DeliveryOutcome::Delivered(None);
         }
         let address = &route.state.recipient.address;
+        let mut relay = route.relay.clone();
+        // The forward of a mailbox is newer than the message, so no rule has seen its targets.
+        if route.state.recipient.is_mailbox() {
+            let via = Some(address.clone());
+            let origin = MailOrigin { kind: MailOriginKind::Forward, author: None, via };
+            relay = screened(&self.directory, origin, relay);
+        }
         let new = NewDelivery {
             delivery: self.forward_id(delivery, address),
             envelope: entry.envelope.clone(),
             local: Vec::new(),
-            relay: route.relay.clone(),
+            relay,
             message: message.clone(),
         };
         match self.stores.without_archiving().in_store(store).deliver_once(new).await {

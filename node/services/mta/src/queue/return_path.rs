@@ -14,7 +14,7 @@ pub(super) struct PlannedDsn<'a> {
     pub(super) to: String,
     pub(super) recipients: &'a [DsnRecipient],
     pub(super) returned: ReturnedContent,
-    is_for_postmaster: bool,
+    pub(super) is_for_postmaster: bool,
 }
 
 /// Returns whether the message comes from a provider's mailbox. This server wrote the first

@@ -47,7 +47,9 @@ impl ActiveEntry<'_> {
         let stores = context.stores.with_timeout(STORE_TIMEOUT);
         let created = create_mailboxes(&stores, &context.directory, [to.mailbox].into_iter()).await;
         created.map_err(|error| error.to_string())?;
-        let new = NewDelivery { delivery, envelope, local: vec![to], relay: Vec::new(), message };
+        let journaling = context.journaling_for(&original.0)?;
+        let relay = Vec::from_iter(journaling.directive(&context.directory, &to.address));
+        let new = NewDelivery { delivery, envelope, local: vec![to], relay, message };
         stores.by_recipient().deliver_once(new).await.map_err(|error| error.to_string())?;
         let Some(tracker) = &context.tracker else { return Ok(()) };
         for DsnRecipient { address, status, diagnostic, .. } in failures {

@@ -1,5 +1,6 @@
-//! Applies the outbound and internal mail flow rules, and journaling, to the mail that the server
-//! sends on somebody's behalf: scheduling messages, forwards, automatic replies and list posts.
+//! Applies delivery restrictions, the outbound and internal mail flow rules, and journaling to the
+//! mail that the server sends on somebody's behalf: scheduling messages, forwards, automatic
+//! replies, list posts, and bounces that return a message.
 //!
 //! No client can be refused at this point, so each recipient is decided on its own. One command
 //! stores the whole result, which is never screened again.
@@ -22,10 +23,11 @@ use crate::{
     inbound::{filter::attachment_policy::unpack, hold::derive_id},
     journal::{Journaling, is_own_report, recipient_lines},
     mail_flow::{
-        belongs_to, is_in_scope, rule_recipient, target_address, targets_of, tested_addresses,
+        belongs_to, in_place_of, is_in_scope, permitted_recipients, restricted_sender,
+        rule_recipient, target_address, targets_of, tested_addresses,
     },
     mailboxes::postmaster_account,
-    tracking::{EventKind, TrackingEvent},
+    tracking::{DiscardReason, EventKind, TrackingEvent},
 };
 
 const SCOPES: [MailScope; 2] = [MailScope::Outbound, MailScope::Internal];
@@ -48,7 +50,7 @@ impl Destination {
     }
 
     /// Replaces the targets that are in the scope of a redirecting rule.
-    fn redirect(self, directory: &Directory) -> Vec<Self> {
+    fn redirect(self, directory: &Directory, origin: &MailOrigin) -> Vec<Self> {
         let rules = || self.rules.iter().filter(|rule| rule.decision == Decision::Redirect);
         if rules().next().is_none() {
             return vec![self];
@@ -62,7 +64,13 @@ impl Destination {
         let notify = self.recipient.notify() & NOTIFY_FAILURE;
         let replacement = |address: String| Self {
             targets: targets_of(directory, &address),
-            recipient: RelayRecipient::new(address, None, notify),
+            recipient: match origin.kind {
+                // The original recipient of a post gets its unsubscribe link and its bounces.
+                MailOriginKind::LocalPost | MailOriginKind::ExternalPost => {
+                    RelayRecipient::new(address, None, notify)
+                }
+                _ => in_place_of(&self.recipient, address, notify),
+            },
             given: self.given.clone(),
             scopes: self.scopes.clone(),
             rules: Vec::new(),
@@ -84,7 +92,7 @@ struct Decisions {
 }
 
 impl Decisions {
-    fn new(directory: &Directory, destinations: Vec<Destination>) -> Self {
+    fn new(directory: &Directory, origin: &MailOrigin, destinations: Vec<Destination>) -> Self {
         // The postmaster's mailbox stores the held message.
         let can_hold = postmaster_account(directory).is_some();
         let mut all = Self::default();
@@ -92,7 +100,10 @@ impl Decisions {
             let hold = to.rule(Decision::Hold).map(|rule| rule.name.clone());
             let reject = to.rule(Decision::Reject).map(|rule| rule.name.clone());
             if let Some(rule) = reject.or_else(|| hold.clone().filter(|_| !can_hold)) {
-                all.rejected.push(RejectedRecipient { address: to.recipient.address, rule });
+                // An author must not learn who is behind an address.
+                let named = origin.author.and(to.recipient.original_address());
+                let address = named.unwrap_or(&to.recipient.address).to_owned();
+                all.rejected.push(RejectedRecipient { address, rule });
                 continue;
             }
             for rule in to.rules.iter().filter(|rule| rule.decision == Decision::Copy) {
@@ -101,7 +112,7 @@ impl Decisions {
                 }
             }
             let list = if hold.is_some() { &mut all.held } else { &mut all.passed };
-            list.extend(to.redirect(directory));
+            list.extend(to.redirect(directory, origin));
             all.held_by = all.held_by.or(hold);
         }
         // The addresses of a spool entry must be distinct.
@@ -184,7 +195,7 @@ impl QueueContext {
     }
 
     /// Returns the journaling configuration for a message. A report is never journaled.
-    fn journaling_for(&self, message: &[u8]) -> Result<Journaling, String> {
+    pub(super) fn journaling_for(&self, message: &[u8]) -> Result<Journaling, String> {
         let secret = self.auth.as_ref().and_then(srs_key);
         if secret.is_some_and(|secret| is_own_report(&secret, &Header::parse(message))) {
             return Ok(Journaling::default());
@@ -204,6 +215,7 @@ impl ActiveEntry<'_> {
         let context = self.context;
         let directory = &context.directory;
         let journaling = context.journaling_for(&message.0)?;
+        let (recipients, excluded) = self.restrict(&origin, recipients)?;
         let mut destinations: Vec<_> =
             recipients.into_iter().map(|to| context.destination(&origin, to)).collect();
         for scope in SCOPES {
@@ -211,7 +223,7 @@ impl ActiveEntry<'_> {
         }
         let events = self.rule_events(&destinations);
         let plan = Plan { directory, origin: &origin, journaling };
-        let relay = plan.recipients(Decisions::new(directory, destinations));
+        let relay = plan.recipients(Decisions::new(directory, &origin, destinations));
         let id = match origin.kind {
             // A sender may repeat a message on purpose, after its forward has failed.
             MailOriginKind::InboundForward => self.derived_id("screened"),
@@ -222,9 +234,42 @@ impl ActiveEntry<'_> {
         let spooled = stores.in_store(self.store).spool_batches(id, envelope, relay, message).await;
         spooled.map_err(|error| error.to_string())?;
         if let Some(tracker) = &context.tracker {
-            events.into_iter().for_each(|event| tracker.record(event));
+            events.into_iter().chain(excluded).for_each(|event| tracker.record(event));
         }
         Ok(())
+    }
+
+    /// Returns the recipients that the sender may reach, and the event that records the others.
+    fn restrict(
+        &self,
+        origin: &MailOrigin,
+        recipients: Vec<RelayRecipient>,
+    ) -> Result<(Vec<RelayRecipient>, Option<TrackingEvent>), String> {
+        let Some(sender) = restricted_sender(origin) else { return Ok((recipients, None)) };
+        let directory = &self.context.directory;
+        let (mut permitted, mut excluded) = (Vec::new(), Vec::new());
+        for to in recipients {
+            let all = directory.resolve(&to.address);
+            // A user or room that is named directly was checked when it was invited, or is the
+            // organiser, who must get all replies.
+            if all.via.is_empty() || self.context.itip.room_for_address(&to.address).is_some() {
+                permitted.push(to);
+                continue;
+            }
+            let remaining = permitted_recipients(directory, sender, to.clone());
+            let remaining = remaining.map_err(|error| error.to_string())?;
+            if remaining != [to] {
+                let kept: HashSet<&String> = remaining.iter().map(|one| &one.address).collect();
+                let addresses = all.targets.iter().filter_map(|one| target_address(directory, one));
+                excluded.extend(addresses.filter(|address| !kept.contains(address)));
+            }
+            permitted.extend(remaining);
+        }
+        let event = (!excluded.is_empty()).then(|| {
+            let event = TrackingEvent::for_entry(self.entry, self.context.env.clock.now());
+            TrackingEvent { to: excluded, ..event }.discarded(DiscardReason::Restricted)
+        });
+        Ok((permitted, event))
     }
 
     /// Adds the matching rules of one scope to each destination in that scope.

@@ -18,8 +18,9 @@ use super::{
     return_path::PlannedDsn,
 };
 use crate::{
+    mail_flow::BounceRoute,
     mailboxes::{create_mailboxes, parse_remote},
-    message::{DsnAction, DsnRecipient, DsnSpec, build_dsn},
+    message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
 };
 
@@ -127,12 +128,22 @@ impl ActiveEntry<'_> {
         if dsn.recipients.is_empty() || sender.is_empty() || route == DsnRoute::Nowhere {
             return None;
         }
-        let (local, relay) = self.dsn_targets(route, sender);
+        let (mut local, mut relay) = self.dsn_targets(route, sender);
         if local.is_empty() && relay.is_empty() {
             tracing::warn!(target: "mail", id = entry.id.0, ?sender, "no recipient for the delivery status notification");
             return None;
         }
+        let returns_message = dsn.returned != ReturnedContent::Header
+            && dsn.recipients.iter().any(|to| to.action == DsnAction::Failed);
+        match BounceRoute::new(&context.directory, sender, returns_message) {
+            BounceRoute::Screened(directive) => (local, relay) = (Vec::new(), vec![directive]),
+            BounceRoute::Direct(journal) => relay.extend(journal),
+        }
         let id = format!("{:016x}.{}", context.env.random.u64(), entry.id.0);
+        let recipients = match dsn.is_for_postmaster {
+            true => dsn.recipients.to_vec(),
+            false => DsnRecipient::for_sender(dsn.recipients),
+        };
         let bytes = build_dsn(&DsnSpec {
             host: &context.host,
             to: sender,
@@ -144,7 +155,7 @@ impl ActiveEntry<'_> {
             id: &id,
             returned: dsn.returned,
             original,
-            recipients: dsn.recipients,
+            recipients: &recipients,
         });
         metrics::counter!("posthouse_smtp_reports_total").increment(1);
         Some(DsnMessage { local, relay, message: Message(Bytes::from(bytes)) })

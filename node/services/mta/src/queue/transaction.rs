@@ -9,6 +9,7 @@ use posthouse_store::{Envelope, SpoolRecipient};
 
 use super::{
     active::ActiveEntry,
+    bounce::relayed_notify,
     client::{ClientError, SmtpClient, notify_parameter},
     destinations::ConnectionPermit,
     list_delivery::ListPost,
@@ -368,8 +369,9 @@ impl ClientTransaction<'_> {
         let recipient = &self.job.states.get(at)?.recipient;
         let mut line = format!("RCPT TO:<{}>", recipient.address);
         if self.client.extensions.dsn {
-            line.push_str(&notify_parameter(recipient.notify()));
-            if let Some((kind, original)) = recipient.original().and_then(|o| o.split_once(';')) {
+            line.push_str(&notify_parameter(relayed_notify(recipient)));
+            let original = recipient.original().filter(|original| original.is_ascii());
+            if let Some((kind, original)) = original.and_then(|o| o.split_once(';')) {
                 line.push_str(&format!(" ORCPT={kind};{}", encode_xtext(original)));
             }
         }

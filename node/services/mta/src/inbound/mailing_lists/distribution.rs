@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
 
-use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus};
+use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus, SenderResolution};
 use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
@@ -156,18 +156,18 @@ impl Mta {
     }
 
     /// Returns the spool recipients of a post, sorted by domain so that batches need few
-    /// connections. Users' restrictions to their own domain apply as they do to a group.
+    /// connections. Delivery restrictions apply as they do to the members of a group.
     fn list_recipients(&self, list: &List, mail: &Incoming<'_>) -> Result<Vec<RelayRecipient>> {
         let author = self.local_author(mail);
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
         for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
-            let resolution = self.directory.resolve(&member.address);
+            let SenderResolution { mut targets, refused_by, via } =
+                self.directory.resolve_for(&member.address, author.into())?;
             if let Some(tracker) = &self.tracker {
-                tracker.record_group_use(resolution.via, self.env.clock.now().0);
+                tracker.record_group_use(via, self.env.clock.now().0);
             }
-            let mut targets = resolution.targets;
             // The queue sends such an address to the other server of a split domain, or bounces it.
-            if targets.is_empty() {
+            if targets.is_empty() && refused_by.is_empty() {
                 targets.push(DeliveryTarget::Remote(member.address.clone()));
             }
             self.directory.apply_mail_limits(author, &mut targets)?;

@@ -10,6 +10,7 @@ use posthouse_store::{
 use super::{Quarantine, Result};
 use crate::{
     inbound::hold::derive_id,
+    mail_flow::BounceRoute,
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
     queue::is_redirected,
@@ -28,6 +29,11 @@ impl Quarantine {
         let delivery = derive_id(held.record.release, "bounce");
         let original = self.body(held).await?;
         let texts = Catalogue::for_address(&mta.directory, &mta.stores, &envelope.sender).await;
+        // The owner of a forward may have kept no copy.
+        let returned = match is_redirected(&original) {
+            true => ReturnedContent::Message,
+            false => ReturnedContent::requested(envelope.return_full),
+        };
         let dsn = build_dsn(&DsnSpec {
             host: &mta.host,
             to: &envelope.sender,
@@ -37,15 +43,18 @@ impl Quarantine {
             expires: self.expiry(held),
             at: mta.env.clock.now(),
             id: &format!("{:032x}", delivery.0),
-            // The owner of a forward may have kept no copy.
-            returned: match is_redirected(&original) {
-                true => ReturnedContent::Message,
-                false => ReturnedContent::requested(envelope.return_full),
-            },
+            returned,
             original: &original,
             recipients: &recipients,
         });
-        let relay = vec![RelayRecipient::new(envelope.sender.clone(), None, 0)];
+        let returns_message = returned != ReturnedContent::Header;
+        let relay = match BounceRoute::new(&mta.directory, &envelope.sender, returns_message) {
+            BounceRoute::Screened(directive) => vec![directive],
+            BounceRoute::Direct(journal) => {
+                let sender = RelayRecipient::new(envelope.sender.clone(), None, 0);
+                journal.into_iter().chain([sender]).collect()
+            }
+        };
         let OutgoingMessage { envelope, message, .. } =
             OutgoingMessage::new(delivery.0, "", &[], dsn);
         let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };

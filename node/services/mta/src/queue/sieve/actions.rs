@@ -159,14 +159,14 @@ impl<'a> ActionRunner<'a> {
             self.done.push(format!("{refusal} ({OWNER_HAS_LEFT})"));
             return Ok(false);
         }
-        if context.may_forward(incoming, primary, to).await {
-            context.redirect(incoming, primary, to).await?;
+        let recipients = context.redirect_recipients(incoming, to, self.environment.is_own_script);
+        // The forwarding limit has its own notification, and a loop is no error of this script.
+        if recipients.is_empty() {
+            self.warnings.push(format!("this account is not allowed to send mail to {to}"));
+        } else if context.may_forward(incoming, primary, to).await {
+            context.redirect(incoming, primary, to, recipients).await?;
             self.done.push(format!("forwarded the message to {to}"));
             return Ok(true);
-        }
-        // The forwarding limit has its own notification, and a loop is no error of this script.
-        if context.is_restricted(incoming, to) {
-            self.warnings.push(format!("this account is not allowed to send mail to {to}"));
         }
         self.done.push(refusal);
         Ok(false)

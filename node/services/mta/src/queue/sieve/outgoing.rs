@@ -1,17 +1,18 @@
 //! Sends the messages that scripts generate: redirects, automatic replies and error notifications.
 
-use posthouse_directory::{AccountId, DeliveryTarget};
-use posthouse_filter::rules::{active_script, user_scripts};
+use posthouse_directory::{AccountId, DeliveryTarget, SenderIdentity};
+use posthouse_filter::rules::{active_script, reaches_external, user_scripts};
 use posthouse_mime::Header;
 use posthouse_store::{
-    CallError, Envelope, FolderDelivery, FolderUse, Message, NewDelivery, Refusal, RelayRecipient,
+    CallError, Envelope, FolderDelivery, FolderUse, Message, NOTIFY_FAILURE, NewDelivery, Refusal,
+    RelayRecipient,
     directive::{MailOrigin, MailOriginKind},
 };
 
 use super::IncomingMessage;
 use crate::{
     legal_hold::preserve,
-    mail_flow::screened,
+    mail_flow::{permitted_recipients, screened},
     message::{Instruction, LOOP_FIELD, Notification, strip_delivery_fields},
     notices::{Catalogue, Text},
     queue::{QueueContext, delivery_id::derive_id},
@@ -19,8 +20,28 @@ use crate::{
 
 const DAY: u64 = 24 * 3_600_000;
 
+pub(super) fn recipient(address: &str) -> RelayRecipient {
+    RelayRecipient::new(address.to_owned(), None, NOTIFY_FAILURE)
+}
+
 impl QueueContext {
-    /// Returns whether the restrictions on the owner's mail exclude this recipient.
+    /// Returns the recipients of a redirect that the restrictions on the owner's mail leave. An
+    /// administrator's script may reach a group to which the owner cannot write.
+    pub(super) fn redirect_recipients(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        to: &str,
+        is_own_script: bool,
+    ) -> Vec<RelayRecipient> {
+        let (owner, recipient) = (AccountId(incoming.mailbox.0), recipient(to));
+        if is_own_script {
+            let sender = SenderIdentity::User(owner);
+            return permitted_recipients(&self.directory, sender, recipient).unwrap_or_default();
+        }
+        Vec::from_iter((!self.is_restricted(incoming, to)).then_some(recipient))
+    }
+
+    /// Returns whether the owner's restriction to the own domain excludes this address.
     pub(super) fn is_restricted(&self, incoming: &IncomingMessage<'_>, to: &str) -> bool {
         let mut target = vec![DeliveryTarget::Remote(to.to_owned())];
         let limited =
@@ -29,7 +50,7 @@ impl QueueContext {
     }
 
     /// Returns whether a redirect is allowed. Loops are refused, as are external redirects by a
-    /// user who is restricted to the local domain or has reached the forwarding limit.
+    /// user who has reached the forwarding limit.
     pub(super) async fn may_forward(
         &self,
         incoming: &IncomingMessage<'_>,
@@ -38,12 +59,11 @@ impl QueueContext {
     ) -> bool {
         let header = Header::parse(&incoming.message.0);
         let is_own_loop = |field| header.text(&field).trim().eq_ignore_ascii_case(primary);
-        if header.all(LOOP_FIELD).any(is_own_loop) || self.is_restricted(incoming, to) {
+        if header.all(LOOP_FIELD).any(is_own_loop) {
             return false;
         }
-        let host = to.rsplit_once('@').map_or("", |(_, host)| host);
         let delivery = incoming.derive_id(&format!("forward {to}"));
-        self.directory.domain_by_name(host).is_some()
+        !reaches_external(&self.directory, to)
             || self.outbound_limiter.may_forward(AccountId(incoming.mailbox.0), delivery).await
     }
 
@@ -54,6 +74,7 @@ impl QueueContext {
         incoming: &IncomingMessage<'_>,
         primary: &str,
         to: &str,
+        recipients: Vec<RelayRecipient>,
     ) -> Result<(), String> {
         let mut envelope = incoming.entry.envelope.clone();
         if !envelope.sender.is_empty() {
@@ -65,7 +86,8 @@ impl QueueContext {
         let via = Some(primary.to_owned());
         let origin =
             MailOrigin { kind: MailOriginKind::Forward, author: Some(incoming.mailbox), via };
-        self.enqueue(incoming, (&format!("forward {to}"), origin), envelope, to, message).await
+        self.enqueue(incoming, (&format!("forward {to}"), origin), envelope, recipients, message)
+            .await
     }
 
     pub(super) async fn send_vacation_reply(
@@ -85,7 +107,14 @@ impl QueueContext {
         let message = [head.as_bytes(), message].concat();
         let author = Some(incoming.mailbox);
         let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author, via: None };
-        self.enqueue(incoming, (&format!("answer {to}"), origin), envelope, to, message).await
+        self.enqueue(
+            incoming,
+            (&format!("answer {to}"), origin),
+            envelope,
+            vec![recipient(to)],
+            message,
+        )
+        .await
     }
 
     pub(super) async fn enqueue(
@@ -93,15 +122,14 @@ impl QueueContext {
         incoming: &IncomingMessage<'_>,
         (action, origin): (&str, MailOrigin),
         envelope: Envelope,
-        to: &str,
+        recipients: Vec<RelayRecipient>,
         message: Vec<u8>,
     ) -> Result<(), String> {
-        let to = RelayRecipient::new(to.to_owned(), None, 2);
         let new = NewDelivery {
             delivery: incoming.derive_id(action),
             envelope,
             local: Vec::new(),
-            relay: screened(&self.directory, origin, vec![to]),
+            relay: screened(&self.directory, origin, recipients),
             message: Message(message.into()),
         };
         let owner = (vec![incoming.mailbox], FolderUse::Sent);

@@ -6,7 +6,7 @@ use posthouse_filter::verdict::is_junk;
 use posthouse_mime::{Header, is_same_organisation};
 use posthouse_store::{NOTIFY_FAILURE, OutgoingMessage};
 
-use super::IncomingMessage;
+use super::{IncomingMessage, outgoing::recipient};
 use crate::{
     directive::{MailOrigin, MailOriginKind},
     folder_selector::FolderSelector,
@@ -74,7 +74,8 @@ impl QueueContext {
         envelope.utf8 |= !to.is_ascii();
         let author = Some(incoming.mailbox);
         let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author, via: None };
-        self.enqueue(incoming, ("reject", origin), envelope, to, message.0.into()).await?;
+        self.enqueue(incoming, ("reject", origin), envelope, vec![recipient(to)], message.0.into())
+            .await?;
         Ok(true)
     }
 }

@@ -1,0 +1,242 @@
+//! Tests that restrictions, block lists, rules and journaling apply by every route, and that reports
+//! do not disclose a route.
+
+use std::net::Ipv4Addr;
+
+use posthouse_directory::{
+    AccountId, AccountKind, DomainId, GroupInfo, LeaverMail, SenderRestrictions, User, new_id,
+};
+use posthouse_filter::rules::{
+    Condition, Decision, MailRule, MailScope, MatchType, SenderList, set_mail_rules,
+    set_sender_list,
+};
+use posthouse_mta::{AuthenticatedUser, PostTarget};
+use posthouse_smtp_proto::Reply;
+use posthouse_store::MailboxId;
+use posthouse_testkit::account;
+
+use crate::{
+    generated_mail::change_meeting,
+    journaling::{journal_to, recipient_lines, start_archive},
+    routing_rules::{ANNA, BEN, PAL, Route, recipients, rule, start},
+    support::{NextHop, Script, TestServer, next_hop::WELL_BEHAVED},
+};
+
+const BOARD: &str = "board@example.test";
+const STAFF: &str = "staff@example.test";
+const OUT: &str = "out@example.test";
+/// With PIPELINING, the mock would record an empty message for each rejected recipient.
+const REFUSING: Script = Script {
+    extensions: &["hop.test"],
+    rcpt: &[("friend", "550 5.1.1 <friend@partner.test> is unknown")],
+    ..WELL_BEHAVED
+};
+
+fn id(site: &TestServer, name: &str) -> AccountId {
+    AccountId(site.mailbox(name).0)
+}
+
+async fn add_group(site: &TestServer, name: &str, members: Vec<AccountId>) -> AccountId {
+    let group = AccountKind::Group(GroupInfo { members, ..GroupInfo::default() });
+    site.put_account(account(site.domain, name, group)).await
+}
+
+/// Sends a message with these SMTP parameters, and waits until the queue has finished.
+async fn send(site: &TestServer, from: &str, to: &str, fields: &str) {
+    let mut client = site.transfer().await;
+    client.expect("EHLO sender.test", 250).await;
+    client.expect(&format!("MAIL FROM:{from}"), 250).await;
+    client.expect(&format!("RCPT TO:{to}"), 250).await;
+    client.expect("DATA", 354).await;
+    client.send(format!("{fields}Subject: offer\r\n\r\nprices\r\n").as_bytes()).await;
+    client.expect(".", 250).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+/// The ways in which mail can reach the group `board`, whose member Carl alone may write to it.
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    ParentGroup,
+    RoleAddress,
+    LeaverForward,
+    RuleForward,
+    Invitation,
+    Bounce,
+    AutomaticReply,
+}
+
+impl Way {
+    async fn send(self, site: &TestServer) {
+        let (pal, board) = (format!("<{PAL}>"), format!("<{BOARD}>"));
+        match self {
+            Self::ParentGroup => send(site, &pal, &format!("<{STAFF}>"), "").await,
+            Self::RoleAddress => {
+                site.add_alias("abuse", &["board"]).await;
+                send(site, &pal, "<abuse@example.test>", "").await;
+            }
+            Self::LeaverForward => {
+                let forward = LeaverMail::Forward { to: "board".into(), copy: false };
+                site.change(LeaverMail::set(id(site, "eve"), Some(&forward))).await;
+                send(site, &pal, "<eve@example.test>", "").await;
+            }
+            Self::RuleForward => {
+                site.set_script("ben", &format!("redirect \"{STAFF}\";")).await;
+                send(site, &pal, &format!("<{BEN}>"), "").await;
+            }
+            Self::Invitation => {
+                change_meeting(site, STAFF, true).await;
+                site.wait_for_spool(<[_]>::is_empty).await;
+            }
+            Self::Bounce => send(site, &board, &format!("<{OUT}>"), "").await,
+            Self::AutomaticReply => {
+                site.set_script("ben", "require \"vacation\"; vacation \"Away\";").await;
+                send(site, &board, &format!("<{BEN}>"), &format!("To: {BEN}\r\n")).await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restricted_group_is_closed_by_every_route() {
+    // The second column is the user who gets the message in either case, or instead.
+    for (way, other) in [
+        (Way::ParentGroup, Some("dora")),
+        (Way::RoleAddress, Some("anna")),
+        (Way::LeaverForward, Some("eve")),
+        (Way::RuleForward, Some("dora")),
+        (Way::Invitation, Some("dora")),
+        (Way::Bounce, None),
+        (Way::AutomaticReply, None),
+    ] {
+        for is_closed in [false, true] {
+            let (site, _partner) = start(&[], REFUSING).await;
+            let carl = site.add_user("carl", User::default()).await;
+            let dora = site.add_user("dora", User::default()).await;
+            let board = add_group(&site, "board", vec![carl]).await;
+            add_group(&site, "staff", vec![board, dora]).await;
+            let only = is_closed.then(|| vec![board]);
+            let restrictions = SenderRestrictions { only, ..SenderRestrictions::default() };
+            site.change(SenderRestrictions::set(board, Some(&restrictions))).await;
+            way.send(&site).await;
+            assert_eq!(site.inbox("carl").await.len(), usize::from(!is_closed), "{way:?}");
+            if let Some(other) = other.filter(|_| is_closed) {
+                assert_eq!(site.inbox(other).await.len(), 1, "{way:?}");
+            }
+        }
+    }
+}
+
+async fn start_sender(site: &TestServer) -> NextHop {
+    site.dns.domain("sender.test", "127.0.0.4");
+    NextHop::start("127.0.0.4", site.remote_port, WELL_BEHAVED).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reports_name_only_the_address_that_the_sender_used() {
+    for (script, parameters, action) in [
+        (WELL_BEHAVED, "NOTIFY=SUCCESS", "relayed"),
+        (REFUSING, "NOTIFY=FAILURE", "failed"),
+        (REFUSING, "ORCPT=rfc822;friend@partner.test", "failed"),
+    ] {
+        let (site, partner) = start(&[], script).await;
+        let sender = start_sender(&site).await;
+        send(&site, "<bob@sender.test>", &format!("<{OUT}> {parameters}"), "").await;
+        let report = sender.wait(1).await.remove(0);
+        let named = format!("Final-Recipient: rfc822; {OUT}\r\nAction: {action}\r\n");
+        assert!(report.contains(&named), "{report}");
+        assert!(!report.contains("friend") && !report.contains("partner.test"), "{report}");
+        // The next hop would name the target in a receipt of its own.
+        assert!(!partner.commands().iter().any(|line| line.contains("SUCCESS")));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn bounce_that_returns_the_message_is_journaled_and_screened() {
+    const FULL: &str = "<bob@sender.test> RET=FULL";
+    let (site, _partner) = start(&[], REFUSING).await;
+    let (sender, archive) = (start_sender(&site).await, start_archive(&site).await);
+    journal_to(&site, "journal", &[MailScope::Outbound]).await;
+    send(&site, FULL, &format!("<{OUT}>"), "").await;
+    assert!(sender.wait(1).await[0].contains("prices"));
+    let reports = archive.wait(2).await;
+    let is_of_bounce = |report: &String| recipient_lines(report) == ["Recipient: bob@sender.test"];
+    assert!(reports.iter().any(is_of_bounce), "{reports:?}");
+
+    let text = "@sender.test".into();
+    let condition = Condition { field: "recipient".into(), how: MatchType::Contains, text };
+    let reject = rule(MailScope::Outbound, Decision::Reject, "");
+    site.change(set_mail_rules(&[MailRule { conditions: vec![condition], ..reject }])).await;
+    send(&site, FULL, &format!("<{OUT}>"), "X-Attempt: 2\r\n").await;
+    assert_eq!(recipients(&sender).len(), 1);
+    assert!(site.wait_for_inbox("anna", 1).await[0].contains("prices"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_of_a_rule_is_journaled() {
+    let (site, _partner) =
+        start(&[rule(MailScope::Internal, Decision::Copy, PAL)], WELL_BEHAVED).await;
+    let archive = start_archive(&site).await;
+    journal_to(&site, "journal", &[MailScope::Outbound]).await;
+    Route::SmtpSubmission.send(&site, &[BEN], "").await.unwrap();
+    assert_eq!(recipient_lines(&archive.wait(1).await[0]), [format!("Recipient: {PAL}")]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn article_is_journaled_and_subject_to_internal_rules() {
+    let (site, _partner) = start(&[], WELL_BEHAVED).await;
+    let archive = start_archive(&site).await;
+    journal_to(&site, "journal", &[MailScope::Internal]).await;
+    let mailbox = MailboxId(site.add_user("board", User::default()).await.0);
+    let folder = site.stores.mailbox(mailbox).folder("INBOX").await.unwrap();
+    let groups = [PostTarget { name: "example.news", mailbox, folder: &folder }];
+    let user = AuthenticatedUser {
+        account: id(&site, "anna"),
+        acting: None,
+        name: "anna".into(),
+        max_message_size: None,
+        default_domain: "example.test".into(),
+    };
+    let article = format!("From: {ANNA}\r\nSubject: offer\r\n\r\nprices\r\n").into_bytes();
+    let post =
+        || site.mta.post_article(Ipv4Addr::LOCALHOST.into(), &user, &groups, article.clone());
+    post().await.unwrap();
+    assert_eq!(recipient_lines(&archive.wait(1).await[0]), ["To: example.news@nntp.invalid"]);
+    for decision in [Decision::Reject, Decision::Hold] {
+        site.change(set_mail_rules(&[rule(MailScope::Internal, decision, "")])).await;
+        assert_eq!(post().await.unwrap_err().reply, Reply::RuleRejected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn alias_into_another_domain_obeys_the_block_lists_of_both() {
+    for (is_blocked_in_branch, to) in
+        [(true, &["desk@example.test"][..]), (false, &["desk@example.test", "yan@branch.test"][..])]
+    {
+        let (site, _partner) = start(&[], WELL_BEHAVED).await;
+        let branch = DomainId(new_id());
+        site.put_domain(branch, "branch.test", &[]).await;
+        for name in ["yan", "zoe"] {
+            site.put_account(account(branch, name, AccountKind::User(User::default()))).await;
+        }
+        site.add_alias("desk", &["zoe@branch.test"]).await;
+        let list = SenderList { allow: Vec::new(), block: vec!["good.test".into()] };
+        let owner = if is_blocked_in_branch { branch } else { site.domain };
+        site.change(set_sender_list(owner.0, &list)).await;
+        Route::External.send(&site, to, "").await.unwrap();
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert_eq!(site.folder("zoe@branch.test", "Junk").await.len(), 1, "{to:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn inbound_rule_for_a_recipient_holds_through_aliases_but_spares_groups() {
+    let condition = Condition { field: "recipient".into(), how: MatchType::Is, text: ANNA.into() };
+    let reject = rule(MailScope::Inbound, Decision::Reject, "");
+    let (site, _partner) =
+        start(&[MailRule { conditions: vec![condition], ..reject }], WELL_BEHAVED).await;
+    add_group(&site, "staff", vec![id(&site, "anna"), id(&site, "ben")]).await;
+    for to in [ANNA, "anna+x@example.test", "anna@example.org", "info@example.test"] {
+        assert!(Route::External.send(&site, &[to], "").await.is_err(), "{to}");
+    }
+    Route::External.send(&site, &[STAFF], "").await.unwrap();
+}
