@@ -66,6 +66,9 @@ pub(crate) struct SessionGrant {
     /// The time of a login with a passkey or through the identity provider.
     #[serde(default)]
     pub(crate) passwordless_at: Option<Timestamp>,
+    /// The time of the login. It is 0 if an earlier release stored the grant.
+    #[serde(default)]
+    pub(crate) logged_in_at: Timestamp,
     /// How often a mapped user's password had changed in the source at login.
     #[serde(default)]
     pub(crate) password_changes: u64,
@@ -99,6 +102,7 @@ impl SessionGrant {
             is_multi_factor: false,
             passkey: None,
             passwordless_at: None,
+            logged_in_at: ctx.now(),
             password_changes: ctx.password_changes(account.id),
             own_password_change: None,
             missing_since: ctx.source_access(account.id).missing_since,

@@ -1,6 +1,6 @@
 //! Describes where a login comes from ([`LoginOrigin`]) and whom it authenticates ([`Identity`]).
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountState, Rights};
@@ -9,6 +9,9 @@ use crate::{
     AuthError, ClientChain, CredentialId, Mechanism, Service, TlsSessionInfo, grant::SessionGrant,
     mechanism::SIEVE_SERVICE_NAME,
 };
+
+/// How long a login counts as a confirmation of the user's identity.
+pub(crate) const RECENT_LOGIN: Duration = Duration::from_secs(10 * 60);
 
 /// The service and connection on which a login arrives.
 #[derive(Clone, Debug)]
@@ -111,6 +114,15 @@ impl Identity {
     /// Returns the user who authenticated, to whom the actions of the session are attributed.
     pub fn authenticated_user(&self) -> &Arc<Account> {
         self.proxy_user.as_ref().unwrap_or(&self.account)
+    }
+
+    /// Returns whether the user has just authenticated, and not with an app password. Somebody who
+    /// has only a session or a device's password therefore fails this test.
+    pub fn is_fresh_login(&self, now: Timestamp) -> bool {
+        let grant = self.grant.acting.as_deref().unwrap_or(&self.grant);
+        let is_recent =
+            grant.mechanism == Mechanism::Basic || now.since(grant.logged_in_at) < RECENT_LOGIN;
+        is_recent && (grant.credential.is_none() || grant.mechanism == Mechanism::External)
     }
 
     /// Returns the app password or registered certificate that was used to authenticate.

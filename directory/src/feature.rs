@@ -31,6 +31,8 @@ pub enum Feature {
     PreservedItems,
     /// The URLs of Internet calendars are encrypted.
     SealedCalendarUrls,
+    /// The authors of mail rules are recorded, and a rule ends with its author's access.
+    RuleAuthors,
     /// The defaults of settings are those of a new installation.
     SettingDefaults,
     /// The counts of the first Bayes model are deleted.
@@ -89,6 +91,7 @@ impl DocumentSpace {
             Self::AccountStates => Some(Feature::AccountStates),
             Self::Inheritance | Self::CopiedShares => Some(Feature::InheritedShares),
             Self::SyncOmissions => Some(Feature::SyncOmissions),
+            Self::RuleAuthor => Some(Feature::RuleAuthors),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::RemovedEvent => Some(Feature::PreservedItems),
             _ => None,

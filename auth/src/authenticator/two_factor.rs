@@ -1,18 +1,14 @@
 //! The second step of a web login whose account needs two factors.
 
-use std::time::Duration;
-
 use posthouse_cluster::Timestamp;
 use posthouse_directory::AccountId;
 
 use crate::{
     AuthError, Authenticator, DeviceKind, Identity, LoginOrigin, Service, TwoFactorPolicy,
-    auth_state::LoginFailure, grant::SessionGrant,
+    auth_state::LoginFailure, grant::SessionGrant, identity::RECENT_LOGIN,
 };
 
 const PENDING_LOGIN_PURPOSE: &str = "pending login";
-/// How long a login without a password counts as a confirmation of the user's identity.
-const RECENT_LOGIN: Duration = Duration::from_secs(10 * 60);
 
 /// What a user must do to satisfy the two-factor policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

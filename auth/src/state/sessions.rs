@@ -371,6 +371,7 @@ mod tests {
             is_multi_factor: false,
             passkey: None,
             passwordless_at: None,
+            logged_in_at: Timestamp(0),
             password_changes: 0,
             own_password_change: None,
             missing_since: None,

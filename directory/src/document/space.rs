@@ -261,6 +261,9 @@ document_spaces! {
     /// A [`crate::RemovedEvent`], which outlives the user. Key: account id, then a hash of the UID,
     /// 16 bytes each.
     RemovedEvent: "removed event", "record of a removed event", Nothing;
+    /// The user who has written a mail rule or a Sieve script. Only stores hold this space. Key:
+    /// account id, then a hash that identifies the rule, 16 bytes each.
+    RuleAuthor: "rule author", "author of a mail rule", Account;
 }
 
 impl DocumentSpace {

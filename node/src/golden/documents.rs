@@ -84,6 +84,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             // The rule editor stores its state inside the script that it generates.
             json::<rules::UserRules>("/rule editor"),
         ],
+        DocumentSpace::RuleAuthor => vec![json::<posthouse_mailbox::RuleAuthor>("")],
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
         DocumentSpace::MessageRemoval => vec![json::<directory::MessageRemoval>("")],

@@ -72,6 +72,8 @@ pub struct Caller {
     pub(crate) uses_app_password: bool,
     /// Whether the caller has just signed in with a passkey or at the identity provider.
     pub(crate) is_recent_passwordless: bool,
+    /// See [`Identity::is_fresh_login`].
+    pub(crate) is_fresh_login: bool,
     /// Whether the session is on a private or a public computer.
     pub(crate) computer: DeviceKind,
     /// The client's IP address, or `None` for the local command line.
@@ -92,6 +94,7 @@ impl Caller {
             mechanism: "local token".to_owned(),
             uses_app_password: false,
             is_recent_passwordless: false,
+            is_fresh_login: false,
             computer: DeviceKind::Unknown,
             address: None,
             outside_admin_networks: false,
@@ -114,6 +117,7 @@ impl Caller {
             rights: if is_outside { Rights::None } else { identity.rights },
             mechanism: identity.mechanism.name().to_owned(),
             is_recent_passwordless: context.auth.is_recent_passwordless(&identity),
+            is_fresh_login: identity.is_fresh_login(context.env.clock.now()),
             account: Some(identity.account),
             uses_app_password: false,
             computer: DeviceKind::Unknown,
@@ -138,6 +142,7 @@ impl Caller {
             mechanism: "API token".to_owned(),
             uses_app_password: false,
             is_recent_passwordless: false,
+            is_fresh_login: false,
             computer: DeviceKind::Unknown,
             address: Some(address),
             outside_admin_networks: is_outside,

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use posthouse_directory::{Actor, Change};
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
 use posthouse_mailbox::team::TeamInbox;
+use posthouse_mta::{RuleChange, RuleChangeError, RuleEditor};
 use posthouse_store::{CallError, Refusal};
 use serde_json::{Value, json};
 
@@ -245,8 +246,14 @@ async fn change_settings(call: &MethodCall, change: Change) -> Result<(), SetErr
 /// Changes the scripts of the call's account, in the name of the person who has signed in.
 async fn change_scripts(call: &MethodCall, change: Change) -> Result<(), SetError> {
     let actor = Actor::Account(call.viewer.identity.authenticated_user().id);
-    let result = call.context.documents(call.account.owner.id).change(actor, change).await;
-    result.map_err(settings_error)
+    let (directory, stores) = (&call.context.directory, &call.context.stores);
+    let owner = call.account.owner.id;
+    let editor = RuleEditor::of_session(directory, &call.viewer.identity, owner);
+    let result = RuleChange { directory, stores, owner, editor, actor }.apply(change).await;
+    result.map_err(|error| match error {
+        RuleChangeError::Store(error) => settings_error(error),
+        refusal => SetError::forbidden(refusal.to_string()),
+    })
 }
 
 fn settings_error(error: CallError) -> SetError {

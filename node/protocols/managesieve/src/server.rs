@@ -14,6 +14,7 @@ use posthouse_auth::{
 use posthouse_directory::{Actor, Change, Directory};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{extensions, policy_violation, user_scripts};
+use posthouse_mta::{RuleChange, RuleEditor};
 use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
 use tokio::time::{Instant, timeout};
@@ -50,6 +51,7 @@ type ConnectionResult<T> = Result<T, ClosedError>;
 struct ManageSieveConnection {
     context: Arc<ManageSieveContext>,
     client: Client,
+    identity: Option<Identity>,
     stream: ClientStream,
     buffer: BytesMut,
     failures: u32,
@@ -78,8 +80,14 @@ pub fn serve(
 
 async fn handle_connection(context: Arc<ManageSieveContext>, client: Client, stream: ClientStream) {
     let stop = client.stop_token();
-    let mut connection =
-        ManageSieveConnection { context, client, stream, buffer: BytesMut::new(), failures: 0 };
+    let mut connection = ManageSieveConnection {
+        context,
+        client,
+        identity: None,
+        stream,
+        buffer: BytesMut::new(),
+        failures: 0,
+    };
     let _ = stop.run_until_cancelled(connection.run()).await;
 }
 
@@ -120,6 +128,7 @@ impl ManageSieveConnection {
                 }
                 "UNAUTHENTICATE" if self.client.account().is_some() => {
                     self.client.set_unauthenticated();
+                    self.identity = None;
                     self.send("OK\r\n").await?;
                 }
                 _ => self.handle_script_command(&tokens).await?,
@@ -221,6 +230,7 @@ impl ManageSieveConnection {
             return Err(ClosedError);
         }
         self.client.set_authenticated(&identity);
+        self.identity = Some(identity);
         self.send(&format!("OK{data}\r\n")).await
     }
 
@@ -228,9 +238,10 @@ impl ManageSieveConnection {
         let Some(command) = ScriptCommand::from_tokens(tokens) else {
             return self.reject("unknown command or invalid arguments").await;
         };
-        let Some(owner) = self.client.account() else { return self.reject("log in first").await };
-        let directory = &self.context.directory;
-        let documents = MailboxDocuments::new(directory, &self.context.stores, owner);
+        let Some(identity) = &self.identity else { return self.reject("log in first").await };
+        let owner = identity.account.id;
+        let (directory, stores) = (&self.context.directory, &self.context.stores);
+        let documents = MailboxDocuments::new(directory, stores, owner);
         let scripts = match user_scripts(documents).await {
             Ok(scripts) => scripts,
             Err(error) => {
@@ -248,8 +259,10 @@ impl ManageSieveConnection {
             tracing::info!(target: "security", account = ?owner.0, address = %self.client.origin().address, "new mail rule forwards mail");
         }
         if !result.changes.is_empty() {
-            let change_result =
-                documents.change(Actor::Account(owner), Change::All(result.changes)).await;
+            let actor = Actor::Account(identity.authenticated_user().id);
+            let editor = RuleEditor::of_session(directory, identity, owner);
+            let change = RuleChange { directory, stores, owner, editor, actor };
+            let change_result = change.apply(Change::All(result.changes)).await;
             if let Err(error) = change_result {
                 return self.reject(&error.to_string()).await;
             }

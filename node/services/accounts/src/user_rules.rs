@@ -1,10 +1,12 @@
 //! Stores a user's mail rules and out-of-office reply.
 
 use posthouse_api_types::InvalidField;
-use posthouse_directory::{Actor, Change, Directory};
+use posthouse_directory::{Account, Actor, Change, Directory};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{self, MAX_SCRIPTS, StoredScript, UserRules, WEB_UI_SCRIPT};
-use posthouse_mailbox::MailboxView;
+use posthouse_mailbox::MailboxRules;
+pub use posthouse_mta::RuleEditor;
+use posthouse_mta::{RuleChange, RuleChangeError};
 use posthouse_store::Stores;
 
 use crate::{AccountError, account};
@@ -14,14 +16,14 @@ use crate::{AccountError, account};
 pub async fn store_rules(
     directory: &Directory,
     stores: &Stores,
-    actor: Actor,
-    mailbox: &MailboxView,
+    (actor, editor): (Actor, RuleEditor),
+    account: &Account,
     mut wanted: UserRules,
 ) -> Result<(), AccountError> {
-    let account = &*mailbox.owner;
     let documents = MailboxDocuments::new(directory, stores, account.id);
-    let all = rules::user_scripts(documents).await?;
-    let stored = rules::out_of_office(&all);
+    let current = MailboxRules::load(directory, documents).await?;
+    let all = current.stored();
+    let stored = rules::out_of_office(all);
     wanted.away.reconcile_html(&stored);
     wanted
         .away
@@ -30,11 +32,11 @@ pub async fn store_rules(
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();
     let text = wanted.to_script().map_err(|error| AccountError::invalid("rules", &error))?;
-    mailbox
-        .check_rules(&all, &wanted)
-        .and_then(|()| mailbox.check_forwards(directory, &all, &text))
-        .map_err(|error| AccountError::invalid("rules", error.to_string()))?;
-    if let Some(reason) = rules::policy_violation(directory, account.id, &all, &text) {
+    if let RuleEditor::Manager(view) = &editor {
+        // The editor is shown the rules that are in force, and sends them back.
+        view.check_rules(&current.in_force(), &wanted).map_err(RuleChangeError::from)?;
+    }
+    if let Some(reason) = rules::policy_violation(directory, account.id, all, &text) {
         return Err(AccountError::invalid("rules", reason));
     }
     let others = all.iter().filter(|script| script.active && script.name != WEB_UI_SCRIPT);
@@ -53,7 +55,7 @@ pub async fn store_rules(
     }
     if let Some(script) = by_hand {
         changes.push(
-            StoredScript { name: unused_name(&all), active: false, ..script.clone() }.put(owner),
+            StoredScript { name: unused_name(all), active: false, ..script.clone() }.put(owner),
         );
     }
     let forwards = wanted.forwarding_addresses();
@@ -66,7 +68,23 @@ pub async fn store_rules(
         tracing::info!(target: "security", actor = %name, "{text}");
         changes.push(Change::Audit(text));
     }
-    Ok(documents.change(actor, Change::All(changes)).await?)
+    let change = RuleChange { directory, stores, owner: account.id, editor, actor };
+    Ok(change.apply(Change::All(changes)).await?)
+}
+
+impl From<RuleChangeError> for AccountError {
+    fn from(error: RuleChangeError) -> Self {
+        match error {
+            RuleChangeError::Forbidden(reason) => Self::invalid("rules", reason.to_string()),
+            RuleChangeError::StaleLogin => {
+                let text = "a new forward to an external address must be confirmed";
+                InvalidField::new("confirmation", text)
+                    .remedy("Enter your password. If you have none, sign in again.")
+                    .into()
+            }
+            RuleChangeError::Store(error) => error.into(),
+        }
+    }
 }
 
 /// Returns a name under which a hand-written script can be kept.

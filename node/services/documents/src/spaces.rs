@@ -30,6 +30,7 @@ const fn rules(space: DocumentSpace, capacity: u64, visibility: Visibility) -> S
 
 pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::SieveScript, 9 * MIB, Visibility::Audited),
+    rules(DocumentSpace::RuleAuthor, MIB, Visibility::Announced),
     rules(DocumentSpace::SenderList, MIB, Visibility::Audited),
     rules(DocumentSpace::Identity, 16 * MIB, Visibility::Audited),
     rules(DocumentSpace::Preferences, MIB, Visibility::Announced),

@@ -2,8 +2,10 @@
 
 use posthouse_directory::{Actor, Change};
 use posthouse_filter::rules::{
-    MAX_SCRIPTS, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT, policy_violation, user_scripts,
+    MAX_SCRIPTS, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT, policy_violation,
 };
+use posthouse_mailbox::MailboxRules;
+use posthouse_mta::{RuleChange, RuleChangeError, RuleEditor};
 use posthouse_store::CallError;
 
 use crate::{ItemError, ItemSession, Result};
@@ -25,8 +27,9 @@ pub struct InboxRules {
 impl InboxRules {
     pub async fn load(session: &ItemSession) -> Result<Self> {
         let documents = session.documents(session.account().id);
-        let scripts = user_scripts(documents).await?;
-        let script = scripts.iter().find(|script| script.name == WEB_UI_SCRIPT);
+        let rules = MailboxRules::load(&session.service.directory, documents).await?;
+        let (scripts, in_force) = (rules.stored().to_vec(), rules.in_force());
+        let script = in_force.iter().find(|script| script.name == WEB_UI_SCRIPT);
         let stored = script.and_then(|script| UserRules::from_script(&script.text));
         let mut stored = stored.unwrap_or_default();
         // Nothing in an inactive script runs, and saving one rule must not start the others.
@@ -70,12 +73,16 @@ impl InboxRules {
             changes.push(Change::Audit(text));
         }
         let actor = Actor::Account(session.identity.authenticated_user().id);
-        match session.documents(user.id).change(actor, Change::All(changes)).await {
-            Err(CallError::Refused(reason)) if !reason.is_transient() => {
-                Err(RulesError::Refused(reason.to_string()))
+        let editor = RuleEditor::of_session(directory, &session.identity, user.id);
+        let stores = &session.service.stores;
+        let change = RuleChange { directory, stores, owner: user.id, editor, actor };
+        change.apply(Change::All(changes)).await.map_err(|error| match error {
+            RuleChangeError::Store(CallError::Refused(reason)) if !reason.is_transient() => {
+                RulesError::Refused(reason.to_string())
             }
-            result => result.map_err(|error| RulesError::Failed(error.into())),
-        }
+            RuleChangeError::Store(error) => RulesError::Failed(error.into()),
+            refusal => RulesError::Refused(refusal.to_string()),
+        })
     }
 
     fn check_replaceable(&self) -> Result<(), String> {

@@ -58,6 +58,10 @@ impl MailboxView {
         MailboxId(self.owner.id.0)
     }
 
+    pub fn viewer(&self) -> AccountId {
+        self.viewer
+    }
+
     pub fn is_own(&self) -> bool {
         self.shared_access.is_none()
     }

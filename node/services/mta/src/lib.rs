@@ -20,6 +20,7 @@ pub mod notices;
 mod partner_tls;
 pub mod queue;
 mod rate_limit;
+mod rule_changes;
 mod srs_key;
 mod template;
 pub mod tracking;
@@ -43,5 +44,6 @@ pub use queue::{
     ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,
     describe, dkim_secret_name, run_queue,
 };
+pub use rule_changes::{RuleChange, RuleChangeError, RuleEditor};
 pub use srs_key::ensure_srs_key;
 pub use transaction::{AuthenticatedUser, Channel, EarlyRejection, Peer, Recipient, Transaction};

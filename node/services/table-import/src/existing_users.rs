@@ -8,7 +8,8 @@ use posthouse_accounts::{
 use posthouse_api_types::{ImportRow, ImportSettings, RowState};
 use posthouse_directory::{Account, AccountState};
 use posthouse_documents::MailboxDocuments;
-use posthouse_filter::rules::{self, UserRule, UserRules, WEB_UI_SCRIPT};
+use posthouse_filter::rules::{UserRule, UserRules, WEB_UI_SCRIPT};
+use posthouse_mailbox::MailboxRules;
 use serde_json::json;
 
 use super::{forwarding, invalid};
@@ -94,7 +95,7 @@ impl ExistingUser<'_> {
     async fn stored_rules(&self) -> Result<Option<UserRules>, AccountError> {
         let AdminContext { directory, stores, .. } = self.context;
         let documents = MailboxDocuments::new(directory, stores, self.account.id);
-        let scripts = rules::user_scripts(documents).await?;
+        let scripts = MailboxRules::load(directory, documents).await?.in_force();
         if scripts.iter().any(|script| script.active && script.name != WEB_UI_SCRIPT) {
             return Ok(None);
         }

@@ -1,12 +1,12 @@
 //! Converts the forwarding of an imported user to a mail rule, which the user can change later.
 
-use std::sync::Arc;
-
-use posthouse_accounts::{AccountError, AdminContext, user_rules::store_rules};
+use posthouse_accounts::{
+    AccountError, AdminContext,
+    user_rules::{RuleEditor, store_rules},
+};
 use posthouse_directory::{Account, Directory, DomainId};
 use posthouse_filter::rules::{self, UserRule, UserRules};
 use posthouse_import::accounts::Forwarding;
-use posthouse_mailbox::MailboxView;
 
 /// The number of addresses to which delivery redirects one message.
 const MAX_TARGETS: usize = 5;
@@ -26,7 +26,7 @@ pub(super) fn check(
     if !allow.rules() {
         return Err("the domain does not allow mail rules".into());
     }
-    let external = forwarding.targets.iter().find(|to| rules::is_external(directory, to));
+    let external = forwarding.targets.iter().find(|to| rules::reaches_external(directory, to));
     if let Some(to) = external.filter(|_| !allow.forward_outside()) {
         return Err(format!("the domain does not allow rules to forward mail to {to}"));
     }
@@ -42,7 +42,6 @@ pub(super) async fn store(
     account: &Account,
     rules: UserRules,
 ) -> Result<(), AccountError> {
-    let mailbox = MailboxView::for_owner(Arc::new(account.clone()));
-    let actor = context.caller.actor.clone();
-    store_rules(&context.directory, &context.stores, actor, &mailbox, rules).await
+    let editor = (context.caller.actor.clone(), RuleEditor::Administrator);
+    store_rules(&context.directory, &context.stores, editor, account, rules).await
 }

@@ -19,7 +19,15 @@ fn scripts_deliver_and_reply_once_on_a_node_that_is_cut_off() -> Result<()> {
     let branch = cluster.node(2);
     cluster.move_mailbox("anna", 2)?;
     branch.json(["queue", "hold"])?;
-    Client::new(branch, "anna", "example.test")?.activate_script(SCRIPT)?;
+    let anna = Client::new(branch, "anna", "example.test")?;
+    anna.activate_script(SCRIPT)?;
+    // The notices about the new forward would be counted below.
+    anna.imap(&["SELECT INBOX", r"STORE 1 +FLAGS (\Deleted)", "EXPUNGE"])?;
+    wait(TIMEOUT, || {
+        let queue = branch.json(["queue", "list"])?;
+        ensure!(queue.as_array().is_some_and(Vec::is_empty), "the forward is not reported yet");
+        Ok(())
+    })?;
     let deliver = |id: &str, subject: &str| {
         let text =
             format!("To: anna@example.test\r\nMessage-ID: <{id}>\r\nSubject: {subject}\r\n\r\nx");

@@ -4,20 +4,30 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_accounts::{account, user_rules::store_rules};
+use posthouse_accounts::{
+    account,
+    user_rules::{RuleEditor, store_rules},
+};
 use posthouse_api_macros::operation;
 use posthouse_directory::{Account, Actor, Change, DocumentSpace};
 use posthouse_filter::{
     api::{MailRuleUse, UserRulesView},
-    rules::{self, MAX_RULES, MailRule, SenderList, UserRules, WEB_UI_SCRIPT},
+    rules::{
+        self, MAX_RULES, MailRule, OutOfOffice, SenderList, UserRule, UserRules, WEB_UI_SCRIPT,
+    },
 };
-use posthouse_mailbox::MailboxView;
+use posthouse_http::Peer;
+use posthouse_mailbox::MailboxRules;
 use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{accounts, domains, networks};
+use super::{
+    accounts,
+    credentials::{ReauthenticationInput, reauthenticate},
+    domains, networks,
+};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The administrator's mail flow rules.
@@ -244,7 +254,8 @@ pub(super) async fn rules_view(
     context: &HttpContext,
     account: &Account,
 ) -> Result<Json<UserRulesView>, Problem> {
-    let all = rules::user_scripts(context.documents(account.id)).await?;
+    let stored = MailboxRules::load(&context.directory, context.documents(account.id)).await?;
+    let all = stored.in_force();
     let generated = all.iter().find(|script| script.name == WEB_UI_SCRIPT);
     let rules = generated.and_then(|script| UserRules::from_script(&script.text));
     let custom = all.iter().find(|script| {
@@ -262,25 +273,29 @@ pub(super) async fn rules_view(
     Ok(Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at }))
 }
 
-/// Calls [`set_mailbox_rules`] with the rights of the owner.
-pub(super) async fn set_user_rules(
+pub(super) async fn set_rules(
     context: &HttpContext,
-    actor: Actor,
+    editor: (Actor, RuleEditor),
     account: &Account,
     wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
-    let mailbox = MailboxView::for_owner(Arc::new(account.clone()));
-    set_mailbox_rules(context, actor, &mailbox, wanted).await
+    store_rules(&context.directory, &context.stores, editor, account, wanted).await?;
+    rules_view(context, account).await
 }
 
-pub(super) async fn set_mailbox_rules(
-    context: &HttpContext,
-    actor: Actor,
-    mailbox: &MailboxView,
-    wanted: UserRules,
-) -> Result<Json<UserRulesView>, Problem> {
-    store_rules(&context.directory, &context.stores, actor, mailbox, wanted).await?;
-    rules_view(context, &mailbox.owner).await
+/// The caller's mail rules and out-of-office reply.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct OwnRulesInput {
+    /// The rules, in evaluation order.
+    #[serde(default)]
+    rules: Vec<UserRule>,
+    /// The out-of-office reply.
+    #[serde(default)]
+    away: OutOfOffice,
+    /// Confirms a new forward to an external address. It is not needed within ten minutes of a
+    /// sign-in.
+    confirmation: Option<ReauthenticationInput>,
 }
 
 /// Returns the caller's mail rules and out-of-office reply.
@@ -297,9 +312,15 @@ async fn own_rules(
 async fn put_own_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(rules): Input<UserRules>,
+    peer: Peer,
+    Input(OwnRulesInput { rules, away, confirmation }): Input<OwnRulesInput>,
 ) -> Result<Json<UserRulesView>, Problem> {
-    set_user_rules(&context, caller.actor.clone(), caller_account(&caller)?, rules).await
+    if let Some(confirmation) = &confirmation {
+        reauthenticate(&context, &caller, &peer, confirmation).await?;
+    }
+    let is_fresh_login = caller.is_fresh_login || confirmation.is_some();
+    let editor = (caller.actor.clone(), RuleEditor::Owner { is_fresh_login });
+    set_rules(&context, editor, caller_account(&caller)?, UserRules { rules, away }).await
 }
 
 /// Returns a user's mail rules and out-of-office reply.
@@ -322,7 +343,7 @@ async fn put_user_rules(
 ) -> Result<Json<UserRulesView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     account::check_can_modify(&context.admin(&caller), &account)?;
-    set_user_rules(&context, caller.actor.clone(), &account, rules).await
+    set_rules(&context, (caller.actor.clone(), RuleEditor::Administrator), &account, rules).await
 }
 
 /// Deactivates a user's custom Sieve script without deleting it. The user's mail rules and

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::user_rules::RuleEditor;
 use posthouse_api_macros::operation;
 use posthouse_auth::Service;
 use posthouse_directory::AccountId;
@@ -67,7 +68,7 @@ async fn managed_rules(
 }
 
 /// Sets the mail rules and the out-of-office reply of a mailbox that the caller manages. The rules
-/// cannot forward mail to a new external address.
+/// cannot forward mail to a new external address, and run only while their author has full access.
 #[operation(PUT "/session/mailboxes/{id}/rules", Authenticated, without_quorum, tag = "session")]
 async fn put_managed_rules(
     State(context): State<Arc<HttpContext>>,
@@ -77,7 +78,8 @@ async fn put_managed_rules(
     Input(rules): Input<UserRules>,
 ) -> Result<Json<UserRulesView>, Problem> {
     let mailbox = open(&context, &caller, &peer, id)?;
-    mail_rules::set_mailbox_rules(&context, caller.actor, &mailbox, rules).await
+    let editor = (caller.actor, RuleEditor::Manager(mailbox.clone()));
+    mail_rules::set_rules(&context, editor, &mailbox.owner, rules).await
 }
 
 /// Returns the allow and block lists of a mailbox that the caller manages.

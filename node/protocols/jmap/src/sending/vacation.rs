@@ -1,6 +1,7 @@
 //! VacationResponse methods (RFC 8621 §8). The response is the web UI's out-of-office reply, which
 //! is part of the Sieve script that the web UI generates.
 
+use posthouse_directory::Actor;
 use posthouse_filter::rules::{
     MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
 };
@@ -8,7 +9,7 @@ use posthouse_store::CallResult;
 use serde_json::{Value, json};
 
 use super::{
-    SINGLETON, change_scripts, check_properties, get_from_records, singleton_error, state_of,
+    SINGLETON, check_properties, get_from_records, settings_error, singleton_error, state_of,
     string_property,
 };
 use crate::{
@@ -99,8 +100,10 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     };
     reply.check_html_size().map_err(|reason| SetError::invalid_property("htmlBody", reason))?;
     reply.set_period(parse_time(&requested, "fromDate")?, parse_time(&requested, "toDate")?);
-    change_scripts(call, set_out_of_office(directory, owner, &scripts, reply).map_err(set_error)?)
-        .await?;
+    let change = set_out_of_office(directory, owner, &scripts, reply).map_err(set_error)?;
+    // The rules share the reply's script, and keep their authors.
+    let actor = Actor::Account(call.viewer.identity.authenticated_user().id);
+    call.context.documents(owner).change(actor, change).await.map_err(settings_error)?;
     let mut now =
         record(&call.context, &call.account).await?.as_object().cloned().unwrap_or_default();
     now.retain(|name, value| requested.get(name).unwrap_or(&Value::Null) != value);

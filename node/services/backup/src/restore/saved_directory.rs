@@ -20,7 +20,7 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 10] = [
+const SPACES: [DocumentSpace; 11] = [
     DocumentSpace::Share,
     DocumentSpace::Inheritance,
     DocumentSpace::Delegate,
@@ -31,6 +31,7 @@ const SPACES: [DocumentSpace; 10] = [
     DocumentSpace::TeamSetting,
     DocumentSpace::ConversationNote,
     DocumentSpace::MessageAuthor,
+    DocumentSpace::RuleAuthor,
 ];
 /// The version byte that precedes an account in its row.
 const ACCOUNT_ROW_VERSION: u8 = 1;

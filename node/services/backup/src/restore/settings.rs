@@ -185,6 +185,11 @@ impl SettingsPlanner<'_> {
     fn add_scripts(&self, plan: &mut SettingsPlan) {
         let space = DocumentSpace::SieveScript;
         let has_none = self.check_has_none(space);
+        if has_none.is_ok() {
+            // Without its author, a rule would count as the owner's.
+            let authors = self.documents(DocumentSpace::RuleAuthor).into_iter();
+            plan.changes.extend(authors.map(|author| self.copy(DocumentSpace::RuleAuthor, author)));
+        }
         for (key, text) in self.documents(space) {
             let Ok(script) = serde_json::from_str::<StoredScript>(text) else { continue };
             let violation =

@@ -1,7 +1,7 @@
 //! Enforces a domain's policy on the Sieve scripts of its users. Out-of-office replies are always
 //! allowed.
 
-use posthouse_directory::{AccountId, DeliveryTarget, Directory, UserPermissions};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory, ListFunction, UserPermissions};
 
 use super::{
     SieveAction, SieveResult, StoredScript, UserRules, WEB_UI_SCRIPT,
@@ -22,7 +22,8 @@ pub fn is_external(directory: &Directory, address: &str) -> bool {
 /// a group or a mailing list.
 pub fn reaches_external(directory: &Directory, address: &str) -> bool {
     let leaves = |address: &str| {
-        is_external(directory, address) || directory.list_address(address).is_some()
+        is_external(directory, address)
+            || directory.list_address(address).is_some_and(|to| to.function != ListFunction::Folder)
     };
     leaves(address)
         || directory
@@ -80,7 +81,7 @@ pub fn policy_violation(
         return None;
     }
     let existing: Vec<_> = stored.iter().flat_map(|one| constant_redirects(&one.text)).collect();
-    let is_refused = |to: &String| !existing.contains(to) && is_external(directory, to);
+    let is_refused = |to: &String| !existing.contains(to) && reaches_external(directory, to);
     let to = constant_redirects(script).into_iter().find(is_refused)?;
     Some(format!(
         "your administrator does not allow rules to forward mail to external addresses, such as \
@@ -105,7 +106,15 @@ fn constant_redirects(script: &str) -> Vec<String> {
     let syntax = Syntax::parse(script).unwrap_or_default();
     let redirects = syntax.calls().filter(|call| call.name == "redirect");
     let texts = redirects.flat_map(|call| call.positional(0)).filter(|to| syntax.is_constant(to));
-    texts.filter_map(|to| redirect_address(to).ok()).collect()
+    let mut all: Vec<String> = texts.filter_map(|to| redirect_address(to).ok()).collect();
+    // An uploaded script can carry editor rules that its text lacks until it is generated again.
+    let rules = UserRules::from_script(script).unwrap_or_default();
+    for to in rules.forwarding_addresses().iter().filter_map(|to| redirect_address(to).ok()) {
+        if !all.contains(&to) {
+            all.push(to);
+        }
+    }
+    all
 }
 
 impl SieveResult {
@@ -115,7 +124,9 @@ impl SieveResult {
         let (allow, original_count) = (domain_policy(directory, user), self.actions.len());
         self.actions.retain(|action| match action {
             SieveAction::Vacation { .. } => true,
-            SieveAction::Redirect(to) if !allow.forward_outside() && is_external(directory, to) => {
+            SieveAction::Redirect(to)
+                if !allow.forward_outside() && reaches_external(directory, to) =>
+            {
                 false
             }
             _ => allow.rules(),

@@ -142,11 +142,7 @@ impl UserRules {
     /// Returns the addresses to which the enabled rules forward mail.
     pub fn forwarding_addresses(&self) -> Vec<String> {
         let rules = self.rules.iter().filter(|rule| !rule.disabled);
-        let all = rules.flat_map(|rule| &rule.actions).filter_map(|action| match action {
-            Action::Forward(to) => Some(to.clone()),
-            _ => None,
-        });
-        all.collect()
+        rules.flat_map(UserRule::forwarding_addresses).collect()
     }
 }
 
@@ -167,6 +163,14 @@ impl UserRule {
         actions.extend(skips_mailbox.then_some(Action::Delete));
         let name = Self::FORWARDING.to_owned();
         Self { name, actions, go_on: !skips_mailbox, ..Self::default() }
+    }
+
+    pub fn forwarding_addresses(&self) -> Vec<String> {
+        let all = self.actions.iter().filter_map(|action| match action {
+            Action::Forward(to) => Some(to.clone()),
+            _ => None,
+        });
+        all.collect()
     }
 
     /// Returns whether this is a rule from [`Self::forwarding`], which may have been edited.

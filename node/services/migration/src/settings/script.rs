@@ -7,6 +7,7 @@ use posthouse_filter::rules::{
     user_scripts,
 };
 use posthouse_import::settings::{MailboxSettings, SourceReply, SourceRule};
+use posthouse_mailbox::MailboxRules;
 use serde::Serialize;
 
 use super::{
@@ -239,7 +240,9 @@ impl ScriptSync<'_> {
         };
         let active = *new != UserRules::default();
         let script = StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active };
-        let mut changes = vec![script.put(self.owner.id.0)];
+        let stored = MailboxRules::load(&self.run.directory, documents).await?;
+        let mut changes = stored.attribute(&script, None);
+        changes.push(script.put(self.owner.id.0));
         let forwards = new.forwarding_addresses().join(", ");
         if !forwards.is_empty() {
             let address = self.run.directory.address_of(self.owner).unwrap_or_default();

@@ -227,6 +227,18 @@ texts! {
          werden nicht weitergeleitet.\n\n\
          Wenn der Versand berechtigt ist, kann ein Administrator smtp.external_recipients_hourly \
          oder smtp.external_recipients_daily erhöhen.";
+    NewForwardSubject "forward.new.subject":
+        "A new rule forwards the mail of {name} to an external address",
+        "Eine neue Regel leitet E-Mails von {name} an eine externe Adresse weiter";
+    NewForward "forward.new.text":
+        "A new mail rule of {name} can forward mail to:\n\n{addresses}\n\n\
+         If the owner of the mailbox did not add it, somebody else is using the account. An \
+         administrator should then secure the account at once.",
+        "Eine neue Regel von {name} kann E-Mails weiterleiten an:\n\n{addresses}\n\n\
+         Falls der Inhaber des Postfachs sie nicht angelegt hat, verwendet jemand anderes das \
+         Konto. Ein Administrator sollte das Konto dann sofort absichern.";
+    ComputedAddresses "forward.new.computed":
+        "addresses that a Sieve script computes", "Adressen, die ein Sieve-Skript berechnet";
     LockedSubject "limit.locked.subject":
         "{name} is locked for sending to external recipients",
         "{name} ist für den Versand an externe Empfänger gesperrt";

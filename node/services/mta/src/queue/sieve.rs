@@ -18,9 +18,10 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DomainId, key};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::{
-    rules::{SieveInput, SieveResult, user_scripts},
+    rules::{SieveInput, SieveResult},
     verdict::is_junk,
 };
+use posthouse_mailbox::MailboxRules;
 use posthouse_mime::Header;
 use posthouse_store::{
     DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message, SpoolEntry,
@@ -78,7 +79,8 @@ impl QueueContext {
         let Some(account) = self.directory.account(owner) else {
             return Ok(incoming.default_placement(default_folder));
         };
-        let scripts = user_scripts(self.documents(owner)).await.map_err(|e| e.to_string())?;
+        let rules = MailboxRules::load(&self.directory, self.documents(owner)).await;
+        let scripts = rules.map_err(|error| error.to_string())?.in_force();
         let texts = active_scripts(&self.directory, account.domain, owner, &scripts);
         if texts.is_empty() {
             return Ok(incoming.default_placement(default_folder));

@@ -8,10 +8,11 @@ import { t } from "../language";
 import { folderTitle } from "../parts/bin/common";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
+import { Empty, fieldError, Loaded, ProblemAlert } from "../parts/feedback";
 import { useDraft, useSection, useUnsavedWarning } from "../parts/form";
 import { Listing } from "../parts/listing";
 import { Page } from "../parts/page";
+import { noProof, type Proof, ProofFields } from "../parts/proof";
 import { Senders } from "../parts/senders";
 import { type Home, OWN } from "../parts/sharing/home";
 import { awayOf, AwayPeriod, type PeriodInputs } from "./away-period";
@@ -36,7 +37,7 @@ export function useOwnRules(home: Home = OWN) {
   const queries = useQueryClient();
   const sorting = useQuery({ queryKey: ["own-rules", home], queryFn: () => request<Schemas["UserRulesView"]>("get", `${home}/rules`), staleTime: 0 });
   const save = useMutation({
-    mutationFn: (body: Rules) => request<Schemas["UserRulesView"]>("put", `${home}/rules`, body),
+    mutationFn: (body: Rules & { confirmation?: Proof }) => request<Schemas["UserRulesView"]>("put", `${home}/rules`, body),
     onSuccess: (saved) => queries.setQueryData(["own-rules", home], saved),
   });
   return { sorting, save };
@@ -56,7 +57,7 @@ export function SortingPage({ rulesOnly, sender, home = OWN, mailboxSelect, Scri
             <ScriptAlert view={found} />
             {!rulesOnly && <AwayForm before={awayOf(found)} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
             {appearance().allow?.rules !== false && (
-              <RuleList home={home} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+              <RuleList home={home} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules, confirmation) => save.mutateAsync({ ...found.rules, rules, confirmation })} />
             )}
           </Stack>
         )}
@@ -129,13 +130,13 @@ export function AwayFields({ before, away, set, periodInputs, ReplyField = Plain
   );
 }
 
-export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
+export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[], confirmation?: Proof) => Promise<unknown> }) {
   const [opened, setOpened] = useState<number | null>(props.sender ? -1 : null);
   const [sender, setSender] = useState(props.sender);
   const { rules } = props;
-  const put = async (at: number, rule: Rule | null) => {
+  const put = async (at: number, rule: Rule | null, confirmation?: Proof) => {
     const next = at < 0 ? [...rules, ...(rule ? [rule] : [])] : rules.flatMap((one, index) => (index === at ? (rule ? [rule] : []) : [one]));
-    await props.save(next);
+    await props.save(next, confirmation);
     setOpened(null);
   };
   return (
@@ -154,7 +155,7 @@ export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; bu
             ]} />
         )}
         {opened !== null && (
-          <RuleEditor key={opened} home={props.home} sender={sender} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule) => void put(opened, rule).catch(() => undefined)} />
+          <RuleEditor key={opened} home={props.home} sender={sender} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule, confirmation) => void put(opened, rule, confirmation).catch(() => undefined)} />
         )}
       </Stack>
     </Paper>
@@ -166,15 +167,18 @@ function doing(action: Action): string {
   return "with" in action ? `${label}: ${action.do === "forward" ? action.with : folderTitle(action.with)}` : label;
 }
 
-function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
+function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null, confirmation?: Proof) => void }) {
   const [rule, setRule] = useState<Rule>(props.before ?? {
     name: props.sender ?? "", disabled: false, any: false, conditions: [{ ...NEW_CONDITION, text: props.sender ?? "" }], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
   });
+  const [entered, setProof] = useState<Proof>();
+  // The server asks for the password only for a new external forward, and not just after a sign-in.
+  const proof = entered ?? (fieldError(props.error, "confirmation") ? noProof : undefined);
   const actions = rule.actions ?? [];
   const setAction = (at: number, action: Action | null) => setRule({ ...rule, actions: actions.flatMap((one, index) => (index === at ? (action ? [action] : []) : [one])) });
   const make = (kind: Action["do"], text: string): Action => (ACTIONS.find((one) => one.value === kind)?.asks ? { do: kind, with: text } : { do: kind }) as Action;
   return (
-    <Editor title={props.before?.name || t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={() => props.save(rule)}
+    <Editor title={props.before?.name || t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={() => { setProof(proof); props.save(rule, proof); }}
       extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Remove")}</Button>}>
       <TextInput label={t("Name")} value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Title order={3} size="h5">{t("If")}</Title>
@@ -198,6 +202,7 @@ function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: b
       <Checkbox label={t("Continue with other rules")} checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
       <Checkbox label={t("Also apply to junk mail")} checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
       <Switch label={t("Enabled")} checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      {proof && <ProofFields proof={proof} set={setProof} withCode={false} error={props.error} />}
       <ProblemAlert error={props.error} />
     </Editor>
   );

@@ -113,15 +113,25 @@ async fn depart(office: &Office, name: &str, departure: Departure) -> Result<()>
 
 fn set_up_routes(office: &Office, name: &str, password: &str) -> Result<()> {
     let user = Client::with_password(&office.node, name, "example.test", password)?;
-    let forward = json!({ "do": "forward", "with": format!("rule.{name}@remote.example") });
-    let rules =
-        json!({ "rules": [{ "actions": [forward] }], "away": { "enabled": true, "text": "Away" } });
-    user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
+    let set_rules = |targets: &[String]| -> Result<()> {
+        let forward = |to: &String| json!({ "do": "forward", "with": to });
+        let rule = json!({ "actions": targets.iter().map(forward).collect::<Vec<_>>() });
+        let rules = json!({ "rules": [rule], "away": { "enabled": true, "text": "Away" } });
+        user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
+        Ok(())
+    };
     user.cli("alias add home.USER alias.USER@remote.example")?;
-    user.activate_script(&format!(
+    // An app password cannot add an external forward, so an administrator introduces the addresses.
+    set_rules(&[format!("script.{name}@remote.example"), format!("home.{name}@example.test")])?;
+    let script = format!(
         r#"require "include"; redirect "script.{name}@remote.example";
            redirect "home.{name}@example.test"; include "Rules";"#
-    ))?;
+    );
+    user.activate_script(&script)?;
+    set_rules(&[format!("rule.{name}@remote.example")])?;
+    let scripts = user.records("SieveScript")?;
+    let custom = scripts.iter().find(|one| one["name"] == "Custom").context("no script")?;
+    user.jmap("SieveScript/set", json!({ "onSuccessActivateScript": custom["id"] }))?;
     user.schedule_to(name, &format!("scheduled.{name}@remote.example"), name, SCHEDULE_SECONDS)
 }
 

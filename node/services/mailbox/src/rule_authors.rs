@@ -1,0 +1,215 @@
+//! Records who has written the rules of a mailbox, so that a rule runs only while its author has
+//! full access. The rules of the owner and of administrators always run.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use posthouse_cluster::GroupId;
+use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace, Feature};
+use posthouse_documents::{DocumentSet, MailboxDocuments};
+use posthouse_filter::rules::{StoredScript, UserRule, UserRules, forwards, user_scripts};
+use posthouse_store::{CallResult, Stores};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::MailboxView;
+
+/// The number of records above which those of removed rules are erased.
+const MAX_RECORDS: usize = 2000;
+
+/// Who has written one rule of the rule editor, or a whole hand-written script. The record outlives
+/// its rule, so that restoring the rule does not make it the owner's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuleAuthor {
+    /// The delegate or member, or nobody for the owner or an administrator. There are several if
+    /// their rules differ only in the actions.
+    pub managers: BTreeSet<AccountId>,
+}
+
+impl Document for RuleAuthor {
+    const SPACE: DocumentSpace = DocumentSpace::RuleAuthor;
+    type Key = (Uuid, Uuid);
+}
+
+fn hashed_key<'a>(texts: impl IntoIterator<Item = &'a str>) -> Uuid {
+    let mut hasher = blake3::Hasher::new();
+    for text in texts {
+        hasher.update(text.as_bytes()).update(&[0]);
+    }
+    let mut bytes = [0; 16];
+    hasher.finalize_xof().fill(&mut bytes);
+    Uuid::from_bytes(bytes)
+}
+
+/// The actions are left out, because they change when a folder or an account is renamed.
+fn rule_key(rule: &UserRule) -> Uuid {
+    let conditions = rule.conditions.iter().flat_map(|one| [one.field.as_str(), one.text.as_str()]);
+    hashed_key(["rule", rule.name.as_str()].into_iter().chain(conditions))
+}
+
+fn script_key(script: &StoredScript) -> Uuid {
+    hashed_key(["script", script.name.as_str()])
+}
+
+fn enabled_rules(script: &StoredScript) -> Vec<UserRule> {
+    let mut rules = UserRules::from_script(&script.text).unwrap_or_default().rules;
+    rules.retain(|rule| !rule.disabled);
+    rules
+}
+
+/// The Sieve scripts of a mailbox, and their authors.
+pub struct MailboxRules {
+    directory: Directory,
+    owner: AccountId,
+    stored: Vec<StoredScript>,
+    authors: HashMap<Uuid, RuleAuthor>,
+}
+
+impl MailboxRules {
+    fn new(directory: &Directory, owner: AccountId) -> Self {
+        Self { directory: directory.clone(), owner, stored: Vec::new(), authors: HashMap::new() }
+    }
+
+    pub async fn load(directory: &Directory, documents: MailboxDocuments<'_>) -> CallResult<Self> {
+        let stored = user_scripts(documents).await?;
+        let authors = documents.load_cached(RuleAuthor::SPACE).await?.get_all::<RuleAuthor>();
+        let authors = authors.into_iter().map(|((_, key), author)| (key, author)).collect();
+        Ok(Self { directory: directory.clone(), owner: documents.owner(), stored, authors })
+    }
+
+    /// Reads the rules of all mailboxes in a store that have any.
+    pub async fn of_store(
+        directory: &Directory,
+        stores: &Stores,
+        store: GroupId,
+    ) -> CallResult<BTreeMap<AccountId, Self>> {
+        let scripts = DocumentSet::of_store(directory, stores, store, StoredScript::SPACE).await?;
+        let authors = DocumentSet::of_store(directory, stores, store, RuleAuthor::SPACE).await?;
+        let mut all = BTreeMap::new();
+        for (key, script) in scripts.get_all::<StoredScript>() {
+            let Some(owner) = key.first_chunk().map(|id| AccountId(Uuid::from_bytes(*id))) else {
+                continue;
+            };
+            all.entry(owner).or_insert_with(|| Self::new(directory, owner)).stored.push(script);
+        }
+        for ((owner, key), author) in authors.get_all::<RuleAuthor>() {
+            if let Some(rules) = all.get_mut(&AccountId(owner)) {
+                rules.authors.insert(key, author);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the scripts as they are stored.
+    pub fn stored(&self) -> &[StoredScript] {
+        &self.stored
+    }
+
+    /// Returns the scripts as they run. If an author has lost access, a rule is disabled, and a
+    /// hand-written script is inactive and empty.
+    pub fn in_force(&self) -> Vec<StoredScript> {
+        if self.authors.is_empty() && !self.implies_authors() {
+            return self.stored.clone();
+        }
+        self.stored.iter().map(|script| self.without_suspended(script)).collect()
+    }
+
+    fn without_suspended(&self, script: &StoredScript) -> StoredScript {
+        let suspended = || StoredScript { name: script.name.clone(), ..StoredScript::default() };
+        let have_access = |authors: Vec<AccountId>| authors.iter().all(|one| self.has_access(*one));
+        if !have_access(self.script_authors(script)) {
+            return suspended();
+        }
+        let Some(stored) = UserRules::from_script(&script.text) else { return script.clone() };
+        let mut rules = stored.clone();
+        for rule in rules.rules.iter_mut().filter(|rule| !rule.disabled) {
+            rule.disabled = !have_access(self.rule_authors(rule));
+        }
+        if rules == stored {
+            return script.clone();
+        }
+        rules
+            .to_script()
+            .map_or_else(|_| suspended(), |text| StoredScript { text, ..script.clone() })
+    }
+
+    fn has_access(&self, author: AccountId) -> bool {
+        let directory = &self.directory;
+        let now = directory.environment().clock.now();
+        directory.account(author).is_some_and(|account| !account.has_left(now))
+            && MailboxView::shared(directory, author, self.owner)
+                .is_some_and(|view| view.has_full_access())
+    }
+
+    /// Returns the users on whose access a rule depends.
+    pub fn rule_authors(&self, rule: &UserRule) -> Vec<AccountId> {
+        self.authors_of(rule_key(rule), || rule.forwarding_addresses())
+    }
+
+    /// Returns the users on whose access a script depends as a whole.
+    pub fn script_authors(&self, script: &StoredScript) -> Vec<AccountId> {
+        self.authors_of(script_key(script), || match UserRules::from_script(&script.text) {
+            Some(_) => Vec::new(),
+            None => forwards(&[StoredScript { active: true, ..script.clone() }]),
+        })
+    }
+
+    /// Earlier releases recorded no authors. In a shared mailbox, their forwards to a user count as
+    /// written by that user.
+    fn authors_of(&self, key: Uuid, targets: impl FnOnce() -> Vec<String>) -> Vec<AccountId> {
+        if let Some(author) = self.authors.get(&key) {
+            return author.managers.iter().copied().collect();
+        }
+        let targets = if self.implies_authors() { targets() } else { Vec::new() };
+        let accounts = targets.iter().filter_map(|to| self.directory.address_owner(to.trim()));
+        let users = accounts.filter(|one| one.user().is_some() && !one.is_shared_mailbox());
+        users.map(|user| user.id).collect()
+    }
+
+    fn implies_authors(&self) -> bool {
+        self.directory.supports(Feature::RuleAuthors)
+            && self.directory.account(self.owner).is_some_and(|owner| owner.is_shared_mailbox())
+    }
+
+    /// Returns the changes that make `manager`, or else the owner, the author of all that is new or
+    /// edited in a script which is about to be stored.
+    pub fn attribute(&self, script: &StoredScript, manager: Option<AccountId>) -> Vec<Change> {
+        let is_same = |old: &StoredScript| old.name == script.name && old.text == script.text;
+        if !self.directory.supports(Feature::RuleAuthors) || self.stored.iter().any(is_same) {
+            return Vec::new();
+        }
+        let running: Vec<UserRule> = self.in_force().iter().flat_map(enabled_rules).collect();
+        let (kept, written): (Vec<_>, Vec<_>) =
+            enabled_rules(script).into_iter().partition(|rule| running.contains(rule));
+        let mut authors: BTreeMap<Uuid, BTreeSet<AccountId>> =
+            written.iter().map(|rule| (rule_key(rule), BTreeSet::from_iter(manager))).collect();
+        for rule in &kept {
+            if let Some(managers) = authors.get_mut(&rule_key(rule)) {
+                managers.extend(self.rule_authors(rule));
+            }
+        }
+        // An uploaded script can look generated, and do more than its rules say.
+        let generated = UserRules::from_script(&script.text).and_then(|all| all.to_script().ok());
+        let is_by_hand = generated.is_none_or(|text| text != script.text);
+        authors.insert(script_key(script), manager.filter(|_| is_by_hand).into_iter().collect());
+        let mut changes = self.unused_records();
+        for (key, managers) in authors {
+            if !managers.is_empty() || self.authors.contains_key(&key) || self.implies_authors() {
+                changes.insert(key, Some(RuleAuthor { managers }));
+            }
+        }
+        let change = |(key, author): (Uuid, Option<RuleAuthor>)| {
+            Change::put_or_remove((self.owner.0, key), author.as_ref())
+        };
+        changes.into_iter().map(change).collect()
+    }
+
+    /// Returns the records to erase, so that the space never fills up.
+    fn unused_records(&self) -> BTreeMap<Uuid, Option<RuleAuthor>> {
+        if self.authors.len() <= MAX_RECORDS {
+            return BTreeMap::new();
+        }
+        let rules = self.stored.iter().flat_map(enabled_rules).map(|rule| rule_key(&rule));
+        let used: BTreeSet<Uuid> = rules.chain(self.stored.iter().map(script_key)).collect();
+        self.authors.keys().filter(|key| !used.contains(*key)).map(|key| (*key, None)).collect()
+    }
+}
