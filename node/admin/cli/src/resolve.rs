@@ -26,12 +26,14 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
         say!("→ {destination}: {}", target.address);
     }
     for forward in &resolution.forwards {
-        let note = if forward.suspended { " (suspended by the domain's policy)" } else { "" };
+        let note = if forward.suspended { " (suspended)" } else { "" };
         let source = match forward.source {
             ForwardSource::MailRule | ForwardSource::SieveScript => "the rules of",
             ForwardSource::AdministratorScript => "the administrator's script for",
             ForwardSource::MailFlowRule => "a mail flow rule for",
             ForwardSource::Offboarding => "the offboarding policy of",
+            ForwardSource::Alias => "the alias",
+            ForwardSource::Directory => "the directory entry of",
         };
         let from = if forward.from == "*" { "all mailboxes" } else { &forward.from };
         say!("→ {source} {} can forward mail to {}{note}", sanitized(from), sanitized(&forward.to));

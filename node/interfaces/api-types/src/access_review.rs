@@ -36,10 +36,15 @@ pub enum AccessKind {
     Share,
     /// Its URL stops working.
     PublishedCalendar,
-    /// It is disabled. Offboarding concerns only rules that forward or delete mail.
+    /// It is disabled. Offboarding concerns only rules that forward or delete mail. The name of a
+    /// rule or script in another mailbox begins with the address of that mailbox.
     MailRule,
     /// A hand-written script, which is deactivated.
     SieveScript,
+    /// An alias that has one of the user's addresses, which is removed. Only for offboarding.
+    ForwardingAlias,
+    /// The forward that the external directory defines, which is stopped. Only for offboarding.
+    DirectoryForward,
     /// The out-of-office reply, which is turned off. Only for securing.
     AutomaticReply,
     /// The user's block list, which is cleared. Only for securing.

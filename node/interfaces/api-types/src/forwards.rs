@@ -18,21 +18,28 @@ pub enum ForwardSource {
     MailFlowRule,
     /// The policy for the mail of a disabled or expired user.
     Offboarding,
+    /// An alias that has a user's address or an external target.
+    Alias,
+    /// The user's entry in the external directory.
+    Directory,
 }
 
 /// An address to which some or all of a mailbox's mail is forwarded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ForwardView {
-    /// The user or shared mailbox. It is null for an administrator's script or rule.
+    /// The user or shared mailbox. It is null for an administrator's script or rule, and for an
+    /// alias that has no user's address.
     pub user: Option<Uuid>,
     /// The address of the mailbox, `@domain` for a domain's script, or `*` for the global script
     /// and for mail flow rules.
     pub from: String,
+    /// The recipient, or `*` for the addresses that a user's script computes.
     pub to: String,
     pub source: ForwardSource,
     /// Whether the mail can leave the local domains, directly or through an alias or a group.
     pub external: bool,
-    /// Whether a policy of the domain currently prevents the forward.
+    /// Whether the forward is stopped by a policy of the domain, or because the author of its rule
+    /// has lost access to the mailbox.
     pub suspended: bool,
 }
 

@@ -12,7 +12,7 @@ use posthouse_directory::{
 use posthouse_smtp_proto::Address;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Conflict, escalation, rights::effective_rights};
+use crate::{AccountError, AdminContext, Conflict, aliases, escalation, rights::effective_rights};
 
 /// Returns the name of a domain, or an empty string if the domain was removed.
 pub fn domain_name(directory: &Directory, id: DomainId) -> String {
@@ -103,6 +103,7 @@ pub fn build(
         check_addresses_in_domain(context, own, &account.addresses)?;
     }
     escalation::check_no_mail_interception(context, &account)?;
+    aliases::check_addresses_not_taken(&context.directory, before, &account)?;
     if matches!(account.kind, AccountKind::Group(_)) {
         escalation::check_no_cross_domain_grant(context, before, &account)?;
     }

@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use posthouse_api_types::{AccountInput, AliasInput, InvalidField};
-use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId, name};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountState, AliasInfo, Change, DeliveryTarget, Directory,
+    DomainId, name,
+};
+use posthouse_filter::rules::reaches_external;
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, account, users};
@@ -52,10 +56,7 @@ pub fn validate_targets(
     if targets.is_empty() {
         return Err(AccountError::invalid("targets", "an alias needs at least one target"));
     }
-    let old_targets = match before.map(|before| &before.kind) {
-        Some(AccountKind::Alias(info)) => info.targets.as_slice(),
-        _ => &[],
-    };
+    let old_targets = before.map(targets_of).unwrap_or_default();
     let mut new = targets.iter().filter(|target| !old_targets.contains(target));
     new.clone().try_for_each(|target| account::check_target_syntax("targets", target))?;
     if new.any(|target| is_restricted_list_in_other_domain(context, target)) {
@@ -66,7 +67,7 @@ pub fn validate_targets(
 }
 
 /// Returns whether `address` is a list with sender restrictions in a domain that the caller does
-/// not manage. An alias or forward to such a list would not enforce those restrictions.
+/// not manage.
 pub fn is_restricted_list_in_other_domain(context: &AdminContext, address: &str) -> bool {
     // If the restrictions are unreadable, the list's domain is unknown, so every caller who is
     // limited to one domain is refused.
@@ -75,6 +76,107 @@ pub fn is_restricted_list_in_other_domain(context: &AdminContext, address: &str)
     };
     let list = closed.and_then(|list| context.directory.account(list));
     list.is_some_and(|list| !context.caller.can_see(list.domain))
+}
+
+/// Fails if an alias would take the mail of an address that the account gains.
+pub(crate) fn check_addresses_not_taken(
+    directory: &Directory,
+    before: Option<&Account>,
+    account: &Account,
+) -> Result<(), AccountError> {
+    if matches!(account.kind, AccountKind::Alias(_)) {
+        return Ok(());
+    }
+    let former = before.map(|before| local_addresses(directory, before)).unwrap_or_default();
+    for (domain, local) in local_addresses(directory, account) {
+        let named = directory.entries_by_name(domain, &local);
+        let is_taken = named.iter().filter_map(|entry| entry.account()).any(|one| {
+            matches!(one.kind, AccountKind::Alias(_)) && one.state == AccountState::Enabled
+        });
+        if !is_taken || former.contains(&(domain, local.clone())) {
+            continue;
+        }
+        let address = format!("{local}@{}", account::domain_name(directory, domain));
+        if directory.resolve(&address).targets != [DeliveryTarget::Mailbox(account.id)] {
+            let is_name = account.user().is_some() && local == name::fold(&account.name);
+            let text = format!("the alias {address} receives the mail for this address");
+            return Err(InvalidField::new(if is_name { "name" } else { "addresses" }, text)
+                .remedy("Remove or rename the alias under Accounts › Aliases first.")
+                .into());
+        }
+    }
+    Ok(())
+}
+
+/// Returns the addresses of an account that are in the local domains.
+fn local_addresses(directory: &Directory, account: &Account) -> Vec<(DomainId, String)> {
+    let own_name = account.user().map(|_| &account.name);
+    let locate = |address: &String| match name::split(address) {
+        Some((local, host)) => Some((directory.domain_by_name(&host)?.id, local)),
+        None => Some((account.domain, name::fold(address))),
+    };
+    account.addresses.iter().chain(own_name).filter_map(locate).collect()
+}
+
+fn targets_of(alias: &Account) -> &[String] {
+    match &alias.kind {
+        AccountKind::Alias(info) => &info.targets,
+        _ => &[],
+    }
+}
+
+fn qualified_target(directory: &Directory, alias: &Account, target: &str) -> String {
+    match target.contains('@') {
+        true => target.to_owned(),
+        false => format!("{target}@{}", account::domain_name(directory, alias.domain)),
+    }
+}
+
+/// Returns the targets of an alias as full addresses, except those of `user`.
+pub(crate) fn forwarding_targets(
+    directory: &Directory,
+    alias: &Account,
+    user: Option<&Account>,
+) -> Vec<String> {
+    let all = targets_of(alias).iter().map(|target| qualified_target(directory, alias, target));
+    all.filter(|to| user.is_none_or(|user| !directory.is_address_of(user.id, to))).collect()
+}
+
+/// Returns the aliases that have one of the user's addresses, and thereby forward that user's mail.
+pub(crate) fn forwarding(context: &AdminContext, user: AccountId) -> Vec<Account> {
+    let all = context.directory.aliases_with_owners().into_iter();
+    let own = all.filter(|(_, owner)| owner.as_ref().is_some_and(|owner| owner.id == user));
+    own.map(|(alias, _)| alias).filter(|alias| context.caller.can_see(alias.domain)).collect()
+}
+
+/// Removes the external targets of the aliases that forward a user's mail, unless the domain allows
+/// them for leavers. They are suspended only as long as the account exists.
+pub(crate) async fn remove_external_forwards(
+    context: &AdminContext,
+    user: &Account,
+) -> Result<(), AccountError> {
+    let directory = &context.directory;
+    if directory.leaver_policy(user.domain).is_ok_and(|policy| policy.outside) {
+        return Ok(());
+    }
+    for mut alias in forwarding(context, user.id) {
+        let mut kept = targets_of(&alias).to_vec();
+        kept.retain(|target| {
+            let to = qualified_target(directory, &alias, target);
+            directory.is_address_of(user.id, &to) || !reaches_external(directory, &to)
+        });
+        if kept.len() == targets_of(&alias).len() {
+            continue;
+        }
+        alias.kind = AccountKind::Alias(AliasInfo { targets: kept });
+        alias.changed = context.env.clock.now();
+        let change = match forwarding_targets(directory, &alias, Some(user)).is_empty() {
+            true => Change::RemoveAccount(alias.id),
+            false => Change::PutAccount(Box::new(alias)),
+        };
+        directory.change(context.caller.actor.clone(), change).await?;
+    }
+    Ok(())
 }
 
 /// Returns the aliases that redirect a user's addresses to `recipient`. They are not stored yet.

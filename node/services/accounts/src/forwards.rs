@@ -8,19 +8,22 @@ use std::{
 use futures_util::future::join_all;
 use posthouse_api_types::{ForwardSource, ForwardView};
 use posthouse_directory::{
-    Account, AccountId, DeliveryTarget, Directory, DocumentSpace, DomainId, LeaverMail,
+    Account, AccountId, AccountKind, DeliveryTarget, Directory, DomainId, ForwardTo, LeaverMail,
 };
-use posthouse_documents::{DocumentSet, MailboxDocuments};
-use posthouse_filter::rules::{self, MailScope, StoredScript, UserRules};
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::{self, MailScope, UserRules};
+use posthouse_mailbox::MailboxRules;
 use posthouse_store::Stores;
 use uuid::Uuid;
 
-use crate::{AdminContext, account, removal::address_or_name};
+use crate::{AdminContext, account, aliases, removal::address_or_name};
 
 /// How long a store is waited for. It may be in a site that is cut off.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of mailboxes that are read one by one. For more, whole stores are read.
 const MAX_SINGLE_READS: usize = 50;
+/// Stands for the addresses that a script computes.
+const ANY_ADDRESS: &str = "*";
 
 /// The forwards that were found, and whether a store did not respond.
 #[derive(Default)]
@@ -31,23 +34,17 @@ pub struct Forwards {
 
 #[derive(Default)]
 struct Scripts {
-    by_owner: BTreeMap<AccountId, Vec<StoredScript>>,
+    by_owner: BTreeMap<AccountId, MailboxRules>,
     incomplete: bool,
 }
 
 impl Scripts {
     async fn of_all(directory: &Directory, stores: &Stores) -> Self {
-        let read =
-            |store| DocumentSet::of_store(directory, stores, store, DocumentSpace::SieveScript);
+        let read = |store| MailboxRules::of_store(directory, stores, store);
         let mut scripts = Self::default();
-        for set in join_all(stores.all().into_iter().map(read)).await {
-            scripts.incomplete |= set.is_err();
-            for (key, script) in set.iter().flat_map(DocumentSet::get_all::<StoredScript>) {
-                let Some(owner) = key.first_chunk().copied().map(Uuid::from_bytes) else {
-                    continue;
-                };
-                scripts.by_owner.entry(AccountId(owner)).or_default().push(script);
-            }
+        for found in join_all(stores.all().into_iter().map(read)).await {
+            scripts.incomplete |= found.is_err();
+            scripts.by_owner.extend(found.unwrap_or_default());
         }
         scripts
     }
@@ -57,13 +54,15 @@ impl Scripts {
         if owners.len() > MAX_SINGLE_READS {
             return Self::of_all(&context.directory, &stores).await;
         }
-        let documents =
-            |owner: &AccountId| MailboxDocuments::new(&context.directory, &stores, *owner);
-        let read = join_all(owners.iter().map(documents).map(rules::user_scripts)).await;
+        let directory = &context.directory;
+        let load = |owner: &AccountId| {
+            MailboxRules::load(directory, MailboxDocuments::new(directory, &stores, *owner))
+        };
+        let read = join_all(owners.iter().map(load)).await;
         let mut scripts = Self::default();
         for (owner, own) in owners.iter().zip(read) {
             scripts.incomplete |= own.is_err();
-            scripts.by_owner.insert(*owner, own.unwrap_or_default());
+            scripts.by_owner.extend(own.ok().map(|own| (*owner, own)));
         }
         scripts
     }
@@ -82,14 +81,17 @@ pub async fn all(context: &AdminContext) -> Forwards {
     items.extend(of_mail_flow_rules(context, &scopes));
     for user in &users {
         items.extend(of_rules(context, user, &scripts));
+        items.extend(computed(context, user, &scripts));
         items.extend(of_leaver(context, user));
+        items.extend(of_source(context, user));
     }
+    items.extend(of_aliases(context));
     items.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
     Forwards { items, incomplete: scripts.incomplete }
 }
 
 /// Returns the forwards of the target mailboxes, and of the local mailboxes that they lead to.
-/// The forwards of leavers are omitted, because resolving an address already follows them.
+/// The forwards that resolving an address already follows are omitted.
 pub async fn reached_from(context: &AdminContext, targets: &[DeliveryTarget]) -> Forwards {
     let mut found = Forwards::default();
     let mut seen = BTreeSet::new();
@@ -130,26 +132,87 @@ fn view(directory: &Directory, from: &str, to: String, source: ForwardSource) ->
 fn of_rules(context: &AdminContext, user: &Account, scripts: &Scripts) -> Vec<ForwardView> {
     let directory = &context.directory;
     let Some(own) = scripts.by_owner.get(&user.id) else { return Vec::new() };
+    let (own, running) = (own.stored(), rules::forwards(&own.in_force()));
     let generated =
         rules::active_script(own).and_then(|script| UserRules::from_script(&script.text));
     let source = generated.map_or(ForwardSource::SieveScript, |_| ForwardSource::MailRule);
     let forward = |to| {
         let view = view(directory, &address_or_name(directory, user), to, source);
-        let suspended = is_suspended(context, user, &view);
+        let suspended = !running.contains(&view.to) || is_suspended(context, user, &view);
         ForwardView { user: Some(user.id.0), suspended, ..view }
     };
     rules::forwards(own).into_iter().map(forward).collect()
 }
 
+/// Returns the entry for a script that computes a forwarding address, which can be any.
+fn computed(context: &AdminContext, user: &Account, scripts: &Scripts) -> Option<ForwardView> {
+    let own = scripts.by_owner.get(&user.id)?;
+    rules::computes_forward(own.stored()).then(|| {
+        let view = ForwardView {
+            user: Some(user.id.0),
+            from: address_or_name(&context.directory, user),
+            to: ANY_ADDRESS.to_owned(),
+            source: ForwardSource::SieveScript,
+            external: true,
+            suspended: !rules::computes_forward(&own.in_force()),
+        };
+        ForwardView { suspended: view.suspended || is_suspended(context, user, &view), ..view }
+    })
+}
+
 /// Returns whether delivery skips a forward of the user's own script.
 fn is_suspended(context: &AdminContext, user: &Account, forward: &ForwardView) -> bool {
+    let allowed = context.directory.appearance(user.domain).allow;
+    let stays_local = !allowed.forward_outside() || is_confined(context, user);
+    !allowed.rules() || (stays_local && forward.external)
+}
+
+/// Returns whether the user has left, and the domain keeps the mail of leavers from leaving.
+fn is_confined(context: &AdminContext, user: &Account) -> bool {
+    user.has_left(context.env.clock.now())
+        && !context.directory.leaver_policy(user.domain).is_ok_and(|policy| policy.outside)
+}
+
+/// Returns the forward that the external directory defines for a user.
+pub(crate) fn of_source(context: &AdminContext, user: &Account) -> Option<ForwardView> {
     let directory = &context.directory;
-    let allowed = directory.appearance(user.domain).allow;
-    let is_confined = user.has_left(context.env.clock.now())
-        && !directory.leaver_policy(user.domain).is_ok_and(|policy| policy.outside);
-    !allowed.rules()
-        || (!allowed.forward_outside() && rules::is_external(directory, &forward.to))
-        || (is_confined && forward.external)
+    let to = match directory.source_attributes(user.id).forward?.to {
+        ForwardTo::Address(address) => address,
+        ForwardTo::Account(id) => address_or_name(directory, &*directory.account(id)?),
+    };
+    let view = view(directory, &address_or_name(directory, user), to, ForwardSource::Directory);
+    let is_in_effect = !user.has_left(context.env.clock.now())
+        || directory.leaver_mail(user.id) == Ok(None)
+            && directory.leaver_policy(user.domain).is_ok_and(|one| one.mail == LeaverMail::Keep);
+    let suspended = !is_in_effect || (view.external && is_confined(context, user));
+    Some(ForwardView { user: Some(user.id.0), suspended, ..view })
+}
+
+/// Returns the targets of the aliases that have a user's address, and the external targets of all
+/// other aliases.
+fn of_aliases(context: &AdminContext) -> Vec<ForwardView> {
+    let directory = &context.directory;
+    let mut found = Vec::new();
+    for (alias, owner) in directory.aliases_with_owners() {
+        if !context.caller.can_see(alias.domain) {
+            continue;
+        }
+        let user = owner.filter(|owner| matches!(owner.kind, AccountKind::User(_)));
+        let user = user.filter(|user| context.caller.can_see(user.domain));
+        let from = account::qualified_name(directory, &alias);
+        for to in aliases::forwarding_targets(directory, &alias, user.as_deref()) {
+            let view = view(directory, &from, to, ForwardSource::Alias);
+            match &user {
+                Some(user) => {
+                    let suspended = view.external && is_confined(context, user);
+                    found.push(ForwardView { user: Some(user.id.0), suspended, ..view });
+                }
+                None if rules::is_external(directory, &view.to) => found.push(view),
+                None => {}
+            }
+        }
+    }
+    found
 }
 
 fn of_leaver(context: &AdminContext, user: &Account) -> Option<ForwardView> {

@@ -6,6 +6,7 @@
 
 mod credentials;
 mod entry;
+mod forwarding;
 mod mail_settings;
 mod outgoing_mail;
 mod remedy;
@@ -89,7 +90,11 @@ impl<'a> Case<'a> {
     }
 
     fn documents(&self) -> MailboxDocuments<'_> {
-        MailboxDocuments::new(&self.admin.directory, &self.stores, self.user.id)
+        self.documents_of(self.user.id)
+    }
+
+    fn documents_of(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.admin.directory, &self.stores, owner)
     }
 
     async fn review(&self) -> Review {
@@ -97,9 +102,11 @@ impl<'a> Case<'a> {
         review.found.extend(self.devices().await);
         review.found.extend(self.granted_rights().await);
         review.add(UncheckedPart::Mailbox, self.mail_settings().await);
+        self.review_rules_elsewhere(&mut review).await;
         self.review_outgoing_mail(&mut review).await;
         if self.procedure == Procedure::Offboard {
             review.found.extend(self.held_rights());
+            review.found.extend(self.configured_forwards());
             // The calendar service would wait much longer for an unreachable mailbox.
             if !review.unchecked.contains(&UncheckedPart::Mailbox) {
                 let count = self.context.calendar.count_future_meetings(self.user.id).await;

@@ -88,7 +88,6 @@ pub async fn remove_user(
     let mut view =
         RemovalView { stays, messages: 0, bytes: 0, successor: None, aliases: Vec::new() };
     let mut transfer = None;
-    let mut new_aliases = Vec::new();
     if removal.dry_run || removal.mail_to.is_some() {
         let (_, used) = usage(context, account.id).await?;
         (view.messages, view.bytes) = (used.items, used.bytes);
@@ -105,8 +104,7 @@ pub async fn remove_user(
             view.successor = Some(transfer_view(&context.directory, found.clone()));
             transfer = Some(found);
             if removal.keep_addresses {
-                new_aliases = aliases::plan_redirection(context, &account, &target)?;
-                view.aliases = new_aliases
+                view.aliases = aliases::plan_redirection(context, &account, &target)?
                     .iter()
                     .map(|alias| account::qualified_name(&context.directory, alias))
                     .collect();
@@ -116,7 +114,16 @@ pub async fn remove_user(
     if removal.dry_run {
         return Ok(Some(view));
     }
+    if !stays {
+        aliases::remove_external_forwards(context, &account).await?;
+    }
     if let Some(transfer) = transfer {
+        let mut new_aliases = Vec::new();
+        if removal.keep_addresses {
+            // The removal of a forward may have freed an address.
+            let target = account::find(context, "user", transfer.to.0)?;
+            new_aliases = aliases::plan_redirection(context, &account, &target)?;
+        }
         start_transfer(context, &account, &transfer, new_aliases).await?;
         return Ok(Some(view));
     }

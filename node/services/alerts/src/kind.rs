@@ -159,6 +159,8 @@ kinds! {
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
     RULE_TARGET_MISSING: "rule_target_missing", "A mail flow rule has no recipient", "/mail-flow-rules",
         Warning, Shared, QUARTER_HOUR, &[];
+    ADDRESS_TAKEN: "address_taken", "An alias takes the mail of a new account", "/aliases",
+        Warning, Shared, QUARTER_HOUR, &[];
     COLLECTION_FAILED: "collection_failed", "Mail collection failed", "/collection",
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
     COLLECTION_SKIPPED: "collection_skipped", "Messages cannot be collected", "/collection",

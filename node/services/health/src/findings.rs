@@ -79,6 +79,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(directory::findings(health));
     all.extend(mail_flow::filters_and_dns(health));
     all.extend(mail_flow::dead_rule_targets(&health.directory));
+    all.extend(mail_flow::taken_addresses(&health.directory));
     all.extend(mail_flow::collection(health));
     all.extend(antivirus::findings(health));
     all.extend(health.queue_backlog.finding());

@@ -1,11 +1,19 @@
 //! Tests the list of forwards, and the forwards in the address lookup.
 
-use posthouse_directory::Rights;
+use std::time::Duration;
+
+use posthouse_directory::{
+    Account, AccountId, Actor, Change, Delegate, DeliveryTarget, Forward, ForwardTo, Rights,
+    SourceAttributes, new_id,
+};
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::StoredScript;
 use serde_json::{Value, json};
 
 use crate::{
     calendars::send,
-    support::{Client, TestNode},
+    managed_mailboxes::allow_management,
+    support::{Client, PASSWORD, TestNode},
 };
 
 async fn forward(admin: &mut Client, user: &str, to: &str) {
@@ -65,6 +73,7 @@ async fn forwards_of_every_source_are_listed_and_followed() {
         "clerk@other.test clerk@remote.example mail_rule external",
         "left@ chen@ offboarding",
         "left@ home@remote.example mail_rule external suspended",
+        "pair@ x@y.example alias external",
     ];
     assert_eq!(lines(&mut admin, "forwards", "items").await, all);
     assert_eq!(lines(&mut admin, "forwards?external=true&search=LEFT", "items").await, [all[6]]);
@@ -127,4 +136,134 @@ async fn target_of_a_rule_is_listed_before_its_removal_and_raises_a_finding_afte
     assert!(!is_raised().await);
     send(&mut admin, "DELETE", "users/dora", Value::Null, 204).await;
     assert!(is_raised().await);
+}
+
+async fn add_alias(admin: &mut Client, name: &str, targets: &[&str]) {
+    send(admin, "POST", "aliases", json!({"name": name, "targets": targets}), 201).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_recipient_gains_an_address_that_an_alias_takes() {
+    let node = TestNode::start().await;
+    node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    add_alias(&mut admin, "anna", &["ben"]).await;
+    send(&mut admin, "POST", "users", json!({"name": "chen"}), 201).await;
+    for (method, path, body) in [
+        ("POST", "users", json!({"name": "anna"})),
+        ("POST", "users", json!({"name": "berg", "addresses": ["Anna@example.test"]})),
+        ("POST", "groups", json!({"name": "sales", "addresses": ["anna"]})),
+        ("POST", "shared-mailboxes", json!({"name": "anna"})),
+        ("POST", "resources", json!({"name": "room", "room": true, "addresses": ["anna"]})),
+        ("PATCH", "users/chen", json!({"addresses": ["anna"]})),
+    ] {
+        let refusal = send(&mut admin, method, path, body, 422).await;
+        assert!(refusal.to_string().contains("the alias anna@example.test"), "{path}: {refusal}");
+    }
+    send(&mut admin, "PATCH", "users/ben", json!({"addresses": ["anna"]}), 200).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn account_that_is_newer_than_the_alias_of_its_address_raises_a_finding() {
+    let node = TestNode::start().await;
+    let ben = node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    add_alias(&mut admin, "ben", &["ben", "x@y.example"]).await;
+    let is_raised = async || {
+        let findings = posthouse_health::findings::findings(&node.context.health).await;
+        findings.iter().any(|one| one.message.contains("takes the mail of the newer account"))
+    };
+    assert!(!is_raised().await);
+    // A synchronisation cannot refuse the account.
+    let mut anna = Account::clone(&node.context.directory.account(ben).unwrap());
+    add_alias(&mut admin, "anna", &["ben"]).await;
+    let created = node.context.env.clock.now().after(Duration::from_secs(1));
+    (anna.id, anna.name, anna.created) = (AccountId(new_id()), "anna".into(), created);
+    node.change(Change::PutAccount(Box::new(anna))).await;
+    assert!(is_raised().await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forwards_of_aliases_and_of_the_directory_are_listed_suspended_and_ended() {
+    let node = TestNode::start().await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let ben = node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    add_alias(&mut admin, "anna", &["anna", "home@remote.example"]).await;
+    let forward = Some(Forward { to: ForwardTo::Account(ben), copy: true });
+    node.change(SourceAttributes { forward, ..SourceAttributes::default() }.set(anna)).await;
+    let (internal, external) = ("anna@ ben@ directory", "anna@ home@remote.example alias external");
+    assert_eq!(lines(&mut admin, "forwards", "items").await, [internal, external]);
+
+    send(&mut admin, "PATCH", "users/anna", json!({"enabled": false}), 200).await;
+    let listed = lines(&mut admin, "forwards", "items").await;
+    assert_eq!(listed, [internal.to_owned(), format!("{external} suspended")]);
+
+    let result = send(&mut admin, "POST", "users/anna/offboard", json!({}), 200).await;
+    let kinds: Vec<_> = result["done"].as_array().unwrap().iter().map(|one| &one["kind"]).collect();
+    assert_eq!(kinds, ["forwarding_alias", "directory_forward"]);
+    let targets = node.context.directory.resolve("anna@example.test").targets;
+    assert_eq!(targets, [DeliveryTarget::Mailbox(anna)]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deletion_of_a_user_does_not_resume_an_external_forward() {
+    let node = TestNode::start().await;
+    node.user("anna", Rights::None, node.domain).await;
+    let ben = node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    add_alias(&mut admin, "anna", &["ben", "home@remote.example"]).await;
+    send(&mut admin, "DELETE", "users/anna", Value::Null, 204).await;
+    let targets = node.context.directory.resolve("anna@example.test").targets;
+    assert_eq!(targets, [DeliveryTarget::Mailbox(ben)]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_of_a_member_is_suspended_with_the_membership_and_disabled_by_securing() {
+    let node = TestNode::start().await;
+    let delegate = node.user("ben", Rights::None, node.domain).await;
+    node.user("chen", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    let desk = send(&mut admin, "POST", "shared-mailboxes", json!({"name": "desk"}), 201).await;
+    let owner = AccountId(desk["id"].as_str().unwrap().parse().unwrap());
+    node.change(allow_management(true)).await;
+    node.change(Delegate { owner, delegate }.set(true)).await;
+    let rule = json!({"name": "Copy", "actions": [{"do": "forward", "with": "chen@example.test"}]});
+    let path = format!("session/mailboxes/{}/rules", owner.0);
+    send(&mut node.login("ben").await, "PUT", &path, json!({"rules": [rule]}), 200).await;
+    assert_eq!(lines(&mut admin, "forwards", "items").await, ["desk@ chen@ mail_rule"]);
+
+    node.change(Delegate { owner, delegate }.set(false)).await;
+    assert_eq!(lines(&mut admin, "forwards", "items").await, ["desk@ chen@ mail_rule suspended"]);
+    let shown = send(&mut admin, "GET", "users/desk/rules", Value::Null, 200).await;
+    assert_eq!(shown["rules"]["rules"][0]["disabled"], true);
+
+    node.change(Delegate { owner, delegate }.set(true)).await;
+    let result = send(&mut admin, "POST", "users/ben/secure", json!({}), 200).await;
+    assert_eq!(result["done"][0]["name"], "desk@example.test: Copy", "{result}");
+    assert!(lines(&mut admin, "forwards", "items").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn confirmation_of_a_forward_is_verified() {
+    let node = TestNode::start().await;
+    node.user("anna", Rights::None, node.domain).await;
+    let mut anna = node.login("anna").await;
+    let rule = json!({"actions": [{"do": "forward", "with": "home@remote.example"}]});
+    for (password, status) in [("wrong", 401), (PASSWORD, 200)] {
+        let body = json!({"rules": [rule], "confirmation": {"password": password}});
+        send(&mut anna, "PUT", "session/rules", body, status).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn script_that_computes_its_forward_is_listed() {
+    let node = TestNode::start().await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let text = r#"require "variables"; set "to" "x@y.example"; redirect "${to}";"#.into();
+    let script = StoredScript { name: "Custom".into(), text, active: true };
+    let documents = MailboxDocuments::new(&node.context.directory, &node.context.stores, anna);
+    documents.change(Actor::Account(anna), script.put(anna.0)).await.unwrap();
+    let listed = lines(&mut node.command_line(), "forwards?external=true", "items").await;
+    assert_eq!(listed, ["anna@ * sieve_script external"]);
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{calendars::send, support::TestNode};
 
-fn allow_management(is_allowed: bool) -> Change {
+pub(crate) fn allow_management(is_allowed: bool) -> Change {
     let (name, value) = (key::FULL_ACCESS_MANAGES.into(), Some(is_allowed.to_string()));
     Change::Set(SettingChange { name, value })
 }

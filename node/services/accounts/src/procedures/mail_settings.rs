@@ -1,7 +1,7 @@
 //! Reviews and changes the settings in a mailbox that send mail elsewhere or hide it.
 
 use posthouse_api_types::{AccessKind, Procedure};
-use posthouse_directory::{Change, DocumentSpace};
+use posthouse_directory::{AccountId, Change, DocumentSpace};
 use posthouse_filter::rules::{self, Action, SenderList, StoredScript, UserRule, UserRules};
 use posthouse_store::CallResult;
 use serde_json::{Map, Value};
@@ -44,9 +44,19 @@ fn senders(kind: AccessKind, addresses: Vec<String>, remedy: Remedy) -> Option<F
 }
 
 /// Returns whether a procedure deals with a rule. An intruder can hide mail with any action.
-fn is_affected(rule: &UserRule, procedure: Procedure) -> bool {
+pub(super) fn is_affected(rule: &UserRule, procedure: Procedure) -> bool {
     let loses_mail = |action: &Action| matches!(action, Action::Forward(_) | Action::Delete);
     !rule.disabled && (procedure == Procedure::Secure || rule.actions.iter().any(loses_mail))
+}
+
+/// Returns the rules of the active script, unless it is written by hand. An uploaded script can look
+/// generated, and forward mail to addresses that its rules do not name.
+fn editor_rules(scripts: &[StoredScript], active: &StoredScript) -> Option<UserRules> {
+    let generated = UserRules::from_script(&active.text)?;
+    let shown = [StoredScript { text: generated.to_script().ok()?, ..active.clone() }];
+    let is_complete =
+        rules::forwards(scripts) == rules::forwards(&shown) && !rules::computes_forward(scripts);
+    is_complete.then_some(generated)
 }
 
 impl Case<'_> {
@@ -92,16 +102,20 @@ impl Case<'_> {
     fn scripts(&self, scripts: &[StoredScript]) -> Vec<Found> {
         let directory = &self.admin.directory;
         let Some(active) = rules::active_script(scripts) else { return Vec::new() };
-        let Some(generated) = UserRules::from_script(&active.text) else {
+        let Some(generated) = editor_rules(scripts, active) else {
             // The active script can include the others.
-            let found = Found::new(AccessKind::SieveScript, scripts, Remedy::SieveScript);
+            let found =
+                Found::new(AccessKind::SieveScript, scripts, Remedy::SieveScript(self.user.id));
             return vec![found.named(&active.name).sending_to(directory, rules::forwards(scripts))];
         };
         let mut all = Vec::new();
         for rule in generated.rules.iter().filter(|rule| is_affected(rule, self.procedure)) {
-            let only = UserRules { rules: vec![rule.clone()], ..UserRules::default() };
-            let found = Found::new(AccessKind::MailRule, rule, Remedy::MailRule(rule.clone()));
-            all.push(found.named(&rule.name).sending_to(directory, only.forwarding_addresses()));
+            let found = Found::new(
+                AccessKind::MailRule,
+                rule,
+                Remedy::MailRule(self.user.id, rule.clone()),
+            );
+            all.push(found.named(&rule.name).sending_to(directory, rule.forwarding_addresses()));
         }
         if generated.away.enabled && self.procedure == Procedure::Secure {
             let found =
@@ -114,21 +128,22 @@ impl Case<'_> {
     /// Returns the change that applies `edit` to the rules of the active script.
     pub(super) async fn edit_rules(
         &self,
+        owner: AccountId,
         edit: impl FnOnce(&mut UserRules),
     ) -> Result<Change, RemedyError> {
-        let scripts = rules::user_scripts(self.documents()).await?;
+        let scripts = rules::user_scripts(self.documents_of(owner)).await?;
         let active = rules::active_script(&scripts).ok_or(RemedyError::Changed)?;
         let mut generated = UserRules::from_script(&active.text).ok_or(RemedyError::Changed)?;
         edit(&mut generated);
         let text = generated.to_script().map_err(RemedyError::InvalidRules)?;
-        Ok(StoredScript { text, ..active.clone() }.put(self.user.id.0))
+        Ok(StoredScript { text, ..active.clone() }.put(owner.0))
     }
 
     /// Returns the change that deactivates all scripts. The user's mail rules stay inactive too,
     /// because the review has not shown them.
-    pub(super) async fn deactivate_scripts(&self) -> Result<Change, RemedyError> {
-        let scripts = rules::user_scripts(self.documents()).await?;
-        rules::activate_script(self.user.id.0, scripts, "").ok_or(RemedyError::Changed)
+    pub(super) async fn deactivate_scripts(&self, owner: AccountId) -> Result<Change, RemedyError> {
+        let scripts = rules::user_scripts(self.documents_of(owner)).await?;
+        rules::activate_script(owner.0, scripts, "").ok_or(RemedyError::Changed)
     }
 
     pub(super) async fn remove_identity_properties(

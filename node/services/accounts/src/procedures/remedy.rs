@@ -22,9 +22,11 @@ pub(super) enum Remedy {
     Certificate(CredentialId),
     BlockDevice(DeviceKey),
     WipeDevice(DeviceKey),
-    MailRule(UserRule),
+    /// Disables a rule in the mailbox of this account.
+    MailRule(AccountId, UserRule),
     AutomaticReply,
-    SieveScript,
+    /// Deactivates the scripts in the mailbox of this account.
+    SieveScript(AccountId),
     BlockedSenders,
     AllowedSenders,
     /// Removes properties from the sender identity with this key.
@@ -72,6 +74,10 @@ fn audit_text(entry: &AccessEntry, user: &str) -> Option<String> {
         AccessKind::PublishedCalendar => format!("unpublished the calendar {name:?} of"),
         AccessKind::MailRule => format!("disabled the mail rule {name:?} of"),
         AccessKind::SieveScript => format!("deactivated the Sieve script {name:?} of"),
+        AccessKind::ForwardingAlias => {
+            format!("removed the alias {name}, which forwarded the mail of")
+        }
+        AccessKind::DirectoryForward => "stopped the directory's forward of".to_owned(),
         AccessKind::AutomaticReply => "turned off the out-of-office reply of".to_owned(),
         AccessKind::BlockedSenders => "cleared the blocked senders of".to_owned(),
         AccessKind::AllowedSenders => "cleared the allowed senders of".to_owned(),
@@ -130,18 +136,19 @@ impl Case<'_> {
                 let requester = Requester::Administrator;
                 devices.request_wipe(self.actor(), requester, key, WipeKind::Account).await?;
             }
-            Remedy::MailRule(rule) => {
+            Remedy::MailRule(owner, rule) => {
                 let disable = |all: &mut UserRules| {
                     all.rules.iter_mut().for_each(|one| one.disabled |= *one == rule);
                 };
-                self.change_mailbox(self.edit_rules(disable).await?, audit).await?;
+                self.change_mailbox_of(owner, self.edit_rules(owner, disable).await?, audit)
+                    .await?;
             }
             Remedy::AutomaticReply => {
-                let change = self.edit_rules(|all| all.away.enabled = false).await?;
+                let change = self.edit_rules(user, |all| all.away.enabled = false).await?;
                 self.change_mailbox(change, audit).await?;
             }
-            Remedy::SieveScript => {
-                self.change_mailbox(self.deactivate_scripts().await?, audit).await?
+            Remedy::SieveScript(owner) => {
+                self.change_mailbox_of(owner, self.deactivate_scripts(owner).await?, audit).await?
             }
             Remedy::BlockedSenders => {
                 let change = self.edit_senders(|list| list.block.clear()).await?;
@@ -187,7 +194,17 @@ impl Case<'_> {
     }
 
     async fn change_mailbox(&self, change: Change, audit: Vec<Change>) -> Result<(), CallError> {
-        self.documents().change(self.actor(), Change::All([vec![change], audit].concat())).await
+        self.change_mailbox_of(self.user.id, change, audit).await
+    }
+
+    async fn change_mailbox_of(
+        &self,
+        owner: AccountId,
+        change: Change,
+        audit: Vec<Change>,
+    ) -> Result<(), CallError> {
+        let changes = Change::All([vec![change], audit].concat());
+        self.documents_of(owner).change(self.actor(), changes).await
     }
 
     async fn cancel_scheduled(&self, store: GroupId, held: &Submission) -> Result<(), RemedyError> {

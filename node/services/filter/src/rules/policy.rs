@@ -44,17 +44,24 @@ pub fn external_forwards(directory: &Directory, stored: &[StoredScript]) -> Vec<
 /// Returns the addresses to which the active script can forward mail, except those that it
 /// computes.
 pub fn forwards(stored: &[StoredScript]) -> Vec<String> {
-    let has_include = stored.iter().filter(|script| script.active).any(|script| {
-        Syntax::parse(&script.text).unwrap_or_default().calls().any(|call| call.name == "include")
-    });
-    let mut addresses: Vec<_> = stored
-        .iter()
-        .filter(|script| script.active || has_include)
-        .flat_map(|script| constant_redirects(&script.text))
-        .collect();
+    let mut addresses: Vec<_> =
+        running(stored).flat_map(|script| constant_redirects(&script.text)).collect();
     addresses.sort_unstable();
     addresses.dedup();
     addresses
+}
+
+/// Returns whether the active script can forward mail to an address that it computes.
+pub fn computes_forward(stored: &[StoredScript]) -> bool {
+    running(stored).any(|script| added_forwards(&[], &script.text).is_none())
+}
+
+/// Returns the active script, and the others if it can include them.
+fn running(stored: &[StoredScript]) -> impl Iterator<Item = &StoredScript> {
+    let has_include = stored.iter().filter(|script| script.active).any(|script| {
+        Syntax::parse(&script.text).unwrap_or_default().calls().any(|call| call.name == "include")
+    });
+    stored.iter().filter(move |script| script.active || has_include)
 }
 
 /// Returns the reason why the user may not store this script, so that the error is reported at

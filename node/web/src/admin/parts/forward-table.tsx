@@ -17,6 +17,8 @@ function source(forward: Forward): string {
     administrator_script: t("Administrator’s Sieve script"),
     mail_flow_rule: t("Mail flow rule"),
     offboarding: t("Mail after offboarding"),
+    alias: t("Alias"),
+    directory: t("Directory"),
   }[forward.source];
 }
 
@@ -25,7 +27,7 @@ function Target({ forward }: { forward: Forward }): ReactElement {
     <Group gap="xs">
       <span className="wrap">{forward.to}</span>
       {forward.external && <Badge color="orange" variant="light" size="sm">{t("external")}</Badge>}
-      {forward.suspended && <Badge color="gray" variant="light" size="sm">{t("suspended by policy")}</Badge>}
+      {forward.suspended && <Badge color="gray" variant="light" size="sm">{t("suspended")}</Badge>}
     </Group>
   );
 }
@@ -33,6 +35,10 @@ function Target({ forward }: { forward: Forward }): ReactElement {
 export function ForwardTable({ forwards }: { forwards: Forward[] }): ReactElement {
   const navigate = useNavigate();
   const open = ({ user, from, source: cause }: Forward): void => {
+    if (cause === "alias") {
+      void navigate({ to: "/aliases" });
+      return;
+    }
     const tab = cause === "offboarding" ? "sign-in" : "forwarding";
     void (user ? navigate({ to: "/users/$id", params: { id: user }, search: { tab } }) : navigate({ to: from === "*" ? "/mail-flow-rules" : "/domains" }));
   };

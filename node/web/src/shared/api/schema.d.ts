@@ -7064,7 +7064,7 @@ export interface components {
          * @description The type of an [`AccessEntry`], and what a procedure does with it.
          * @enum {string}
          */
-        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "blocked_senders" | "allowed_senders" | "signature" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "held_message" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
+        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "forwarding_alias" | "directory_forward" | "automatic_reply" | "blocked_senders" | "allowed_senders" | "signature" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "held_message" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
         /**
          * @description The level of access to another user's folder.
          * @enum {string}
@@ -10113,7 +10113,7 @@ export interface components {
          * @description What causes a forward.
          * @enum {string}
          */
-        ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding";
+        ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding" | "alias" | "directory";
         /** @description An address to which some or all of a mailbox's mail is forwarded. */
         ForwardView: {
             /** @description Whether the mail can leave the local domains, directly or through an alias or a group. */

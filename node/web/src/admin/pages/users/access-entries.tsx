@@ -25,6 +25,8 @@ function kinds(procedure: Procedure): Record<Entry["kind"], [name: string, actio
     published_calendar: [t("Published calendar"), t("Stop publishing")],
     mail_rule: [t("Mail rule"), t("Disable")],
     sieve_script: [t("Sieve script"), t("Deactivate")],
+    forwarding_alias: [t("Forwarding alias"), t("Remove")],
+    directory_forward: [t("Forwarding in the directory"), t("Disable")],
     automatic_reply: [t("Out-of-office reply"), t("Disable")],
     blocked_senders: [t("Blocked senders"), t("Remove")],
     allowed_senders: [t("Allowed senders"), t("Remove")],
