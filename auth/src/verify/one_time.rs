@@ -1,6 +1,6 @@
 //! Values that carry a login from one request to the next, and values that may be used only once.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
@@ -19,18 +19,20 @@ const USED_TOKENS_SPACE: &str = "login-token-used";
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_REMEMBERED: usize = 65_536;
 
-/// The one-time values that were used on this node.
+/// The one-time values that were used on this node and are not marked in the directory, each with
+/// the time at which it expires.
 #[derive(Default)]
-pub(crate) struct UsedValues(Mutex<HashSet<Vec<u8>>>);
+pub(crate) struct UsedValues(Mutex<HashMap<Vec<u8>, Timestamp>>);
 
 impl UsedValues {
-    /// Returns whether the value was unused.
-    fn insert(&self, key: &[u8]) -> bool {
+    /// Returns whether the value was unused and is now remembered. If there is no room, it is
+    /// refused, because forgetting another value would allow that one to be replayed.
+    fn insert(&self, key: &[u8], expires: Timestamp, now: Timestamp) -> bool {
         let mut used = self.0.lock();
-        if used.len() >= MAX_REMEMBERED && !used.contains(key) {
-            used.clear();
+        if used.len() >= MAX_REMEMBERED {
+            used.retain(|_, expires| *expires > now);
         }
-        used.insert(key.to_vec())
+        used.len() < MAX_REMEMBERED && used.insert(key.to_vec(), expires).is_none()
     }
 }
 
@@ -53,21 +55,33 @@ impl AuthContext {
     pub(crate) async fn consume_token(&self, used: &UsedValues, token: &str) -> bool {
         let key = digest(&SHA256, token.as_bytes());
         // The marker outlasts the token even on a node whose clock is slow.
-        let marker = self.use_marker(USED_TOKENS_SPACE, key.as_ref(), 2 * LOGIN_STEP_TIMEOUT);
-        self.consume(used, key.as_ref(), marker).await
+        self.consume(used, USED_TOKENS_SPACE, key.as_ref(), 2 * LOGIN_STEP_TIMEOUT).await
     }
 
-    /// Applies a change from [`Self::use_marker`], and returns whether the value was unused. Without
-    /// a quorum, the value is marked on this node only.
-    pub(crate) async fn consume(&self, used: &UsedValues, key: &[u8], marker: Change) -> bool {
-        if !used.insert(key) {
+    /// Marks a value as used for `lifetime`, and returns whether it was unused. Without a quorum,
+    /// the value is marked on this node only.
+    pub(crate) async fn consume(
+        &self,
+        used: &UsedValues,
+        space: &str,
+        key: &[u8],
+        lifetime: Duration,
+    ) -> bool {
+        let now = self.now();
+        if self.directory.ephemeral(space, key).is_some()
+            || !used.insert(key, now.after(lifetime), now)
+        {
             return false;
         }
         if !self.directory.is_writable() {
             return true;
         }
+        let marker = self.use_marker(space, key, lifetime);
         let change = self.directory.change(Actor::System("authentication".to_owned()), marker);
         let result = tokio::time::timeout(WRITE_TIMEOUT, change).await;
+        if matches!(result, Ok(Ok(()))) {
+            used.0.lock().remove(key);
+        }
         !matches!(result, Ok(Err(ChangeError::Refused(_))))
     }
 
@@ -80,6 +94,42 @@ impl AuthContext {
             value: Some(Vec::new()),
             expires: self.now().after(lifetime),
             only_new: true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake::{MemoryDirectory, authenticator};
+
+    #[test]
+    fn flood_of_values_allows_no_replay_and_ends_by_itself() {
+        let used = UsedValues::default();
+        let insert = |number: usize, now| {
+            used.insert(&number.to_be_bytes(), Timestamp(now + 10), Timestamp(now))
+        };
+        assert!((0..MAX_REMEMBERED).all(|number| insert(number, 0)));
+        assert!(!insert(MAX_REMEMBERED, 9), "there is no room");
+        assert!(!insert(0, 9), "it is still remembered");
+        assert!(insert(MAX_REMEMBERED, 10));
+    }
+
+    #[tokio::test]
+    async fn replicated_value_needs_no_memory_and_stays_used_without_a_quorum() {
+        let fake = MemoryDirectory::new();
+        let (auth, _folder) = authenticator(fake.clone()).await;
+        let (here, there) = (UsedValues::default(), UsedValues::default());
+        assert!(auth.inner.consume_token(&here, "first").await);
+        assert!(here.0.lock().is_empty());
+        fake.set_down(true);
+        for (node, token, is_unused) in [
+            (&here, "first", false),
+            (&there, "first", false),
+            (&there, "second", true),
+            (&there, "second", false),
+        ] {
+            assert_eq!(auth.inner.consume_token(node, token).await, is_unused, "{token}");
         }
     }
 }

@@ -36,6 +36,8 @@ const RECOVERY_LEN: usize = 10;
 const RECOVERY_HASH_PURPOSE: &str = "totp recovery code";
 /// The ephemeral space of used TOTP codes.
 const USED_CODES_SPACE: &str = "totp-used";
+/// How long a used code is remembered, which is longer than any node accepts it.
+const USED_CODE_TTL: Duration = Duration::from_secs(STEP_SECS * (2 * WINDOW_STEPS + 2));
 /// The ephemeral space of used recovery codes. Its entries last as long as the second factor.
 const USED_RECOVERY_SPACE: &str = "totp-recovery-used";
 /// The lifetime of a used recovery code's marker, which is effectively unlimited.
@@ -177,7 +179,8 @@ impl AuthContext {
             .ok_or_else(|| invalid("cannot encode the credential as JSON"))?;
         let audit_entry = self.totp_audit_entry(account, "enabled two-factor authentication");
         // The code is consumed, as it is at login.
-        let changes = vec![self.consume_code_change(account, step), put, signed_out, audit_entry];
+        let used = self.use_marker(USED_CODES_SPACE, &code_key(account, step), USED_CODE_TTL);
+        let changes = vec![used, put, signed_out, audit_entry];
         match self.directory.change(actor, Change::All(changes)).await {
             Ok(()) => Ok(Some(codes)),
             Err(ChangeError::Refused(ChangeRefusedError::Exists)) => Ok(None),
@@ -229,19 +232,14 @@ impl AuthContext {
             let Some(secret) = self.totp_secret(account, &document) else { return false };
             let Some(step) = matching_step(&secret, &typed, self.now()) else { return false };
             // A code must be accepted only once (RFC 6238 §5.2).
-            let marker = self.consume_code_change(account, step);
-            return self.consume(used, &code_key(account, step), marker).await;
+            let key = code_key(account, step);
+            return self.consume(used, USED_CODES_SPACE, &key, USED_CODE_TTL).await;
         }
         self.use_recovery_code(account, &document, &typed.to_ascii_lowercase()).await
     }
 
     fn totp_secret(&self, account: AccountId, document: &StoredTotp) -> Option<Zeroizing<Vec<u8>>> {
         self.vault.unseal(&context(account), &STANDARD.decode(&document.secret).ok()?)
-    }
-
-    fn consume_code_change(&self, account: AccountId, step: u64) -> Change {
-        let lifetime = Duration::from_secs(STEP_SECS * (2 * WINDOW_STEPS + 2));
-        self.use_marker(USED_CODES_SPACE, &code_key(account, step), lifetime)
     }
 
     fn recovery_hash(&self, account: AccountId, code: &str) -> String {
