@@ -33,7 +33,7 @@ use crate::{
     protocol_trace::TraceRecorder,
     source_lookup::RefusedBinds,
     state::{
-        auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
+        auth_cache::AuthCache, failures::{FailureLog, MASKED_NAME}, last_login::LastLoginRecorder,
         replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
     },
     vault::Vault,
@@ -248,6 +248,11 @@ impl AuthState {
             .any(|setting| ntlm::contains(&self.directory.text(setting), address))
     }
 
+    /// Returns whether a client has sent a name that belongs to no user in any domain.
+    fn is_unknown(&self, name: &str) -> bool {
+        !name.is_empty() && self.directory.login(name).is_none() && self.namesakes(name).is_empty()
+    }
+
     /// Logs a successful login and updates the metrics and the last login time.
     pub(crate) fn record_success(&self, identity: &Identity, origin: &LoginOrigin) {
         let mechanism = identity.mechanism.name();
@@ -326,26 +331,29 @@ impl AuthState {
             self.traces.record_login(account.id, origin, mechanism, reason.label());
         }
         let service = origin.service.kerberos_name();
-        let (mechanism, name) = (mechanism.name(), escaped(&name));
+        let is_masked = account.is_none() && mechanism.is_password_based() && self.is_unknown(&name);
+        let shown = if is_masked { MASKED_NAME.to_owned() } else { escaped(&name) };
+        let mechanism = mechanism.name();
         metrics::counter!(
             "posthouse_auth_refused_total", "mechanism" => mechanism, "reason" => reason.label()
         )
         .increment(1);
         tracing::warn!(
-            target: "security", service, address = %origin.address, mechanism, name = %name,
+            target: "security", service, address = %origin.address, mechanism, name = %shown,
             reason = %escaped(&reason.to_string()), "login failed"
         );
-        self.failures.push(FailureRecord {
+        let record = FailureRecord {
             at: now,
             service: service.to_owned(),
             address: origin.address,
             mechanism: mechanism.to_owned(),
-            name,
+            name: shown,
             reason: reason.clone(),
             codes: explanation.codes,
             findings: explanation.findings,
             remedies: explanation.remedies,
-        });
+        };
+        self.failures.push(record, &name);
         reason
     }
 }

@@ -122,7 +122,8 @@ scenario("a failed sign-on leads to its cause in the guide", async () => {
   await stranger.page.getByRole("alert").waitFor();
   await finish(stranger);
   const { page } = await administrator("/failures", "Failed sign-ins");
-  await page.getByRole("button", { name: /nobody-here/ }).click();
+  assert.equal(await page.getByText("nobody-here").count(), 0);
+  await page.getByRole("button", { name: /\(unknown\)/ }).first().click();
   await shot(page, "failure");
   await page.getByRole("link", { name: "unknown-user" }).click();
   await page.getByRole("heading", { name: "Causes of failed sign-ins", level: 1 }).waitFor();

@@ -74,6 +74,26 @@ async fn failures_have_specific_errors_and_generic_client_message() {
 }
 
 #[tokio::test]
+async fn password_that_is_typed_as_the_name_is_masked_but_can_be_searched_for() {
+    let (_fake, auth, _folder) = with_ada().await;
+    let too_long = "correct horse".repeat(200);
+    for (name, has_tls, shown) in [
+        ("correct horse", true, "(unknown)"),
+        ("adacorrect horse", true, "(unknown)"),
+        ("correct horse", false, "(unknown)"),
+        (too_long.as_str(), true, "(unknown)"),
+        ("ADA", true, "ADA"),
+        ("ADA", false, "ADA"),
+    ] {
+        auth.verify_password(name, "wrong", &origin(Service::Imap, has_tls)).await.unwrap_err();
+        assert_eq!(auth.failures(None, 1)[0].name, shown, "{name}");
+    }
+    assert_eq!(auth.failures(Some("Correct Horse"), 10).len(), 2);
+    let recorded = format!("{:?}", auth.failures(None, 10));
+    assert!(!recorded.contains("horse"), "{recorded}");
+}
+
+#[tokio::test]
 async fn disabled_or_expired_state_is_hidden_from_client() {
     let (fake, auth, _folder) = with_ada().await;
     edit(&fake, |a| a.state = AccountState::Disabled("by administrator".into()));

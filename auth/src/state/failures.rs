@@ -1,6 +1,10 @@
 //! The most recent failed logins, for `auth explain`.
 
-use std::{collections::VecDeque, net::IpAddr};
+use std::{
+    collections::VecDeque,
+    hash::{BuildHasher, RandomState},
+    net::IpAddr,
+};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
@@ -10,6 +14,8 @@ use crate::{AuthError, error::escaped, explain};
 
 /// The maximum number of failures that are retained.
 const MAX_RECORDS: usize = 1_000;
+/// What is recorded in place of a typed name that matches no account, because it may be a password.
+pub(crate) const MASKED_NAME: &str = "(unknown)";
 
 /// A failed login as recorded for `auth explain`. It contains no secrets, and only the cleartext
 /// fields of a ticket.
@@ -23,7 +29,7 @@ pub struct FailureRecord {
     pub address: IpAddr,
     /// The name of the mechanism.
     pub mechanism: String,
-    /// The escaped login name or principal, if known.
+    /// The escaped login name or principal, if known. A typed name that matches no account is masked.
     pub name: String,
     /// The error.
     pub reason: AuthError,
@@ -37,25 +43,34 @@ pub struct FailureRecord {
 
 /// A bounded log of failures that discards the oldest first.
 #[derive(Default)]
-pub(crate) struct FailureLog(Mutex<VecDeque<FailureRecord>>);
+pub(crate) struct FailureLog {
+    /// Each record with the hash of the name as it was tried, by which a masked name is found.
+    records: Mutex<VecDeque<(FailureRecord, u64)>>,
+    random: RandomState,
+}
 
 impl FailureLog {
-    pub(crate) fn push(&self, record: FailureRecord) {
-        let mut records = self.0.lock();
+    fn hash(&self, name: &str) -> u64 {
+        self.random.hash_one(escaped(name).to_lowercase())
+    }
+
+    pub(crate) fn push(&self, record: FailureRecord, tried: &str) {
+        let entry = (record, self.hash(tried));
+        let mut records = self.records.lock();
         if records.len() >= MAX_RECORDS {
             records.pop_back();
         }
-        records.push_front(record);
+        records.push_front(entry);
     }
 
     /// Replaces the error of this name's wrong-password failures once the actual cause is known.
     pub(crate) fn reclassify(&self, name: &str, reason: &AuthError) {
         let (name, explanation) = (escaped(name), explain::reason(reason));
-        let mut records = self.0.lock();
+        let mut records = self.records.lock();
         let wrong = |record: &&mut FailureRecord| {
             record.name == name && record.reason == AuthError::WrongPassword
         };
-        for record in records.iter_mut().filter(wrong) {
+        for record in records.iter_mut().map(|(record, _)| record).filter(wrong) {
             record.reason = reason.clone();
             record.codes.clone_from(&explanation.codes);
             record.findings.clone_from(&explanation.findings);
@@ -71,12 +86,12 @@ impl FailureLog {
         limit: usize,
         same: impl Fn(&str) -> bool,
     ) -> Vec<FailureRecord> {
-        let wanted = name.map(|name| escaped(name).to_lowercase());
-        let is_match = |record: &&FailureRecord| match &wanted {
-            Some(name) => record.name.to_lowercase() == *name || same(&record.name),
-            None => true,
+        let wanted = name.map(|name| self.hash(name));
+        let is_match = |(record, tried): &&(FailureRecord, u64)| {
+            wanted.is_none_or(|wanted| *tried == wanted || same(&record.name))
         };
-        self.0.lock().iter().filter(is_match).take(limit).cloned().collect()
+        let records = self.records.lock();
+        records.iter().filter(is_match).take(limit).map(|(record, _)| record.clone()).collect()
     }
 }
 
@@ -102,7 +117,7 @@ mod tests {
     fn log_keeps_most_recent_failures_newest_first() {
         let failures = FailureLog::default();
         for n in 0..MAX_RECORDS + 5 {
-            failures.push(record(n));
+            failures.push(record(n), &record(n).name);
         }
         let all = failures.newest(None, usize::MAX, |_| false);
         assert_eq!(all.len(), MAX_RECORDS);

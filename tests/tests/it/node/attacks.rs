@@ -442,6 +442,7 @@ fn canary_secrets_appear_in_no_file_log_or_response() {
         ("anna@example.test", PASSWORD, 0),
         ("anna@example.test", LOGIN_CANARY, 49),
         ("x", LOGIN_CANARY, 49),
+        (LOGIN_CANARY, "anna", 49),
     ] {
         let output = ldapsearch(&node, "ldaps", &["-D", who, "-w", password]);
         assert_eq!(output.status.code(), Some(code), "{output:?}");
