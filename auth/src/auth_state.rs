@@ -9,7 +9,7 @@ use std::{
 };
 
 use posthouse_cluster::env::Clock;
-use posthouse_directory::{Account, key};
+use posthouse_directory::{Account, AccountId, key};
 use tokio::sync::Semaphore;
 
 use crate::{
@@ -86,7 +86,7 @@ pub(crate) struct LoginFailure {
     /// The account that the login was for, if known.
     pub(crate) account: Option<Arc<Account>>,
     pub(crate) explanation: Box<Explanation>,
-    /// The wrong password is the same as in the account's previous failure, so it is no new guess.
+    /// A client has repeated a saved password that is no longer valid, so it is no new guess.
     pub(crate) is_repetition: bool,
 }
 
@@ -248,6 +248,31 @@ impl AuthState {
             .any(|setting| ntlm::contains(&self.directory.text(setting), address))
     }
 
+    /// Returns the counter for the passwords that are tried for an account from this origin.
+    fn password_subject(&self, account: AccountId, origin: &LoginOrigin) -> LockoutSubject {
+        match self.last_logins.is_known(account, origin.address, self.now()) {
+            true => LockoutSubject::KnownAddresses(account),
+            false => LockoutSubject::Account(account),
+        }
+    }
+
+    /// Fails if the account's password is locked out for this origin.
+    pub(crate) fn check_password_lockout(
+        &self,
+        account: AccountId,
+        origin: &LoginOrigin,
+    ) -> Result<(), AuthError> {
+        match self.lockout.is_locked(self.password_subject(account, origin), self.now()) {
+            true => Err(AuthError::LockedOut("too many failures for this account".to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    /// Resets the count of wrong passwords for this origin after a correct one.
+    pub(crate) fn reset_password_failures(&self, account: AccountId, origin: &LoginOrigin) {
+        self.lockout.record_success(self.password_subject(account, origin));
+    }
+
     /// Returns whether a client has sent a name that belongs to no user in any domain.
     fn is_unknown(&self, name: &str) -> bool {
         !name.is_empty() && self.directory.login(name).is_none() && self.namesakes(name).is_empty()
@@ -265,7 +290,7 @@ impl AuthState {
         self.traces.record_login(identity.account.id, origin, identity.mechanism, "succeeded");
         // The last login belongs to the user who authenticated, not to the owner of the mailbox.
         let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
-        self.last_logins.record(authenticated.id, origin.service, self.now());
+        self.last_logins.record(authenticated.id, origin.service, origin.address, self.now());
     }
 
     /// Records the success or failure of a login to `account`.
@@ -313,7 +338,7 @@ impl AuthState {
         if reason.is_guess() {
             let subject = |account: &Arc<Account>| match reason {
                 AuthError::SecondFactorWrong => LockoutSubject::SecondFactor(account.id),
-                _ => LockoutSubject::Account(account.id),
+                _ => self.password_subject(account.id, origin),
             };
             if let Some(account) = &account
                 && !is_repetition

@@ -438,19 +438,15 @@ impl Authenticator {
     /// Lifts the lockout that Posthouse has imposed on an account or IP address. A lockout in an
     /// external directory is not affected.
     pub async fn unlock(&self, name: &str) {
-        let subject = match name.parse::<IpAddr>() {
-            Ok(address) => Some(LockoutSubject::network(address)),
-            Err(_) => {
-                self.inner.directory.login(name).map(|account| LockoutSubject::Account(account.id))
-            }
-        };
-        if let Some(subject) = subject {
+        let mut subjects = Vec::new();
+        if let Ok(address) = name.parse::<IpAddr>() {
+            subjects.push(LockoutSubject::network(address));
+        } else if let Some(account) = self.inner.directory.login(name) {
+            self.inner.upstream.reset(account.id).await;
+            subjects.extend(LockoutSubject::all_of(account.id));
+        }
+        for subject in subjects {
             let actor = Actor::System("lockout".to_owned());
-            if let LockoutSubject::Account(account) = subject {
-                self.inner.upstream.reset(account).await;
-                let codes = LockoutSubject::SecondFactor(account);
-                self.inner.lockout.unlock(codes, actor.clone(), self.inner.now()).await;
-            }
             self.inner.lockout.unlock(subject, actor, self.inner.now()).await;
         }
     }

@@ -62,6 +62,11 @@ impl<K: Eq + Hash> HourlyThrottle<K> {
         self.is_due_after(SYNC_INTERVAL, key, now, stored)
     }
 
+    /// Returns the time of the last write that this node knows of.
+    pub(crate) fn last_write(&self, key: &K) -> Option<Timestamp> {
+        self.0.lock().get(key).copied()
+    }
+
     fn is_due_after(
         &self,
         interval: Duration,

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `failures` | Recent login failures and their causes |
 //! | `last_login` | The last login of each user |
+//! | `known_addresses` | The addresses from which each user has signed in |
 //! | `sessions` | Web sessions |
 //! | `password_record` | The age and history of local passwords |
 //! | `auth_cache` | HTTP Basic credentials verified in the last minute |
@@ -13,6 +14,7 @@
 
 pub(crate) mod auth_cache;
 pub(crate) mod failures;
+mod known_addresses;
 pub(crate) mod last_login;
 pub(crate) mod password_record;
 pub(crate) mod replay_cache;

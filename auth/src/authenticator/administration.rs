@@ -38,7 +38,7 @@ impl Authenticator {
     /// Returns the end of the lockout that wrong passwords or second-factor codes have caused.
     pub fn locked_until(&self, account: AccountId) -> Option<Timestamp> {
         let until = |subject| self.inner.lockout.locked_until(subject, self.inner.now());
-        until(LockoutSubject::Account(account)).max(until(LockoutSubject::SecondFactor(account)))
+        LockoutSubject::all_of(account).into_iter().filter_map(until).max()
     }
 
     /// Returns the accounts that have logged in since the given time.

@@ -92,7 +92,7 @@ impl Authenticator {
             if assertion.password.is_empty() {
                 return Err(AuthError::OutdatedCredential);
             }
-            password::confirm(&self.inner, &account, &assertion.password).await?;
+            password::confirm(&self.inner, &account, &assertion.password, origin).await?;
         }
         if is_outdated {
             self.renew_passkey(&account, id, passkey).await?;

@@ -5,8 +5,9 @@
 //! therefore does not cause a flood of writes. A name that matches no account has no counter of its
 //! own, because its logins fail anyway.
 //!
-//! A lock applies to passwords only. Kerberos tickets cannot be guessed, so an attacker cannot lock
-//! out a user who has a ticket.
+//! An account has one counter for the addresses from which its user has signed in, and one for all
+//! others, so that guesses from the Internet do not lock the user out of the office. Its locks apply
+//! to the account password only, because tickets and app passwords cannot be guessed.
 
 mod cluster_counts;
 
@@ -36,7 +37,10 @@ const BATCH_SIZE: usize = 64;
 /// The account, second factor or client address to which a failure counter or lock applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LockoutSubject {
+    /// The account's password, at addresses from which its user has not signed in.
     Account(AccountId),
+    /// The account's password, at addresses from which its user has signed in.
+    KnownAddresses(AccountId),
     /// The account's second factor. An attacker who guesses codes already knows the password, so
     /// only a correct code resets this counter.
     SecondFactor(AccountId),
@@ -49,10 +53,16 @@ impl LockoutSubject {
         Self::Network(crate::connection_limiter::client_network(address))
     }
 
+    /// Returns all subjects that belong to an account.
+    pub(crate) fn all_of(account: AccountId) -> [Self; 3] {
+        [Self::Account(account), Self::KnownAddresses(account), Self::SecondFactor(account)]
+    }
+
     fn key(self) -> Vec<u8> {
         match self {
             Self::SecondFactor(id) => [b"c", id.0.as_bytes().as_slice()].concat(),
             Self::Account(id) => [b"a", id.0.as_bytes().as_slice()].concat(),
+            Self::KnownAddresses(id) => [b"k", id.0.as_bytes().as_slice()].concat(),
             Self::Network(IpAddr::V4(v4)) => [b"4", v4.octets().as_slice()].concat(),
             Self::Network(IpAddr::V6(v6)) => [b"6", v6.octets().as_slice()].concat(),
         }
@@ -151,19 +161,15 @@ impl LockoutState {
     /// Counts a failure and returns the number of local failures that have not been published.
     fn record_failure(&mut self, subject: LockoutSubject, at: Timestamp, length: Duration) -> u64 {
         match subject {
-            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => {
-                self.accounts.record_failure(subject, at, length)
-            }
             LockoutSubject::Network(address) => self.networks.record_failure(address, at, length),
+            _ => self.accounts.record_failure(subject, at, length),
         }
     }
 
     fn reset(&mut self, subject: LockoutSubject) {
         match subject {
-            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => {
-                self.accounts.0.remove(&subject)
-            }
             LockoutSubject::Network(address) => self.networks.0.remove(&address),
+            _ => self.accounts.0.remove(&subject),
         };
     }
 }
@@ -208,8 +214,8 @@ impl Lockout {
     pub(crate) fn record_failure(&self, subject: LockoutSubject, now: Timestamp) -> bool {
         let length = Duration::from_secs(self.directory.integer(key::LOCKOUT_SECONDS));
         let limit = self.directory.integer(match subject {
-            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => key::LOCKOUT_ACCOUNT,
             LockoutSubject::Network(_) => key::LOCKOUT_ADDRESS,
+            _ => key::LOCKOUT_ACCOUNT,
         });
         let published = self.shared.count(subject, now);
         let mut state = self.state.lock();
@@ -238,17 +244,8 @@ impl Lockout {
         self.state.lock().last_wrong.insert(account, hash) == Some(hash)
     }
 
-    /// Resets the account's failure count after a successful login.
-    pub(crate) fn record_success(&self, account: AccountId) {
-        self.reset_failures(LockoutSubject::Account(account));
-    }
-
-    /// Resets the count of wrong codes after a correct second factor code.
-    pub(crate) fn record_totp_success(&self, account: AccountId) {
-        self.reset_failures(LockoutSubject::SecondFactor(account));
-    }
-
-    fn reset_failures(&self, subject: LockoutSubject) {
+    /// Resets the failure count after a correct password or code.
+    pub(crate) fn record_success(&self, subject: LockoutSubject) {
         self.state.lock().reset(subject);
         let Some(change) = self.shared.reset(subject) else { return };
         let published = self.directory.change(Actor::System("lockout".to_owned()), change);

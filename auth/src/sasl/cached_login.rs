@@ -20,7 +20,7 @@ impl AuthState {
             Some(identity) => {
                 metrics::counter!("posthouse_auth_proven_lately_total").increment(1);
                 // Every correct password resets the failure count.
-                self.lockout.record_success(identity.account.id);
+                self.reset_password_failures(identity.account.id, origin);
             }
             None => self.auth_cache.remove(&tag),
         }
@@ -33,13 +33,10 @@ impl AuthState {
         name: &str,
         origin: &LoginOrigin,
     ) -> Option<Identity> {
-        let now = self.now();
-        let locked = |subject| self.lockout.is_locked(subject, now);
-        if locked(LockoutSubject::network(origin.address))
-            || locked(LockoutSubject::Account(grant.account))
-        {
+        if self.lockout.is_locked(LockoutSubject::network(origin.address), self.now()) {
             return None;
         }
+        self.check_password_lockout(grant.account, origin).ok()?;
         // The name is resolved again, because it may have been reassigned to another account since
         // the login was cached.
         let name = self.qualify_name(name, origin);

@@ -69,7 +69,7 @@ pub(crate) async fn verify(
         let started = Instant::now();
         match check(&inner, pending, &authenticate, &origin).await {
             Ok(login) => {
-                inner.lockout.record_success(login.identity.account.id);
+                inner.reset_password_failures(login.identity.account.id, &origin);
                 Ok(login)
             }
             Err(failure) => {
@@ -143,7 +143,7 @@ async fn verify_response(
     response: &UnverifiedResponse,
     origin: &LoginOrigin,
 ) -> Result<(Arc<Account>, Key), AuthError> {
-    check_lockout(inner, &account)?;
+    inner.check_password_lockout(account.id, origin)?;
     // The access rules are checked first, so that a login that is denied anyway reveals nothing
     // about the password.
     inner.admission.check_access_rules(account.id, origin)?;
@@ -168,17 +168,10 @@ async fn verify_response(
             };
             let verified = validate_with_controller(inner, &account, logon, origin.address).await?;
             let verified_account = authenticated_account(&*inner.directory, account, &verified)?;
-            check_lockout(inner, &verified_account)?;
+            inner.check_password_lockout(verified_account.id, origin)?;
             Ok((verified_account, verified.session_key))
         }
     }
-}
-
-fn check_lockout(inner: &AuthState, account: &Account) -> Result<(), AuthError> {
-    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
-        return Err(AuthError::LockedOut("too many failures for this account".to_owned()));
-    }
-    Ok(())
 }
 
 /// Returns the account of the user whom the domain controller has authenticated. It differs from

@@ -13,7 +13,7 @@ use crate::{
     error::escaped,
     policy::{admission, delegates, lockout::LockoutSubject},
     verify::{
-        app_password::AppPasswordMatch,
+        app_password::{AppPasswordMatch, is_app_password},
         password::{
             mapped, smartcard,
             text::{Password, check_name},
@@ -88,10 +88,14 @@ pub(crate) async fn check_with_code(
     task.await.unwrap_or(Err(AuthError::Busy))
 }
 
-/// Returns whether a DAV client has repeated a wrong password. Such a client sends its saved one for
-/// each folder at every poll, which would lock the account minutes after a password change.
+/// Returns whether a client has sent a revoked app password, or a DAV client has repeated a wrong
+/// password, which it does for each folder at every poll. Either would lock the account minutes
+/// after a password change.
 fn is_repetition(inner: &AuthState, failure: &LoginFailure, attempt: &PasswordAttempt) -> bool {
     let (Some(account), Ok(password)) = (&failure.account, &attempt.password) else { return false };
+    if is_app_password(password.as_sent()) {
+        return true;
+    }
     if attempt.origin.service != Service::Dav || failure.reason != AuthError::WrongPassword {
         return false;
     }
@@ -119,7 +123,7 @@ async fn authenticate(
     let identity = verify(inner, attempt).await?;
     // The password belongs to the user who authenticated, not to the authorization identity.
     let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
-    inner.lockout.record_success(authenticated.id);
+    inner.reset_password_failures(authenticated.id, &attempt.origin);
     match (&attempt.new_password, &attempt.password) {
         // The new password is validated before the single-use code is consumed.
         (Some(new), Ok(old)) => {
@@ -216,8 +220,9 @@ async fn verify_password(
     let Some(account) = account else {
         return Err(fail_after_dummy_hash(inner, password, AuthError::UnknownUser).await);
     };
-    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
-        let reason = AuthError::LockedOut("too many failures for this account".to_owned());
+    if let Err(reason) = inner.check_password_lockout(account.id, origin)
+        && !is_app_password(password.as_sent())
+    {
         return Err(fail_after_dummy_hash(inner, password, reason).await);
     }
     // The access rules are checked first, so that a login that is denied anyway reveals nothing
@@ -266,12 +271,11 @@ pub(crate) async fn confirm(
     inner: &Arc<AuthState>,
     account: &Arc<Account>,
     password: &str,
+    origin: &LoginOrigin,
 ) -> Result<(), AuthError> {
     let queue = inner.attempt_queue("", Some(account)).ok_or(AuthError::Busy)?;
     let _permit = queue.acquire().await.map_err(|_| AuthError::Busy)?;
-    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
-        return Err(AuthError::LockedOut("too many failures for this account".to_owned()));
-    }
+    inner.check_password_lockout(account.id, origin)?;
     verify_account_password(inner, account.clone(), &Password::new(password)?, true).await.map(drop)
 }
 
@@ -419,7 +423,7 @@ impl AuthState {
         if !self.totp_verify(&self.used_values, account, code).await {
             return Err(AuthError::SecondFactorWrong);
         }
-        self.lockout.record_totp_success(account);
+        self.lockout.record_success(subject);
         identity.grant.is_multi_factor = true;
         Ok(identity)
     }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountKind, AccountState, key};
+use posthouse_directory::{Account, AccountKind, AccountState, Actor, key};
 
 use crate::{
     AuthError, Authenticator, Identity, Service, Step,
@@ -200,6 +200,51 @@ async fn lockout_applies_on_all_nodes_until_unlocked() {
 }
 
 #[tokio::test]
+async fn guesses_lock_only_the_kind_of_address_from_which_they_come() {
+    let (fake, auth, _folder) = with_ada().await;
+    fake.set(key::LOCKOUT_ACCOUNT, 3);
+    let (office, hotel, internet) = (1, 2, 3);
+    let attempt = async |last: u8, password: &str| {
+        let mut from = origin(Service::Imap, true);
+        from.address = [192, 0, 2, last].into();
+        let result = auth.verify_password("ada", password, &from).await;
+        result.map_or_else(|reason| reason.label(), |_| "admitted")
+    };
+    for _ in 0..3 {
+        assert_eq!(attempt(office, "correct horse").await, "admitted");
+        assert_eq!(attempt(internet, "wrong").await, "wrong_password");
+    }
+    assert_eq!(attempt(office, "correct horse").await, "admitted");
+    assert_eq!(attempt(internet, "correct horse").await, "locked_out", "nothing reset the count");
+    assert_eq!(attempt(hotel, "correct horse").await, "locked_out");
+
+    auth.unlock("ada").await;
+    for _ in 0..3 {
+        assert_eq!(attempt(office, "wrong").await, "wrong_password");
+    }
+    assert_eq!(attempt(office, "correct horse").await, "locked_out");
+    assert!(auth.locked_until(fake.accounts.lock()[0].id).is_some());
+    assert_eq!(attempt(hotel, "correct horse").await, "admitted");
+}
+
+#[tokio::test]
+async fn app_password_neither_causes_nor_suffers_a_lockout_of_the_account() {
+    let (fake, auth, _folder) = with_ada().await;
+    fake.set(key::LOCKOUT_ACCOUNT, 3);
+    let ada = fake.accounts.lock()[0].id;
+    let create = |name| auth.create_app_password(Actor::Account(ada), ada, name, Vec::new());
+    let ((id, revoked), (_, valid)) = (create("old").await.unwrap(), create("new").await.unwrap());
+    auth.revoke_app_password(Actor::Account(ada), ada, id).await.unwrap();
+    for (password, locks) in [(revoked.as_str(), false), ("wrong", true)] {
+        for _ in 0..3 {
+            assert_eq!(login(&auth, "ada", password).await.unwrap_err(), AuthError::WrongPassword);
+        }
+        assert_eq!(auth.locked_until(ada).is_some(), locks);
+    }
+    assert!(login(&auth, "ada", &valid).await.is_ok());
+}
+
+#[tokio::test]
 async fn dav_client_with_an_old_password_locks_only_its_address() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
@@ -261,6 +306,9 @@ async fn failures_add_up_across_nodes_and_success_resets_them() {
         wait_until(settled).await;
         refused
     };
+    // All nodes count alike once they know the address.
+    assert!(login(&third, "ada", "correct horse").await.is_ok());
+    wait_until(|| fake.ephemerals.lock().keys().any(|(space, _)| space == "known-addresses")).await;
     // Each node publishes two failures, and a correct password on any node resets them all.
     for _ in 0..3 {
         for number in 0..6 {

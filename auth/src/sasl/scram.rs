@@ -179,7 +179,7 @@ impl ScramExchange {
             .authorize(identity, &pending.authzid, &self.origin)
             .await
             .map_err(failed)?;
-        self.inner.lockout.record_success(account.id);
+        self.inner.reset_password_failures(account.id, &self.origin);
         self.inner.record_success(&identity, &self.origin);
         Ok(Step::Done { identity, last: Some(message::server_final(&signature)) })
     }
@@ -214,16 +214,11 @@ impl ScramExchange {
     }
 
     fn check_lockout(&self, account: Option<&Account>) -> Result<(), AuthError> {
-        let (lockout, now) = (&self.inner.lockout, self.inner.now());
-        if lockout.is_locked(LockoutSubject::network(self.origin.address), now) {
+        let (inner, origin) = (&self.inner, &self.origin);
+        if inner.lockout.is_locked(LockoutSubject::network(origin.address), inner.now()) {
             return Err(AuthError::LockedOut("too many failures from this address".to_owned()));
         }
-        match account {
-            Some(account) if lockout.is_locked(LockoutSubject::Account(account.id), now) => {
-                Err(AuthError::LockedOut("too many failures for this account".to_owned()))
-            }
-            _ => Ok(()),
-        }
+        account.map_or(Ok(()), |account| inner.check_password_lockout(account.id, origin))
     }
 }
 

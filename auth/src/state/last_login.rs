@@ -1,15 +1,17 @@
 //! Records each user's last login on any node, overall and by service, so that administrators can
-//! find unused accounts and protocols.
+//! find unused accounts and protocols. The same write records the [`KnownAddresses`].
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{collections::{HashMap, HashSet}, net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, Change};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
+use super::known_addresses::{self, KnownAddresses};
 use crate::{
     Service,
+    connection_limiter::client_network,
     directory_access::DirectoryAccess,
     hourly_throttle::HourlyThrottle,
     jobs::{JobReceiver, spawn_consumer},
@@ -58,6 +60,8 @@ struct LoginEvent {
     service: Service,
     /// Whether the user's overall record is due, and not only that of the service.
     is_overall_due: bool,
+    /// The client's address, if its record is due.
+    address: Option<IpAddr>,
 }
 
 impl LoginEvent {
@@ -81,6 +85,22 @@ impl LoginEvent {
     }
 }
 
+/// Returns the changes that record the addresses of these logins, one for each account.
+fn address_changes(
+    directory: &dyn DirectoryAccess,
+    events: &[LoginEvent],
+    now: Timestamp,
+) -> Vec<Change> {
+    let mut all = HashMap::new();
+    for event in events {
+        if let Some(address) = event.address {
+            let stored = || KnownAddresses::read(directory, event.account);
+            all.entry(event.account).or_insert_with(stored).add(address, event.at);
+        }
+    }
+    all.into_iter().map(|(account, known)| known.to_change(account, now)).collect()
+}
+
 fn service_key(account: AccountId, service: Service) -> Vec<u8> {
     [account.0.as_bytes().as_slice(), service.keyword().as_bytes()].concat()
 }
@@ -94,6 +114,7 @@ pub(crate) struct LastLoginRecorder {
     directory: Arc<dyn DirectoryAccess>,
     throttle: HourlyThrottle<AccountId>,
     service_throttle: HourlyThrottle<(AccountId, Service)>,
+    address_throttle: HourlyThrottle<(AccountId, IpAddr)>,
     queue: mpsc::Sender<LoginEvent>,
 }
 
@@ -106,20 +127,35 @@ impl LastLoginRecorder {
             directory,
             throttle: HourlyThrottle::default(),
             service_throttle: HourlyThrottle::default(),
+            address_throttle: HourlyThrottle::default(),
             queue,
         }
     }
 
-    /// Records a login, unless recent ones of the account and of this service are recorded.
-    pub(crate) fn record(&self, account: AccountId, service: Service, now: Timestamp) {
+    /// Returns whether the user has recently signed in from this address, on any node.
+    pub(crate) fn is_known(&self, account: AccountId, address: IpAddr, now: Timestamp) -> bool {
+        let address = client_network(address);
+        let is_recent = |at: Timestamp| now < at.after(known_addresses::RETENTION);
+        let stored = || KnownAddresses::read(&*self.directory, account).last_login(address);
+        self.address_throttle.last_write(&(account, address)).is_some_and(is_recent)
+            || stored().is_some_and(is_recent)
+    }
+
+    /// Records a login, unless recent ones of the account, service and address are recorded.
+    pub(crate) fn record(&self, account: AccountId, service: Service, address: IpAddr, now: Timestamp) {
         let directory = &*self.directory;
         let overall = || get(directory, account).map(|last| last.at);
         let own =
             || read(directory, SERVICE_SPACE, &service_key(account, service)).map(|last| last.at);
         let is_overall_due = self.throttle.is_login_due(account, service, now, overall);
         let is_service_due = self.service_throttle.is_due_daily((account, service), now, own);
-        if is_overall_due || is_service_due {
-            let _ = self.queue.try_send(LoginEvent { account, at: now, service, is_overall_due });
+        let address = client_network(address);
+        let known = || KnownAddresses::read(directory, account).last_login(address);
+        let address =
+            self.address_throttle.is_due_daily((account, address), now, known).then_some(address);
+        if is_overall_due || is_service_due || address.is_some() {
+            let event = LoginEvent { account, at: now, service, is_overall_due, address };
+            let _ = self.queue.try_send(event);
         }
     }
 }
@@ -140,8 +176,8 @@ async fn write_loop(
             batch.push(next);
         }
         let now = directory.environment().clock.now();
-        let changes: Vec<Change> =
-            batch.drain(..).flat_map(|event| event.changes(&*directory, now)).collect();
+        let mut changes = address_changes(&*directory, &batch, now);
+        changes.extend(batch.drain(..).flat_map(|event| event.changes(&*directory, now)));
         if changes.is_empty() {
             continue;
         }
@@ -184,6 +220,29 @@ mod tests {
     use super::*;
     use crate::fake::{MemoryDirectory, user};
 
+    const OFFICE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+
+    #[tokio::test(start_paused = true)]
+    async fn address_is_known_to_its_user_on_all_nodes_for_thirty_days() {
+        let fake = MemoryDirectory::new();
+        let [anna, ben] = ["anna", "ben"].map(|name| user(name, None).id);
+        let [here, there] = [(); 2].map(|()| LastLoginRecorder::new(fake.clone()));
+        let [home, same_home, other] =
+            ["2001:db8::1", "2001:db8::2", "2001:db8:1::1"].map(|text| text.parse().unwrap());
+        let now = fake.environment().clock.now();
+        for address in [OFFICE, home] {
+            here.record(anna, Service::Imap, address, now);
+        }
+        assert!(here.is_known(anna, OFFICE, now), "the write is not waited for");
+        tokio::time::sleep(BATCH_DELAY * 2).await;
+        for node in [&here, &there] {
+            let known = [OFFICE, same_home, other].map(|from| node.is_known(anna, from, now));
+            assert_eq!(known, [true, true, false]);
+            assert!(!node.is_known(ben, OFFICE, now));
+            assert!(!node.is_known(anna, OFFICE, now.after(known_addresses::RETENTION)));
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn login_is_recorded_once_an_hour_across_nodes() {
         let fake = MemoryDirectory::new();
@@ -203,7 +262,7 @@ mod tests {
             (1, 111, Service::Imap, 61),
             (1, 172, Service::Imap, 172),
         ] {
-            nodes[node].record(anna, service, minutes(at));
+            nodes[node].record(anna, service, OFFICE, minutes(at));
             tokio::time::sleep(BATCH_DELAY * 2).await;
             assert_eq!(stored().map(|last| last.at), Some(minutes(expected)), "{at}");
         }
@@ -218,7 +277,7 @@ mod tests {
         let start = fake.environment().clock.now();
         for hour in 0..48_u64 {
             let now = start.after(Duration::from_hours(hour));
-            nodes[hour as usize % 2].record(anna, Service::ActiveSync, now);
+            nodes[hour as usize % 2].record(anna, Service::ActiveSync, OFFICE, now);
             tokio::time::sleep(BATCH_DELAY * 2).await;
         }
         assert_eq!(*fake.writes.lock(), 2);
@@ -233,7 +292,7 @@ mod tests {
         let hours = |hours| start.after(Duration::from_hours(hours));
         for hour in 0..48 {
             for service in [Service::Imap, Service::Pop3] {
-                node.record(anna, service, hours(hour));
+                node.record(anna, service, OFFICE, hours(hour));
                 tokio::time::sleep(BATCH_DELAY * 2).await;
             }
         }
@@ -251,8 +310,8 @@ mod tests {
         let earlier = Timestamp(now.0 - 1_000);
         let branch = LastLoginRecorder::new(fake.clone());
         fake.set_down(true);
-        branch.record(anna, Service::Imap, earlier);
-        branch.record(ben, Service::Imap, earlier);
+        branch.record(anna, Service::Imap, OFFICE, earlier);
+        branch.record(ben, Service::Imap, OFFICE, earlier);
         tokio::time::sleep(BATCH_DELAY * 10).await;
         let newer = (Arc::new(LastLogin::encode(now, Service::Http)), now.after(RETENTION));
         fake.ephemerals.lock().insert((SPACE.to_owned(), ben.0.as_bytes().to_vec()), newer);

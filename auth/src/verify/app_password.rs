@@ -164,6 +164,12 @@ fn normalise(typed: &str) -> Option<Zeroizing<String>> {
     (ours && check.chars().eq(checksum(random))).then_some(text)
 }
 
+/// Returns whether a password has the format of an app password. It is then never compared with the
+/// account password.
+pub(crate) fn is_app_password(typed: &str) -> bool {
+    normalise(typed).is_some()
+}
+
 impl AuthContext {
     fn app_verifier(&self, account: AccountId, text: &str) -> String {
         let hash = self.keyed_hash(HASH_PURPOSE, &[account.0.as_bytes(), text.as_bytes()]);
