@@ -101,7 +101,7 @@ pub use tls::{
 pub use vault::seed_vault;
 pub use verify::{
     app_password::{APP_PASSWORD_SERVICES, AppPassword, LastUse},
-    certificates::{RegisteredCertificate, Registrar, TrustedCa},
+    certificates::{RegisteredCertificate, Registrar, RevocationStatus, TrustedCa},
     kerberos::set_krb5_config_path,
     ntlm::{NetlogonForwarder, NtlmClient, NtlmError, NtlmTarget},
     oidc::{OidcLink, OidcProvider},

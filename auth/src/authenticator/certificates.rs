@@ -1,8 +1,9 @@
 //! Client certificate management for the web UI and the CLI.
 
 use posthouse_directory::{AccountId, Actor, ChangeError};
+use rustls_pki_types::CertificateDer;
 
-use crate::{Authenticator, CredentialId, RegisteredCertificate, Registrar, ServerTls, TrustedCa};
+use crate::{Authenticator, CredentialId, RegisteredCertificate, Registrar, RevocationStatus, ServerTls, TrustedCa};
 
 impl Authenticator {
     /// Makes the listeners that use `tls` request client certificates whenever the settings enable
@@ -43,6 +44,12 @@ impl Authenticator {
         id: CredentialId,
     ) -> Result<bool, ChangeError> {
         self.inner.certificates.remove(actor, account, id).await
+    }
+
+    /// Checks whether a trusted CA has revoked the first certificate of `chain`. Other CAs are not
+    /// asked, because whoever sends a certificate could choose one that reports when it is read.
+    pub async fn revocation_status(&self, chain: &[CertificateDer<'static>]) -> RevocationStatus {
+        self.inner.certificates.revocation_status(chain, &self.inner.kerberos_pool).await
     }
 
     /// Returns the CAs that are trusted to issue client certificates.

@@ -20,10 +20,12 @@ use posthouse_directory::{Account, AccountId, key};
 pub(crate) use registry::is_certificate;
 use registry::{Fingerprint, FingerprintCache};
 pub use registry::{RegisteredCertificate, Registrar};
+pub use revocation::RevocationStatus;
+use rustls_pki_types::CertificateDer;
 pub use trusted_cas::TrustedCa;
 
 use crate::{
-    AuthError, CredentialId, LoginOrigin, ServerTls, blocking_pool::BlockingPool,
+    AuthError, ClientChain, CredentialId, LoginOrigin, ServerTls, blocking_pool::BlockingPool,
     context::AuthContext, error::escaped, tls::ClientAuth,
 };
 use revocation::RevocationLists;
@@ -65,6 +67,20 @@ impl ConfiguredCas {
             verifier.inspect_err(failed).ok().map(Arc::new)
         });
         true
+    }
+}
+
+/// A certificate that names revocation lists, and the CAs that may have issued it.
+struct RevocableCertificate {
+    cas: Arc<CaVerifier>,
+    chain: ClientChain,
+    urls: Vec<String>,
+}
+
+impl RevocableCertificate {
+    fn new(cas: Arc<CaVerifier>, chain: ClientChain) -> Option<Arc<Self>> {
+        let urls = verify::distribution_points(chain.split()?.0);
+        (!urls.is_empty()).then(|| Arc::new(Self { cas, chain, urls }))
     }
 }
 
@@ -148,33 +164,67 @@ impl ClientCertificates {
     ) -> Result<(), AuthError> {
         let cas = self.cas.read().verifier.clone();
         let Some((cas, chain)) = cas.zip(origin.certificate.clone()) else { return Ok(()) };
-        let urls = chain.split().map(|(leaf, _)| verify::distribution_points(leaf));
-        let Some(urls) = urls.filter(|urls| !urls.is_empty()) else { return Ok(()) };
-        let (issued, now) = (Arc::new((cas, chain)), self.ctx.now());
+        let Some(issued) = RevocableCertificate::new(cas, chain) else { return Ok(()) };
         // Users can register certificates that they made themselves. Their URLs are never fetched.
-        let shared = issued.clone();
-        let is_trusted = pool.run(move || shared.0.is_issuer_of(&shared.1, now)).await;
-        let is_trusted = is_trusted.map_err(|_| AuthError::Busy)?;
+        let is_trusted = self.is_trusted(&issued, pool).await?;
         if let Some((account, id)) = registered {
             self.check_issuer_is_kept(account, id, is_trusted).await?;
         }
-        if !is_trusted {
-            return Ok(());
+        if is_trusted && self.is_revoked(&issued, pool).await? {
+            return Err(verify::certificate_error("its CA has revoked it"));
         }
+        Ok(())
+    }
+
+    /// See [`crate::Authenticator::revocation_status`].
+    pub(crate) async fn revocation_status(
+        &self,
+        chain: &[CertificateDer<'static>],
+        pool: &BlockingPool,
+    ) -> RevocationStatus {
+        // The CAs also apply while client certificates are not requested.
+        let cas = CaVerifier::new(&self.ctx.directory.text(key::CLIENT_CAS)).ok().map(Arc::new);
+        let issued = cas.zip(ClientChain::new(chain)).and_then(|(cas, chain)| RevocableCertificate::new(cas, chain));
+        let Some(issued) = issued else { return RevocationStatus::Unchecked };
+        if self.is_trusted(&issued, pool).await != Ok(true) {
+            return RevocationStatus::Unchecked;
+        }
+        match self.is_revoked(&issued, pool).await {
+            Ok(false) => RevocationStatus::NotRevoked,
+            Ok(true) => RevocationStatus::Revoked,
+            Err(_) => RevocationStatus::Unchecked,
+        }
+    }
+
+    async fn is_trusted(
+        &self,
+        issued: &Arc<RevocableCertificate>,
+        pool: &BlockingPool,
+    ) -> Result<bool, AuthError> {
+        let (issued, now) = (issued.clone(), self.ctx.now());
+        let check = pool.run(move || issued.cas.is_issuer_of(&issued.chain, now));
+        check.await.map_err(|_| AuthError::Busy)
+    }
+
+    /// Asks the first usable revocation list that a trusted certificate names.
+    async fn is_revoked(
+        &self,
+        issued: &Arc<RevocableCertificate>,
+        pool: &BlockingPool,
+    ) -> Result<bool, AuthError> {
         let mut problems = Vec::new();
-        for url in urls {
-            let is_revoked = match self.revocation_lists.get(&self.ctx, &url).await {
+        for url in &issued.urls {
+            let is_revoked = match self.revocation_lists.get(&self.ctx, url).await {
                 Ok(list) => {
-                    let shared = issued.clone();
-                    let check = pool.run(move || shared.0.is_revoked(&shared.1, &list, now));
+                    let (issued, now) = (issued.clone(), self.ctx.now());
+                    let check = pool.run(move || issued.cas.is_revoked(&issued.chain, &list, now));
                     check.await.map_err(|_| AuthError::Busy)?
                 }
                 Err(error) => Err(error),
             };
             match is_revoked {
-                Ok(false) => return Ok(()),
-                Ok(true) => return Err(verify::certificate_error("its CA has revoked it")),
-                Err(error) => problems.push(format!("{}: {error}", escaped(&url))),
+                Ok(is_revoked) => return Ok(is_revoked),
+                Err(error) => problems.push(format!("{}: {error}", escaped(url))),
             }
         }
         let text = format!("none of its revocation lists is usable ({})", problems.join("; "));
@@ -184,7 +234,7 @@ impl ClientCertificates {
     fn authenticate_by_ca(
         &self,
         origin: &LoginOrigin,
-        leaf: &rustls_pki_types::CertificateDer<'static>,
+        leaf: &CertificateDer<'static>,
     ) -> Result<Arc<Account>, AuthError> {
         let cas = self.cas.read().verifier.clone();
         let unknown =

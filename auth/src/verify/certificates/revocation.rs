@@ -1,4 +1,5 @@
-//! Obtains the certificate revocation lists (CRLs, RFC 5280 §5) that client certificates refer to.
+//! Obtains the certificate revocation lists (CRLs, RFC 5280 §5) that the certificates of trusted CAs
+//! refer to.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -15,6 +16,15 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_AGE: Duration = Duration::from_secs(15 * 60);
 /// The delay before a failed fetch is repeated.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// What the CA of a certificate says about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RevocationStatus {
+    NotRevoked,
+    Revoked,
+    /// No trusted CA has issued the certificate, it has expired, or it names no usable list.
+    Unchecked,
+}
 
 /// A list in DER, whose signature has not been verified, or the reason why there is none.
 type Fetched = Result<Arc<[u8]>, String>;

@@ -133,6 +133,35 @@ async fn certificate_needs_a_current_list_of_its_ca_that_does_not_revoke_it() {
 }
 
 #[tokio::test]
+async fn mail_certificate_is_checked_only_with_a_trusted_ca() {
+    use crate::RevocationStatus::{NotRevoked, Revoked, Unchecked};
+    let (fake, auth, _folder, ca) = setup().await;
+    let (server, url) = ListServer::start().await;
+    *server.body.lock() = revocation_list(&ca, 3000);
+    let issue = |ca: &TestCa, serial: u64, uri: &str| {
+        let mut params = params_with_names(vec![address("anna@example.test")]);
+        params.serial_number = Some(serial.into());
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::EmailProtection];
+        params.crl_distribution_points =
+            vec![rcgen::CrlDistributionPoint { uris: vec![uri.to_owned()] }];
+        ca.issue(params)
+    };
+    for (certificate, expected, requests) in [
+        (issue(&TestCa::new(), 2, &url), Unchecked, 0),
+        (issue(&ca, 2, "ldap:///CN=ca,DC=ad"), Unchecked, 0),
+        (issue(&ca, 1, &url), NotRevoked, 1),
+        (issue(&ca, 2, &url), Revoked, 1),
+    ] {
+        assert_eq!(auth.revocation_status(&[certificate]).await, expected);
+        assert_eq!(server.requests.load(SeqCst), requests);
+    }
+    let (anna, revoked) = (fake.login("anna").unwrap().id, issue(&ca, 2, &url));
+    auth.register_certificate(Actor::Account(anna), anna, &revoked, "", ADMIN).await.unwrap();
+    let refused = login(&auth, &revoked, "").await.unwrap_err().to_string();
+    assert!(refused.contains("has revoked it"), "{refused}");
+}
+
+#[tokio::test]
 async fn omitting_the_intermediate_does_not_evade_revocation() {
     let (fake, auth, _folder, root) = setup().await;
     let mut params = CertificateParams::default();

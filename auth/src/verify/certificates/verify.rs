@@ -6,10 +6,16 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountOrigin, name};
 use posthouse_net::der::Reader;
 use rustls::{
-    CertificateError, RootCertStore,
-    server::{ClientCertVerifierBuilder, WebPkiClientVerifier, danger::ClientCertVerifier},
+    RootCertStore,
+    crypto::ring::default_provider,
+    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use rustls_pki_types::{CertificateDer, UnixTime, pem::PemObject};
+use webpki::{
+    BorrowedCertRevocationList, CertRevocationList, EndEntityCert, ExpirationPolicy,
+    ExtendedKeyUsageValidator, KeyPurposeIdIter, RevocationCheckDepth, RevocationOptions,
+    RevocationOptionsBuilder,
+};
 use x509_parser::{
     extensions::{DistributionPointName, GeneralName, ParsedExtension},
     prelude::{FromDer, X509Certificate},
@@ -37,15 +43,29 @@ impl CaVerifier {
             roots.add(certificate).map_err(|error| error.to_string())?;
         }
         let roots = Arc::new(roots);
-        let verifier = builder(&roots).build().map_err(|error| error.to_string())?;
+        let provider = Arc::new(default_provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider).build();
+        let verifier = verifier.map_err(|error| error.to_string())?;
         Ok(Self { verifier, roots })
+    }
+
+    /// Verifies that the chain leads to one of the CAs, whatever its certificate is meant for.
+    fn verify_path(
+        &self,
+        chain: &ClientChain,
+        revocation: Option<RevocationOptions<'_>>,
+        now: Timestamp,
+    ) -> Result<(), webpki::Error> {
+        let (leaf, intermediates) = chain.split().ok_or(webpki::Error::UnknownIssuer)?;
+        let algorithms = default_provider().signature_verification_algorithms.all;
+        let (leaf, roots, now) = (EndEntityCert::try_from(leaf)?, &self.roots.roots, unix_time(now));
+        leaf.verify_for_usage(algorithms, roots, intermediates, now, AnyUsage, revocation, None)?;
+        Ok(())
     }
 
     /// Returns whether the chain leads to one of the CAs.
     pub(super) fn is_issuer_of(&self, chain: &ClientChain, now: Timestamp) -> bool {
-        chain.split().is_some_and(|(leaf, intermediates)| {
-            self.verifier.verify_client_cert(leaf, intermediates, unix_time(now)).is_ok()
-        })
+        self.verify_path(chain, None, now).is_ok()
     }
 
     /// Returns whether a revocation list names the chain's certificate. It is an error if the list
@@ -56,13 +76,16 @@ impl CaVerifier {
         list: &[u8],
         now: Timestamp,
     ) -> Result<bool, String> {
-        let (leaf, intermediates) = chain.split().ok_or("the certificate chain is empty")?;
-        let checking = builder(&self.roots).with_crls([list.to_vec().into()]);
-        let checking = checking.only_check_end_entity_revocation().enforce_revocation_expiration();
-        let verifier = checking.build().map_err(|error| error.to_string())?;
-        match verifier.verify_client_cert(leaf, intermediates, unix_time(now)) {
-            Ok(_) => Ok(false),
-            Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) => Ok(true),
+        let list = BorrowedCertRevocationList::from_der(list).map_err(|error| error.to_string())?;
+        let list = CertRevocationList::from(list);
+        let lists = [&list];
+        let options = RevocationOptionsBuilder::new(&lists)
+            .map_err(|_| "there is no list")?
+            .with_depth(RevocationCheckDepth::EndEntity)
+            .with_expiration_policy(ExpirationPolicy::Enforce);
+        match self.verify_path(chain, Some(options.build()), now) {
+            Ok(()) => Ok(false),
+            Err(webpki::Error::CertRevoked) => Ok(true),
             Err(error) => Err(error.to_string()),
         }
     }
@@ -84,9 +107,14 @@ impl CaVerifier {
     }
 }
 
-fn builder(roots: &Arc<RootCertStore>) -> ClientCertVerifierBuilder {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    WebPkiClientVerifier::builder_with_provider(roots.clone(), provider)
+/// Accepts every extended key usage. A registered certificate signs in whatever its usage is, so its
+/// revocation must not depend on that either.
+struct AnyUsage;
+
+impl ExtendedKeyUsageValidator for AnyUsage {
+    fn validate(&self, _: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
+        Ok(())
+    }
 }
 
 fn unix_time(at: Timestamp) -> UnixTime {

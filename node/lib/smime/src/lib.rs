@@ -1,7 +1,7 @@
 //! Opens and verifies signed S/MIME messages (RFC 8551).
 //!
-//! The crate makes no network requests, so it does not check revocation. All functions block, and
-//! must not run on the async runtime.
+//! The crate makes no network requests, so the caller checks [`Signer::chain`] for revocation. All
+//! functions block, and must not run on the async runtime.
 #![forbid(unsafe_code)]
 
 pub mod ber;

@@ -94,6 +94,8 @@ fn both_formats_are_opened_and_verified() {
         assert_eq!(signer.name.as_deref(), Some("carla"));
         assert_eq!(signer.issuer.as_deref(), Some("issuer"));
         assert_eq!(signer.addresses, ["Carla@paper.example"]);
+        assert_eq!(signer.chain.len(), 2);
+        assert_eq!(signer.chain[0].to_vec(), pki.openssl("x509 -in carla.pem -outform DER"));
         let opened = without_signature(&message).unwrap();
         assert!(opened.starts_with(FROM) && opened.ends_with(&content()), "{options}");
         assert!(!opened.contains("pkcs7"), "{options}");

@@ -40,6 +40,8 @@ pub enum Failure {
     WrongUsage,
     #[error("The signer's certificate does not match the From address.")]
     AddressMismatch,
+    #[error("The signer's certificate has been revoked.")]
+    Revoked,
 }
 
 impl From<Malformed> for Failure {
@@ -67,6 +69,8 @@ pub struct Signer {
     pub name: Option<String>,
     pub addresses: Vec<String>,
     pub issuer: Option<String>,
+    /// The signer's certificate, followed by the others in the signature.
+    pub chain: Vec<CertificateDer<'static>>,
 }
 
 #[derive(Debug)]
@@ -123,7 +127,10 @@ impl SignedMessage<'_> {
         let failure = check().err();
         let (name, issuer) =
             (display_name(certificate.subject()), display_name(certificate.issuer()));
-        Ok(Verification { signer: Some(Signer { name, addresses, issuer }), failure })
+        let own = certificate.as_raw();
+        let others = chain.iter().map(|der| &**der).filter(|der| *der != own);
+        let chain = [own].into_iter().chain(others).map(|der| der.to_vec().into()).collect();
+        Ok(Verification { signer: Some(Signer { name, addresses, issuer, chain }), failure })
     }
 
     /// Returns whether the message has an author and all of its authors are in `addresses`.

@@ -31,6 +31,8 @@ pub(crate) use method_group::{Method, MethodGroup, TypeStatesResult};
 pub struct JmapContext {
     /// The directory of accounts and shares.
     pub directory: Directory,
+    /// Checks the certificates of signed mail for revocation.
+    pub auth: posthouse_auth::Authenticator,
     /// The stores that hold mail, calendars and address books.
     pub stores: Stores,
     /// The clock and the random number source.

@@ -66,6 +66,7 @@ pub(super) fn router(
     let push_service = Arc::new(PushService::new(calendar.clone(), auth.clone(), push_client));
     let jmap = Arc::new(JmapContext {
         directory: directory.clone(),
+        auth: auth.clone(),
         stores,
         env,
         host: node.config.host.clone(),

@@ -1,5 +1,8 @@
 //! Read methods for emails: `Email/get`, `Email/changes` and `Email/parse`.
 
+use std::sync::Arc;
+
+use axum::body::Bytes;
 use posthouse_mailbox::snooze;
 use posthouse_mime::Header;
 use posthouse_store::{
@@ -19,6 +22,7 @@ use super::{
     },
     smime::SmimeVerifier,
     snoozed,
+    view::MessageLocation,
 };
 use crate::{
     codec::{
@@ -54,7 +58,7 @@ pub(super) async fn list_all_ids(
 
 pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
     let (get, options) =
-        (parse_get(call, &all)?, std::sync::Arc::new(EmailGetOptions::parse(&all, true)?));
+        (parse_get(call, &all)?, Arc::new(EmailGetOptions::parse(&all, true)?));
     let mail = MailAccount::from_call(call).await?;
     let wanted = match &get.ids {
         Some(all) => all.iter().filter_map(|id| ids::parse_email(id)).collect(),
@@ -89,21 +93,48 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
         budget.consume(address_count * 128)?;
         if options.needs_bytes() {
             let Some(bytes) = mail.message_bytes(&email).await? else { continue };
-            let (options, location) =
-                (options.clone(), mail.message_location(blobs::email_blob_id(email.id)));
+            let location = mail.message_location(blobs::email_blob_id(email.id));
             let verifier = SmimeVerifier::new(&mail.context, Some(email.received));
-            let build_record = move || {
-                let message = ParsedMessage::parse(bytes);
-                verifier.add_properties(&message, &options, &mut record);
-                let done = EmailPropertyBuilder::new(&message, &location, &options, &budget)
-                    .add_properties(&mut record);
-                done.map(|()| (record, budget))
-            };
-            (record, budget) = run_blocking(&mail.context, &mail.viewer, build_record).await??;
+            let message = MessageToRead { bytes, location, verifier };
+            (record, budget) = message.add_properties(&mail, &options, record, budget).await?;
         }
         records.push(record.into());
     }
     Ok(GetRequest { properties: None, ..get }.response(&mail.state(found.state), records))
+}
+
+/// A message whose properties are computed from its bytes.
+struct MessageToRead {
+    bytes: Bytes,
+    location: MessageLocation,
+    verifier: SmimeVerifier,
+}
+
+impl MessageToRead {
+    /// Returns `record` with the requested properties that it lacks, and what is left of the budget.
+    async fn add_properties(
+        self,
+        mail: &MailAccount,
+        options: &Arc<EmailGetOptions>,
+        mut record: Object,
+        budget: ResponseBudget,
+    ) -> Result<(Object, ResponseBudget), MethodError> {
+        let (Self { bytes, location, verifier }, shared) = (self, options.clone());
+        let build_record = move || {
+            let message = ParsedMessage::parse(bytes);
+            let signature = verifier.add_properties(&message, &shared, &mut record);
+            let done = EmailPropertyBuilder::new(&message, &location, &shared, &budget)
+                .add_properties(&mut record);
+            done.map(|()| (record, budget, signature))
+        };
+        let (mut record, budget, signature) =
+            run_blocking(&mail.context, &mail.viewer, build_record).await??;
+        if let Some(signature) = signature {
+            // Unboxed, the download of a list would enlarge the future of every request.
+            Box::pin(signature.check_revocation(&mail.context, options, &mut record)).await;
+        }
+        Ok((record, budget))
+    }
 }
 
 /// Returns a property that is available without reading the message.
@@ -144,7 +175,7 @@ pub(super) fn looks_like_message(bytes: &[u8]) -> bool {
 pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (EmailParseRequest { blob_ids }, options) = (
         parse_arguments(&arguments)?,
-        std::sync::Arc::new(EmailGetOptions::parse(&arguments, false)?),
+        Arc::new(EmailGetOptions::parse(&arguments, false)?),
     );
     if blob_ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "too many blobs"));
@@ -157,17 +188,12 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
             None => missing.push(id),
             Some(bytes) if !looks_like_message(&bytes) => not_parsable.push(id),
             Some(bytes) => {
-                let (options, location) = (options.clone(), mail.message_location(id.clone()));
+                let location = mail.message_location(id.clone());
                 let verifier = SmimeVerifier::new(&mail.context, None);
-                let build_record = move || {
-                    let (message, mut record) = (ParsedMessage::parse(bytes), Object::new());
-                    verifier.add_properties(&message, &options, &mut record);
-                    let done = EmailPropertyBuilder::new(&message, &location, &options, &budget)
-                        .add_properties(&mut record);
-                    done.map(|()| (Value::Object(record), budget))
-                };
-                (parsed[id], budget) =
-                    run_blocking(&mail.context, &mail.viewer, build_record).await??;
+                let message = MessageToRead { bytes, location, verifier };
+                let (record, left) =
+                    message.add_properties(&mail, &options, Object::new(), budget).await?;
+                (parsed[id], budget) = (Value::Object(record), left);
             }
         }
     }

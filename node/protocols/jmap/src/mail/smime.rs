@@ -1,8 +1,9 @@
 //! The Email properties for S/MIME signature verification (RFC 9219).
 
+use posthouse_auth::RevocationStatus;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::key;
-use posthouse_smime::{Failure, SignedMessage, Verification};
+use posthouse_smime::{Failure, SignedMessage, Signer, Verification};
 use serde_json::{Value, json};
 
 use super::message::{ParsedMessage, media_type, properties::EmailGetOptions};
@@ -36,42 +37,82 @@ impl SmimeVerifier {
         }
     }
 
-    /// Adds the requested [`SMIME_PROPERTIES`]. This must not run on the async runtime.
+    /// Adds the requested [`SMIME_PROPERTIES`], and returns a valid signature, whose properties
+    /// [`ValidSignature::check_revocation`] must complete. This must not run on the async runtime.
     pub(super) fn add_properties(
         &self,
         message: &ParsedMessage,
         options: &EmailGetOptions,
         record: &mut Object,
-    ) {
-        let mut values: Option<Value> = None;
-        for name in options.property_names().filter(|name| SMIME_PROPERTIES.contains(name)) {
-            let values = values.get_or_insert_with(|| self.values(message));
-            record.insert(name.to_owned(), values.get(name).cloned().unwrap_or_default());
+    ) -> Option<ValidSignature> {
+        if !options.property_names().any(|name| SMIME_PROPERTIES.contains(&name)) {
+            return None;
         }
-    }
-
-    /// Returns an object with the properties. Those that it omits are null.
-    fn values(&self, message: &ParsedMessage) -> Value {
         let Some(signed) = SignedMessage::detect(&message.bytes, &message.structure) else {
             // The message may be signed with another protocol, such as OpenPGP.
             let is_signed = media_type(&message.structure.root) == "multipart/signed";
             let status = is_signed.then_some("unknown");
-            return json!({ "smimeStatus": status, "smimeStatusAtDelivery": status });
+            let values = json!({ "smimeStatus": status, "smimeStatusAtDelivery": status });
+            insert_requested(&values, options, record);
+            return None;
         };
         let Verification { signer, failure } = signed.verify(&self.trusted_cas, self.received);
-        let status = if failure.is_none() { "signed/verified" } else { "signed/failed" };
-        let signer = signer.map(
-            |one| json!({ "name": one.name, "addresses": one.addresses, "issuer": one.issuer }),
-        );
-        let errors = failure.map(|failure| vec![failure.to_string()]);
-        json!({
-            "smimeStatus": status,
-            "smimeStatusAtDelivery": status,
-            "smimeErrors": errors,
-            "smimeVerifiedAt": format_utc_date(self.now as i64),
-            "smimeSignature": { "reason": failure.map(reason_code), "signer": signer },
-        })
+        insert_requested(&values(signer.as_ref(), failure, false, self.now), options, record);
+        signer.filter(|_| failure.is_none()).map(|signer| ValidSignature { signer, now: self.now })
     }
+}
+
+/// A signature that is valid unless its certificate has been revoked.
+pub(super) struct ValidSignature {
+    signer: Signer,
+    now: u64,
+}
+
+impl ValidSignature {
+    /// Replaces the properties in `record` if the certificate's CA can be asked.
+    pub(super) async fn check_revocation(
+        self,
+        context: &JmapContext,
+        options: &EmailGetOptions,
+        record: &mut Object,
+    ) {
+        let failure = match context.auth.revocation_status(&self.signer.chain).await {
+            RevocationStatus::Unchecked => return,
+            RevocationStatus::NotRevoked => None,
+            RevocationStatus::Revoked => Some(Failure::Revoked),
+        };
+        insert_requested(&values(Some(&self.signer), failure, true, self.now), options, record);
+    }
+}
+
+/// Copies the requested [`SMIME_PROPERTIES`]. Those that `values` omits are null.
+fn insert_requested(values: &Value, options: &EmailGetOptions, record: &mut Object) {
+    for name in options.property_names().filter(|name| SMIME_PROPERTIES.contains(name)) {
+        record.insert(name.to_owned(), values.get(name).cloned().unwrap_or_default());
+    }
+}
+
+fn values(
+    signer: Option<&Signer>,
+    failure: Option<Failure>,
+    is_revocation_checked: bool,
+    now: u64,
+) -> Value {
+    let status = if failure.is_none() { "signed/verified" } else { "signed/failed" };
+    let signer = signer
+        .map(|one| json!({ "name": one.name, "addresses": one.addresses, "issuer": one.issuer }));
+    let errors = failure.map(|failure| vec![failure.to_string()]);
+    json!({
+        "smimeStatus": status,
+        "smimeStatusAtDelivery": status,
+        "smimeErrors": errors,
+        "smimeVerifiedAt": format_utc_date(now as i64),
+        "smimeSignature": {
+            "reason": failure.map(reason_code),
+            "signer": signer,
+            "revocationChecked": is_revocation_checked,
+        },
+    })
 }
 
 fn reason_code(failure: Failure) -> &'static str {
@@ -84,5 +125,6 @@ fn reason_code(failure: Failure) -> &'static str {
         Failure::Expired => "expired",
         Failure::WrongUsage => "wrongUsage",
         Failure::AddressMismatch => "addressMismatch",
+        Failure::Revoked => "revoked",
     }
 }

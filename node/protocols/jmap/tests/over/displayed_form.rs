@@ -153,7 +153,55 @@ async fn signed_messages_are_displayed_and_verified_with_the_configured_cas() {
         assert!(email["smimeErrors"].is_null() && email["smimeVerifiedAt"].is_string(), "{email}");
         let signer =
             json!({ "name": "Carla", "addresses": ["carla@paper.example"], "issuer": "Carla" });
-        assert_eq!(email["smimeSignature"], json!({ "reason": null, "signer": signer }));
+        let expected = json!({ "reason": null, "signer": signer, "revocationChecked": false });
+        assert_eq!(email["smimeSignature"], expected);
+    }
+}
+
+#[tokio::test]
+async fn signature_fails_if_a_configured_ca_has_revoked_its_certificate() {
+    const NEW: &str =
+        "req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256";
+    const CA: &str = "ca -config ca.cnf -keyfile ca.key -cert ca.pem -md sha256";
+    let (server, directory) = (TestServer::new().await, tempfile::tempdir().unwrap());
+    let directory = directory.path();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    for (name, content) in [
+        ("content", "Content-Type: text/plain\r\n\r\nPay.\r\n"),
+        ("ca.cnf", "[ca]\ndefault_ca = own\n[own]\ndatabase = index\ncrlnumber = number\n"),
+        ("index", ""),
+        ("number", "01\n"),
+    ] {
+        fs::write(directory.join(name), content).unwrap();
+    }
+    let run = |arguments: String| openssl(directory, &arguments);
+    run(format!("{NEW} -subj /CN=ca -addext basicConstraints=CA:TRUE -keyout ca.key -out ca.pem"));
+    for name in ["good", "lost"] {
+        run(format!(
+            "{NEW} -subj /CN={name} -CA ca.pem -CAkey ca.key -keyout {name}.key -out {name}.pem \
+             -addext subjectAltName=email:carla@paper.example -addext crlDistributionPoints=URI:{url}"
+        ));
+    }
+    run(format!("{CA} -revoke lost.pem"));
+    run(format!("{CA} -gencrl -crldays 1 -out list.pem"));
+    run("crl -in list.pem -outform DER -out list".to_owned());
+    let list = fs::read(directory.join("list")).unwrap();
+    let lists = axum::Router::new().fallback(move || std::future::ready(list.clone()));
+    tokio::spawn(async move { axum::serve(listener, lists).await });
+
+    let pem = fs::read_to_string(directory.join("ca.pem")).unwrap();
+    let (name, value) = (key::CLIENT_CAS.to_owned(), Some(json!(pem).to_string()));
+    server.change(Change::Set(SettingChange { name, value })).await;
+    for (name, status, reason) in
+        [("good", "signed/verified", None), ("lost", "signed/failed", Some("revoked"))]
+    {
+        let signed = run(format!("cms -sign -in content -signer {name}.pem -inkey {name}.key"));
+        let id = server.deliver_to_anna(&format!("{FROM}{signed}")).await;
+        let email = server.anna.get_email(&id, &["smimeStatus", "smimeSignature"]).await;
+        assert_eq!(email["smimeStatus"], status, "{email}");
+        assert_eq!(email["smimeSignature"]["reason"], json!(reason));
+        assert_eq!(email["smimeSignature"]["revocationChecked"], true);
     }
 }
 

@@ -56,6 +56,7 @@ impl TestServer {
         );
         let context = Arc::new(posthouse_jmap::JmapContext {
             directory: node.directory.clone(),
+            auth: node.auth.clone(),
             stores: node.stores.clone(),
             env: node.env.clone(),
             host: HOST.into(),

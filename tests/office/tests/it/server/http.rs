@@ -30,6 +30,7 @@ pub(super) fn router(node: &TestNode, services: &Services) -> Router {
     let api = Arc::new(api_context(node, services));
     let jmap = posthouse_jmap::router(Arc::new(JmapContext {
         directory: directory.clone(),
+        auth: auth.clone(),
         stores: node.stores.clone(),
         env: node.env.clone(),
         host: HOST.into(),

@@ -9,7 +9,7 @@ import { orStoredAfter, READING_TIMEOUT } from "../../offline/stalled";
 export interface Attached { blobId: string; name: string | null; type: string; size: number }
 
 /** `reason` is null if the signature is valid and trusted. */
-export interface SmimeSignature { reason: string | null; signer: { name: string | null; addresses: string[]; issuer: string | null } | null }
+export interface SmimeSignature { reason: string | null; revocationChecked?: boolean; signer: { name: string | null; addresses: string[]; issuer: string | null } | null }
 
 /** The properties that stored and attached messages have in common. Header fields are optional, because older offline copies lack them. */
 export interface Content {
