@@ -6,7 +6,7 @@ use std::sync::Arc;
 use posthouse_cluster::{Environment, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, Feature, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
+    DocumentKey, DocumentSpace, DomainId, Feature, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
     UnreadableDocument,
 };
 use serde::de::DeserializeOwned;
@@ -29,6 +29,7 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
     /// Returns the names of all domains, without their aliases.
     fn domain_names(&self) -> Vec<String>;
+    fn domain_name(&self, id: DomainId) -> Option<String>;
     /// See [`Directory::set_local_block`].
     fn set_local_block(&self, id: AccountId, reason: Option<String>);
     /// See [`Directory::login_conflict`].
@@ -146,6 +147,10 @@ impl DirectoryAccess for Directory {
 
     fn domain_names(&self) -> Vec<String> {
         self.domains().iter().map(|domain| domain.name.clone()).collect()
+    }
+
+    fn domain_name(&self, id: DomainId) -> Option<String> {
+        self.domains().iter().find(|domain| domain.id == id).map(|domain| domain.name.clone())
     }
 
     fn set_local_block(&self, id: AccountId, reason: Option<String>) {

@@ -244,6 +244,10 @@ impl DirectoryAccess for MemoryDirectory {
         names.into_iter().map(str::to_owned).collect()
     }
 
+    fn domain_name(&self, _: DomainId) -> Option<String> {
+        Some("example.test".to_owned())
+    }
+
     fn set_local_block(&self, id: AccountId, reason: Option<String>) {
         match reason {
             Some(reason) => self.local_blocks.lock().insert(id, reason),

@@ -78,7 +78,7 @@ pub use kdc_proxy::{KdcProxyError, KdcRequest, KdcService, MAX_KDC_MESSAGE, enco
 pub use mechanism::{MECHANISMS, Mechanism, MechanismSpec, Service, mechanisms_markdown};
 pub use password_expiry::PasswordExpiry;
 pub use password_generator::generate_password;
-pub use password_policy::{MIN_PASSWORD_CHARS, PasswordPolicy, password_problem};
+pub use password_policy::{MIN_PASSWORD_CHARS, PasswordOwner, PasswordPolicy, password_problem};
 pub use policy::{
     access::{AccessRule, Network},
     disabled_services::DisabledServices,

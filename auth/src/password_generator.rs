@@ -41,7 +41,7 @@ mod tests {
     #[test]
     fn generated_passwords_are_unique_and_use_all_character_classes() {
         let (a, b) = (generate_password(), generate_password());
-        assert_eq!(crate::password_problem(&a, &[]), None);
+        assert_eq!(crate::password_problem(&a, crate::PasswordOwner::default()), None);
         assert_eq!((a.len(), a != b), (23, true));
         let has = |kind: fn(&u8) -> bool| a.bytes().any(|byte| kind(&byte));
         assert!(has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase), "{a}");

@@ -380,9 +380,9 @@ impl Answers {
             self.alert_address.is_empty() || is_external(&self.alert_address, &self.domain),
             "enter an address outside the mail domain, such as admin@example.net",
         );
-        check_user("administrator", &self.administrator, &mut check);
+        check_user("administrator", &self.administrator, &self.domain, &mut check);
         for (position, user) in self.users.iter().enumerate() {
-            check_user(&format!("users[{position}]"), user, &mut check);
+            check_user(&format!("users[{position}]"), user, &self.domain, &mut check);
         }
         for (position, group) in self.groups.iter().enumerate() {
             check(
@@ -433,9 +433,9 @@ const INVALID_HOST_MESSAGE: &str =
 const INVALID_NAME_MESSAGE: &str =
     "only lower-case letters, digits, dots, hyphens and underscores are allowed";
 
-fn check_user(field: &str, user: &UserAnswers, check: &mut impl FnMut(&str, bool, &str)) {
+fn check_user(field: &str, user: &UserAnswers, domain: &str, check: &mut impl FnMut(&str, bool, &str)) {
     check(&format!("{field}.name"), is_valid_name(&user.name), INVALID_NAME_MESSAGE);
-    if let Some(problem) = user.password.as_ref().and_then(Password::problem) {
+    if let Some(problem) = user.password.as_ref().and_then(|one| one.problem_for(&user.name, domain)) {
         check(&format!("{field}.password"), false, problem);
     }
 }

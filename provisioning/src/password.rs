@@ -25,9 +25,14 @@ impl Password {
         &self.0
     }
 
-    /// Returns the reason why the password is unacceptable, if there is one.
+    /// Returns the reason why the password is unacceptable for anybody, if there is one.
     pub fn problem(&self) -> Option<&'static str> {
-        posthouse_auth::password_problem(&self.0, &[])
+        self.problem_for("", "")
+    }
+
+    /// Works like [`Self::problem`] for a certain user of a mail domain.
+    pub(crate) fn problem_for(&self, name: &str, domain: &str) -> Option<&'static str> {
+        posthouse_auth::password_problem(&self.0, posthouse_auth::PasswordOwner { name, domain })
     }
 }
 

@@ -90,7 +90,7 @@ fn prompt_new_domain(
     )?;
     let display_name =
         prompt_with_default(console, "Display name of the first administrator", &name)?;
-    let password = prompt_new_password(console)?;
+    let password = prompt_new_password(console, &name, &answers.domain)?;
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
     answers.alert_address = prompt_alert_address(console, &answers.domain)?;
@@ -289,13 +289,13 @@ fn confirm(
     })
 }
 
-fn prompt_new_password(console: &mut dyn Console) -> Result<Password, SetupAbortedError> {
+fn prompt_new_password(console: &mut dyn Console, name: &str, domain: &str) -> Result<Password, SetupAbortedError> {
     loop {
         let first = console
             .prompt_secret("Password (at least 10 characters):")?
             .ok_or(SetupAbortedError::EndOfInput)?;
         let password = Password::new(first);
-        if let Some(problem) = password.problem() {
+        if let Some(problem) = password.problem_for(name, domain) {
             console.print_line(&format!("  {problem}"))?;
             continue;
         }

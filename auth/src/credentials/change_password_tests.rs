@@ -11,8 +11,8 @@ use crate::{
     fake::{MemoryDirectory, authenticator, joined_authenticator, origin, user},
 };
 
-const OLD: &str = "correct horse";
-const NEW: &str = "battery staple";
+const OLD: &str = "correct horse staple";
+const NEW: &str = "battery staple 9";
 
 fn test_actor() -> Actor {
     Actor::System("test".to_owned())
@@ -154,7 +154,7 @@ async fn password_history_prevents_reuse_and_is_encrypted() {
         );
     }
     let anna = anna(&fake);
-    let problem = auth.new_password_problem(Some(&anna), &["anna"], "the fourth one").await;
+    let problem = auth.new_password_problem(&anna, "the fourth one").await;
     assert!(problem.is_some(), "the rule holds for administrators, too");
 }
 

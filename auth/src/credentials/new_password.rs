@@ -61,14 +61,9 @@ impl Authenticator {
     }
 
     /// Returns why a new password is unacceptable for a local user, or `None` if it is acceptable.
-    /// `account` is `None` if the user does not exist yet.
-    pub async fn new_password_problem(
-        &self,
-        account: Option<&Account>,
-        names: &[&str],
-        password: &str,
-    ) -> Option<String> {
-        self.inner.new_password_problem(account, names, password).await
+    /// The account need not be stored yet.
+    pub async fn new_password_problem(&self, account: &Account, password: &str) -> Option<String> {
+        self.inner.new_password_problem(account, password).await
     }
 
     /// Sets a local user's password and derived credentials, which ends all sessions of the

@@ -1,9 +1,10 @@
 //! Decides whether a password may be changed, and whether the new one is acceptable.
 
 use posthouse_directory::{Account, AccountOrigin};
+use zeroize::Zeroizing;
 
 use crate::{
-    AuthError, PasswordPolicy,
+    AuthError, PasswordOwner, PasswordPolicy,
     auth_state::AuthState,
     verify::password::{self, text::Password},
 };
@@ -37,7 +38,7 @@ pub(crate) async fn validate_new_password(
     if account.origin != AccountOrigin::Local {
         return Ok(());
     }
-    let problem = inner.new_password_problem(Some(account), &[&account.name], new).await;
+    let problem = inner.new_password_problem(account, new).await;
     problem.map_or(Ok(()), |problem| Err(AuthError::NewPassword(problem)))
 }
 
@@ -45,16 +46,18 @@ impl AuthState {
     /// See [`crate::Authenticator::new_password_problem`].
     pub(super) async fn new_password_problem(
         &self,
-        account: Option<&Account>,
-        names: &[&str],
+        account: &Account,
         password: &str,
     ) -> Option<String> {
         let rules = PasswordPolicy::from_settings(&*self.directory);
-        let problem = rules.problem(password, names);
+        let domain = self.directory.domain_name(account.domain).unwrap_or_default();
+        let (name, text) = (account.name.clone(), Zeroizing::new(password.to_owned()));
+        let check = move || rules.problem(&text, PasswordOwner { name: &name, domain: &domain });
+        let problem = tokio::task::spawn_blocking(check).await;
+        let problem = problem.unwrap_or_else(|_| Some("the password cannot be checked".to_owned()));
         if problem.is_some() {
             return problem;
         }
-        let account = account.filter(|account| account.origin == AccountOrigin::Local)?;
         let password = Password::new(password).ok()?;
         for verifier in self.password_history(account) {
             match self.hasher.verify(Some(&verifier), &password).await {

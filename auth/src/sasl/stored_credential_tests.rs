@@ -115,12 +115,12 @@ async fn password_change_keeps_only_new_session() {
     let web = origin(Service::Http, true);
     let identity = auth.verify_password("anna", "correct horse", &web).await.unwrap();
     let old = auth.create_session(&identity, web.address.into()).await.unwrap();
-    let changed = auth.change_password("anna", "correct horse", "battery staple", None, &web).await;
+    let changed = auth.change_password("anna", "correct horse", "battery staple 9", None, &web).await;
     let identity = changed.unwrap();
     let new = auth.create_session(&identity, web.address.into()).await.unwrap();
     assert!(auth.session(&old, web.address).is_none());
     assert!(auth.session(&new, web.address).is_some());
-    assert!(auth.verify_password("anna", "battery staple", &web).await.is_ok());
+    assert!(auth.verify_password("anna", "battery staple 9", &web).await.is_ok());
 }
 
 /// A mapped user with a cached verifier whose directory is unreachable.

@@ -201,7 +201,7 @@ mod tests {
             "host = 'nodots'",
             "host = 'a.example.test'\njoin = 'nonsense'",
             "host = 'a.example.test'\ndomain = 'example.test'\n\
-             administrator = { name = 'a', password = 'a long password' }\n\
+             administrator = { name = 'a', password = 'a good Passphrase 26' }\n\
              [directory]\ndomain = 'ad.example.test'\ncontrollers = ['127.0.0.1:1']\n\
              join = { user = 'Administrator', password = 'geheim' }",
         ] {
@@ -234,7 +234,7 @@ mod tests {
     async fn applied_answers_leave_no_files() {
         let stop = CancellationToken::new();
         let text = "host = 'a.example.test'\ndomain = 'example.test'\n\
-                    administrator = { name = 'a', password = 'a long password' }";
+                    administrator = { name = 'a', password = 'a good Passphrase 26' }";
         let (folder, outcome) = apply_text(text, &stop).await;
         assert_eq!(outcome, UnattendedOutcome::Applied);
         for name in [ANSWERS_FILE, ANSWERS_ERROR_FILE] {

@@ -374,7 +374,7 @@ mod tests {
         for (wrong, field) in [
             ("administrator = { name = 'admin' }", "administrator.password"),
             (
-                "administrator = { name = 'admin', password = 'a long password' }\n[[users]]\nname = 'b'",
+                "administrator = { name = 'admin', password = 'a good Passphrase 26' }\n[[users]]\nname = 'b'",
                 "users[0].password",
             ),
         ] {

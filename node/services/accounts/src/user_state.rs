@@ -72,7 +72,7 @@ pub async fn set_password(
     }
     let NewPassword { password, must_change } = input;
     let auth = &context.auth;
-    let problem = auth.new_password_problem(Some(&account), &[&account.name], password).await;
+    let problem = auth.new_password_problem(&account, password).await;
     if let Some(problem) = problem {
         return Err(AccountError::invalid("password", problem));
     }

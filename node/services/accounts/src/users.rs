@@ -154,13 +154,6 @@ pub async fn plan(
     for group in &join {
         group_cache.allowed(context, group)?;
     }
-    if let Some(password) = &input.password {
-        let names = [input.account.name.as_str()];
-        let problem = context.auth.new_password_problem(None, &names, password).await;
-        if let Some(problem) = problem {
-            return Err(AccountError::invalid("password", problem));
-        }
-    }
     let user = User {
         person: account::validate_person(&input.person)?,
         rights: input.rights.into(),
@@ -173,6 +166,11 @@ pub async fn plan(
         ..User::default()
     };
     let mut account = account::build(context, None, &input.account, AccountKind::User(user))?;
+    if let Some(password) = &input.password
+        && let Some(problem) = context.auth.new_password_problem(&account, password).await
+    {
+        return Err(AccountError::invalid("password", problem));
+    }
     account.state = user_state::state(context, &account, input.enabled.unwrap_or(true), "")?;
     restrictions::set_expiry(context, &mut account, input.expires)?;
     let addresses = context.directory.validate_new_account(&account)?;

@@ -52,7 +52,7 @@ async fn domain_admin_cannot_see_other_domains() {
             ("GET", here.clone(), None),
             ("PUT", here.clone(), Some(body.clone())),
             ("DELETE", here.clone(), None),
-            ("PUT", format!("{here}/password"), Some(json!({"password": "a password 123"}))),
+            ("PUT", format!("{here}/password"), Some(json!({"password": "a good password 1"}))),
             ("PUT", format!("{here}/state"), Some(json!({"enabled": false}))),
             ("POST", format!("{here}/unlock"), None),
         ] {
@@ -147,7 +147,7 @@ async fn domain_admin_cannot_escalate_privileges() {
             "the boss' password",
             "PUT",
             format!("{boss}/password"),
-            Some(json!({"password": "a password 123"})),
+            Some(json!({"password": "a good password 1"})),
         ),
         ("the boss' state", "PUT", format!("{boss}/state"), Some(json!({"enabled": false}))),
         ("the boss himself", "DELETE", boss.clone(), None),
@@ -223,7 +223,7 @@ async fn domain_admin_cannot_take_over_proxy_accounts() {
     assert_eq!(template.status, StatusCode::CREATED, "{}", template.text());
     let template = template.json()["id"].clone();
 
-    let password = || Some(json!({"password": "a password 123"}));
+    let password = || Some(json!({"password": "a good password 1"}));
     let (tool, member) = (format!("/api/v1/users/{tool}"), format!("/api/v1/users/{member}"));
     let (inner, outer) = (format!("/api/v1/groups/{inner}"), format!("/api/v1/groups/{outer}"));
     let attempts = |name: &'static str| {

@@ -112,6 +112,8 @@ async fn password_policy_applies_to_every_way_of_setting_one() {
         ("Short one 1", false),
         ("only small letters", false),
         ("Long enough 7", false),
+        ("Password123456!", false),
+        ("Long Example, too 7", false),
         ("Long enough, too 7", true),
     ] {
         let table = format!("Name,Password\nimported,{}\n", new.replace(',', ""));

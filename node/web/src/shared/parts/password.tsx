@@ -4,7 +4,7 @@ import { t } from "../language";
 
 const LEAST = 10;
 
-/** What is wrong with a password, by the same rules as the server's; empty if nothing. */
+/** What is wrong with a password, as far as the browser can tell; empty if nothing. */
 export function passwordProblem(password: string, name: string): string {
   const folded = password.toLowerCase();
   if ([...password].length < LEAST) return t("At least {n} characters", { n: LEAST });
