@@ -8,6 +8,9 @@ mod manage;
 mod new_password;
 #[cfg(test)]
 mod passkey_tests;
+mod reset;
+#[cfg(test)]
+mod reset_tests;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]

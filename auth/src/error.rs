@@ -124,10 +124,12 @@ pub enum AuthError {
     /// The Kerberos ticket was obtained with a password that has been replaced since.
     #[error("the ticket was obtained before the password was changed")]
     OutdatedTicket,
-    /// The app password, passkey or registered certificate is older than the user's password in the
-    /// external directory.
+    /// The app password, passkey or registered certificate is older than the user's password.
     #[error("the credential was created before the password was changed")]
     OutdatedCredential,
+    /// The password is a correct one-time password, but its time has passed.
+    #[error("the one-time password has expired")]
+    OneTimePasswordExpired,
 }
 
 impl AuthError {
@@ -157,6 +159,7 @@ impl AuthError {
                 "the account's password has changed, which has ended this \
                  credential"
             }
+            Self::OneTimePasswordExpired => "the one-time password has expired: ask for a new one",
             _ => "authentication failed",
         }
     }
@@ -183,6 +186,7 @@ impl AuthError {
             Self::PasswordReported => "password_reported",
             Self::OutdatedTicket => "outdated_ticket",
             Self::OutdatedCredential => "outdated_credential",
+            Self::OneTimePasswordExpired => "one_time_password_expired",
             Self::LockedOut(_) => "locked_out",
             Self::NotAvailable(_) => "not_available",
             Self::Malformed(_) => "malformed",

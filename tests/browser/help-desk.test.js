@@ -45,14 +45,13 @@ scenario("a user's password is reset, and an administrator has no actions", asyn
   const dialog = page.getByRole("dialog");
   const password = "Another-Horse-7-Staple";
   await dialog.getByLabel("Password", { exact: true }).fill(password);
-  await dialog.getByRole("switch", { name: "Require password change" }).uncheck();
   await dialog.getByRole("button", { name: "Save" }).click();
   await expect(page.getByText("The password has been reset.")).toBeVisible();
   await assertAccessible(page);
   await shot(page, "help-desk-user");
   const client = await httpClient(browser);
   const session = await client.post(`${URL}/api/v1/session`, { headers: { "x-posthouse-request": "1" }, data: { name: "erik", password } });
-  assert.equal(session.status(), 200);
+  assert.equal((await session.json()).code, "password_expired");
 
   await page.goBack();
   await page.getByRole("button", { name: "Hanna Example", exact: true }).click();

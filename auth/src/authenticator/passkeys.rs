@@ -86,7 +86,7 @@ impl Authenticator {
         // The signature is checked first, so that only the owner can cause a replicated write.
         passkey.verify(assertion)?;
         self.consume_challenge(&challenge, None).await?;
-        let is_outdated = self.inner.is_outdated(account.id, passkey.password_generation);
+        let is_outdated = passkey.needs_password || self.inner.is_outdated(account.id, passkey.password_generation);
         // It is not simply refused like an app password, because it may be the only second factor.
         if is_outdated || self.inner.source_access(account.id).is_state_unreadable {
             if assertion.password.is_empty() {
@@ -116,6 +116,7 @@ impl Authenticator {
             return Err(rejected("it is not registered"));
         }
         passkey.password_generation = self.inner.password_generation(account.id);
+        passkey.needs_password = false;
         if directory.is_writable()
             && let Err(error) =
                 directory.change(Actor::Account(account.id), Change::put(key, &passkey)).await

@@ -7,7 +7,7 @@ use posthouse_directory::{Account, AccountKind, Actor, Change, ChangeError, Pass
 
 use super::derived::DerivedCredentials;
 use crate::{
-    Authenticator, PasswordPolicy, context::AuthContext, state::password_record::PasswordState,
+    Authenticator, PasswordPolicy, context::AuthContext, state::password_record::{PasswordState, PasswordUse},
     verify::password::text::Password,
 };
 
@@ -17,13 +17,25 @@ pub struct NewPassword {
     ctx: Arc<AuthContext>,
     verifier: PasswordVerifier,
     derived: Option<Arc<DerivedCredentials>>,
-    must_change: bool,
+    usage: PasswordUse,
 }
 
 impl NewPassword {
     /// Sets whether the user must change the password at the first login.
     pub fn must_change(self, must_change: bool) -> Self {
-        Self { must_change, ..self }
+        let usage = if must_change { PasswordUse::Temporary } else { PasswordUse::Permanent };
+        Self { usage, ..self }
+    }
+
+    /// Makes the password good only for choosing another one within three days.
+    pub fn one_time(self) -> Self {
+        Self { usage: PasswordUse::OneTime, ..self }
+    }
+
+    /// Sets the password on a stored local user, and returns the changes that store it.
+    pub(super) fn replacement(&self, account: &mut Account) -> Vec<Change> {
+        let set = Change::SetPassword { account: account.id, verifier: self.verifier.clone() };
+        [vec![set], self.apply_to(account)].concat()
     }
 
     /// Sets the password on a local user. The returned changes must follow the change that stores
@@ -32,7 +44,7 @@ impl NewPassword {
         let before = account.clone();
         let AccountKind::User(user) = &mut account.kind else { return Vec::new() };
         user.password = Some(self.verifier.clone());
-        let record = self.ctx.new_record(&before, account, self.must_change);
+        let record = self.ctx.new_record(&before, account, self.usage);
         let derived = self.derived.iter().flat_map(|derived| derived.changes(&self.ctx, account));
         record.into_iter().chain(derived).collect()
     }
@@ -52,7 +64,7 @@ impl Authenticator {
             }
             Err(_) => None,
         };
-        NewPassword { ctx: self.inner.ctx.clone(), verifier, derived, must_change: false }
+        NewPassword { ctx: self.inner.ctx.clone(), verifier, derived, usage: PasswordUse::Permanent }
     }
 
     /// Returns the password policy for local users.
@@ -78,7 +90,8 @@ impl Authenticator {
         self.put_password(actor, account, &password).await.map(|_| ())
     }
 
-    /// Stores a new password and returns the updated account.
+    /// Stores a new password and returns the updated account. Unlike [`Self::reset_password`], it
+    /// keeps the user's other credentials.
     pub async fn put_password(
         &self,
         actor: Actor,
@@ -86,9 +99,7 @@ impl Authenticator {
         password: &NewPassword,
     ) -> Result<Account, ChangeError> {
         let mut new = account.clone();
-        let credential_changes = password.apply_to(&mut new);
-        let set = Change::SetPassword { account: account.id, verifier: password.verifier.clone() };
-        let changes = [vec![set], credential_changes].concat();
+        let changes = password.replacement(&mut new);
         self.inner.directory.change(actor, Change::All(changes)).await?;
         Ok(new)
     }

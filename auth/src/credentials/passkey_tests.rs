@@ -61,6 +61,30 @@ impl Ceremony {
 }
 
 #[tokio::test]
+async fn passkey_needs_the_new_password_once_after_a_reset() {
+    let fake = MemoryDirectory::new();
+    let (auth, _folder) = authenticator(fake.clone()).await;
+    let (anna, key) = (user("anna", None), KeyPair::generate().unwrap());
+    fake.put(anna.clone());
+    let registration = Ceremony::get(auth.passkey_challenge(Some(anna.id))).register(&key, -7);
+    let passkey = auth.register_passkey(anna.id, "laptop", HOST, registration).await.unwrap();
+    let actor = Actor::Account(anna.id);
+    fake.change(actor.clone(), Change::put((anna.id.0, new_id()), &passkey)).await.unwrap();
+    auth.reset_password(actor, &anna, &auth.new_password("the new one").await).await.unwrap();
+    for (password, expected) in [
+        ("", Some("outdated_credential")),
+        ("the old one", Some("wrong_password")),
+        ("the new one", None),
+        ("", None),
+    ] {
+        let mut assertion = Ceremony::get(auth.passkey_challenge(None)).sign(&key, anna.id);
+        assertion.password = password.to_owned().into();
+        let result = auth.verify_passkey(HOST, &assertion, &origin(Service::Http, true)).await;
+        assert_eq!(result.err().map(|reason| reason.label()), expected, "{password:?}");
+    }
+}
+
+#[tokio::test]
 async fn assertion_must_be_fresh_verified_and_for_this_site() {
     for (algorithm, kind) in [(-7, &rcgen::PKCS_ECDSA_P256_SHA256), (-8, &rcgen::PKCS_ED25519)] {
         let fake = MemoryDirectory::new();

@@ -14,6 +14,7 @@ pub(crate) enum FailureCause {
     Disabled,
     Expired,
     PasswordExpired,
+    OneTimePasswordExpired,
     PasswordReported,
     OutdatedTicket,
     OutdatedCredential,
@@ -83,6 +84,7 @@ impl FailureCause {
         Self::Disabled,
         Self::Expired,
         Self::PasswordExpired,
+        Self::OneTimePasswordExpired,
         Self::PasswordReported,
         Self::OutdatedTicket,
         Self::OutdatedCredential,
@@ -201,6 +203,10 @@ impl FailureCause {
                  the directory connection does not allow password changes, the user must change \
                  it on a domain-joined computer.",
             ),
+            Self::OneTimePasswordExpired => (
+                "The help desk's password was not replaced within three days.",
+                "Reset the password again.",
+            ),
             Self::PasswordReported => (
                 "The account was secured, and this sign-in may have used the stolen password.",
                 "Reset the password in the directory. For an hour after that, NTLM is refused, and \
@@ -212,7 +218,7 @@ impl FailureCause {
             ),
             Self::OutdatedCredential => (
                 "The app password, passkey or registered certificate is older than the user's \
-                 password in the directory.",
+                 password.",
                 "Have the user create a new app password, register the certificate again, or enter \
                  the new password when using the passkey.",
             ),
@@ -507,6 +513,7 @@ impl FailureCause {
             AuthError::Disabled(_) => Self::Disabled,
             AuthError::Expired => Self::Expired,
             AuthError::PasswordExpired => Self::PasswordExpired,
+            AuthError::OneTimePasswordExpired => Self::OneTimePasswordExpired,
             AuthError::PasswordReported => Self::PasswordReported,
             AuthError::OutdatedTicket => Self::OutdatedTicket,
             AuthError::OutdatedCredential => Self::OutdatedCredential,

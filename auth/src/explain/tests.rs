@@ -86,6 +86,7 @@ fn every_error_has_description_and_remedy() {
         AuthError::Disabled(text()),
         AuthError::Expired,
         AuthError::PasswordExpired,
+        AuthError::OneTimePasswordExpired,
         AuthError::PasswordReported,
         AuthError::OutdatedTicket,
         AuthError::OutdatedCredential,

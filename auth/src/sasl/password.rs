@@ -289,7 +289,11 @@ async fn verify_account_password(
     match (&account.origin, account.state.reason()) {
         (AccountOrigin::Local, _) => {
             let verifier = account.user().and_then(|user| user.password.as_ref());
+            let end = inner.password_state(&account).valid_until;
             match inner.hasher.verify(verifier, password).await {
+                Ok(true) if end.is_some_and(|end| end <= inner.now()) => {
+                    Err(AuthError::OneTimePasswordExpired)
+                }
                 Ok(true) => Ok((account, None)),
                 Ok(false) => Err(AuthError::WrongPassword),
                 Err(_) => Err(AuthError::Busy),

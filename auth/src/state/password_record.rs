@@ -16,6 +16,18 @@ use crate::{
 };
 
 const DAY: u64 = 24 * 3_600;
+/// How long a one-time password is valid. It spans a weekend.
+const ONE_TIME_LIFETIME: Duration = Duration::from_secs(3 * DAY);
+
+/// What a new password is good for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PasswordUse {
+    Permanent,
+    /// It must be changed at the first login.
+    Temporary,
+    /// It must be changed at the first login, and within [`ONE_TIME_LIFETIME`].
+    OneTime,
+}
 
 /// The stored metadata of a password.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -27,6 +39,9 @@ pub struct PasswordRecord {
     /// The time at which the password was set, in milliseconds since the Unix epoch.
     set: u64,
     must_change: bool,
+    /// The end of a one-time password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    valid_until: Option<Timestamp>,
     /// The verifiers of previous passwords, newest first, as an encrypted JSON array in base64.
     former: String,
 }
@@ -40,6 +55,8 @@ pub struct PasswordState {
     pub set_at: Option<Timestamp>,
     /// The expiry time according to [`PasswordPolicy::max_age_days`].
     pub expires: Option<Timestamp>,
+    /// The time from which a one-time password cannot even be changed.
+    pub valid_until: Option<Timestamp>,
 }
 
 impl PasswordState {
@@ -70,6 +87,7 @@ impl AuthContext {
             must_change: record.must_change,
             set_at: Some(set),
             expires: (days > 0).then(|| set.after(Duration::from_secs(days * DAY))),
+            valid_until: record.valid_until,
         }
     }
 
@@ -100,7 +118,7 @@ impl AuthContext {
         &self,
         before: &Account,
         account: &Account,
-        must_change: bool,
+        usage: PasswordUse,
     ) -> Option<Change> {
         let mut former = self.password_history(before);
         // The new password counts towards the history limit, so one fewer previous password is
@@ -115,8 +133,14 @@ impl AuthContext {
                 STANDARD.encode(self.vault.seal(&context(account.id), &list))
             }
         };
-        let (verifier, set) = (verifier_hash_base64(account)?, self.now().0);
-        let record = PasswordRecord { verifier, set, must_change, former: sealed };
+        let now = self.now();
+        let record = PasswordRecord {
+            verifier: verifier_hash_base64(account)?,
+            set: now.0,
+            must_change: usage != PasswordUse::Permanent,
+            valid_until: (usage == PasswordUse::OneTime).then(|| now.after(ONE_TIME_LIFETIME)),
+            former: sealed,
+        };
         put_credential(account.id, fixed::PASSWORD, Some(&record))
     }
 
@@ -126,11 +150,13 @@ impl AuthContext {
         let verifier =
             verifier_hash_base64(account).filter(|_| account.origin == AccountOrigin::Local)?;
         let record = self.record(account).unwrap_or_default();
-        let set = if record.verifier == verifier { record.set } else { self.now().0 };
+        let is_current = record.verifier == verifier;
+        let set = if is_current { record.set } else { self.now().0 };
+        let valid_until = record.valid_until.filter(|_| is_current && must_change);
         put_credential(
             account.id,
             fixed::PASSWORD,
-            Some(&PasswordRecord { verifier, set, must_change, ..record }),
+            Some(&PasswordRecord { verifier, set, must_change, valid_until, ..record }),
         )
     }
 }

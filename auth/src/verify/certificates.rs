@@ -17,7 +17,7 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 use posthouse_directory::{Account, AccountId, key};
 
-pub(crate) use registry::is_certificate;
+pub(crate) use registry::{is_certificate, is_registered_by_administrator};
 use registry::{Fingerprint, FingerprintCache};
 pub use registry::{RegisteredCertificate, Registrar};
 pub use revocation::RevocationStatus;

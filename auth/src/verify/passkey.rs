@@ -35,6 +35,9 @@ pub struct Passkey {
     /// It advances when the passkey is used together with a later password.
     #[serde(default, skip_serializing_if = "PasswordGeneration::is_first")]
     pub(crate) password_generation: PasswordGeneration,
+    /// Whether the local password has been reset since the passkey was last used with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) needs_password: bool,
 }
 
 impl Document for Passkey {
@@ -64,8 +67,8 @@ pub struct PasskeyAssertion {
     /// The id of the account, as the authenticator has stored it.
     pub user_handle: Vec<u8>,
     pub signature: Vec<u8>,
-    /// The account password, if the user has entered it. A passkey needs it once after each change
-    /// of the password in an external directory.
+    /// The account password, if the user has entered it. A passkey needs it once after each reset,
+    /// and after each change in an external directory.
     pub password: Zeroizing<String>,
 }
 
@@ -139,6 +142,7 @@ impl Passkey {
             algorithm,
             public_key: der,
             password_generation,
+            needs_password: false,
         })
     }
 

@@ -175,6 +175,11 @@ pub(crate) fn is_certificate(text: &str) -> bool {
     serde_json::from_str::<RegisteredCertificate>(text).is_ok_and(|stored| stored.kind == KIND)
 }
 
+/// Returns whether a credential document is a certificate that does not depend on the password.
+pub(crate) fn is_registered_by_administrator(text: &str) -> bool {
+    serde_json::from_str::<RegisteredCertificate>(text).is_ok_and(|stored| stored.by_administrator)
+}
+
 impl ClientCertificates {
     /// Returns the registered certificates of an account.
     pub(crate) fn for_account(

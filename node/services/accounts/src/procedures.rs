@@ -18,6 +18,7 @@ use posthouse_api_types::{
     AccessEntry, AccessFailure, AccessKind, AccountStateInput, OffboardInput, Procedure,
     ProcedureResult, SecureAccountInput, UncheckedPart,
 };
+use posthouse_auth::NewPassword;
 use posthouse_calendar::CalendarService;
 use posthouse_devices::DeviceService;
 use posthouse_directory::{
@@ -217,19 +218,15 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Replaces the password of a local user with a random one, which is returned. A user without a
-/// password signs in by other means, and must not gain one.
-async fn reset_password(
-    context: &AdminContext,
-    user: &Account,
-) -> Result<Option<String>, AccountError> {
+/// Returns a random password to replace that of a local user. A user without a password signs in by
+/// other means, and must not gain one.
+async fn random_password(context: &AdminContext, user: &Account) -> Option<(String, NewPassword)> {
     if user.origin != AccountOrigin::Local || user.user().is_none_or(|one| one.password.is_none()) {
-        return Ok(None);
+        return None;
     }
     let password = posthouse_auth::generate_password();
     let stored = context.auth.new_password(&password).await.must_change(true);
-    context.auth.put_password(context.caller.actor.clone(), user, &stored).await?;
-    Ok(Some(password))
+    Some((password, stored))
 }
 
 fn meetings(count: usize) -> Vec<Found> {
@@ -259,7 +256,11 @@ pub async fn secure(
     case.check_not_caller()?;
     case.begin("securing the account").await?;
     let is_local = case.user.origin == AccountOrigin::Local;
-    let password = reset_password(case.admin, &case.user).await?;
+    let (password, stored) = random_password(case.admin, &case.user).await.unzip();
+    if let Some(stored) = stored {
+        // The review deals with the other credentials, some of which may be kept.
+        case.admin.auth.put_password(case.actor(), &case.user, &stored).await?;
+    }
     if !is_local {
         case.admin.auth.report_password(case.actor(), case.user.id).await?;
     }
@@ -307,7 +308,9 @@ pub async fn convert_to_user(context: &AdminContext, id: Uuid) -> Result<(), Acc
     if mailbox.origin != AccountOrigin::Local {
         return Err(account::mapped_error("the mailbox type"));
     }
-    reset_password(context, &mailbox).await?;
+    if let Some((_, password)) = random_password(context, &mailbox).await {
+        context.auth.reset_password(context.caller.actor.clone(), &mailbox, &password).await?;
+    }
     let state = AccountState::Disabled("converted from a shared mailbox".to_owned());
     let name = account::qualified_name(&context.directory, &mailbox);
     let changes = vec![

@@ -7,6 +7,7 @@ use posthouse_directory::{
     Rights,
 };
 use posthouse_filter::rules::sending_lock;
+use posthouse_mta::Mta;
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, Conflict, account, directory_state, removal};
@@ -60,9 +61,11 @@ pub(crate) fn state(
     })
 }
 
-/// Sets the password of a local user.
+/// Resets the password of a local user. The help desk may not read mail, so it sets only a one-time
+/// password, and never unnoticed.
 pub async fn set_password(
     context: &AdminContext,
+    mta: &Mta,
     id: Uuid,
     input: &NewPassword,
 ) -> Result<(), AccountError> {
@@ -76,9 +79,14 @@ pub async fn set_password(
     if let Some(problem) = problem {
         return Err(AccountError::invalid("password", problem));
     }
-    let password = auth.new_password(password).await.must_change(*must_change);
-    auth.put_password(context.caller.actor.clone(), &account, &password).await?;
-    Ok(())
+    let actor = &context.caller.actor;
+    let mut password = auth.new_password(password).await.must_change(*must_change);
+    if context.caller.rights == Rights::HelpDesk {
+        // The notice comes first, because a client that disconnects cancels the remaining steps.
+        mta.notify_help_desk_reset(&account, &account::actor_name(&context.directory, actor)).await;
+        password = password.one_time();
+    }
+    Ok(auth.reset_password(actor.clone(), &account, &password).await?)
 }
 
 /// Sets or clears the requirement that a local user change the password at the next sign-in.
@@ -88,6 +96,9 @@ pub async fn set_must_change(
     input: &MustChange,
 ) -> Result<(), AccountError> {
     let account = account::find_modifiable(context, "user", id)?;
+    if context.caller.rights == Rights::HelpDesk && !input.must_change {
+        return Err(AccountError::forbidden("the help desk cannot waive a password change"));
+    }
     let result = context.auth.set_must_change_password(
         context.caller.actor.clone(),
         &account,

@@ -34,6 +34,7 @@ mod routing;
 mod routing_rules;
 pub(crate) mod scheduled;
 mod scheduling_mail;
+mod security_notice;
 mod send_as;
 mod split_domain;
 mod subject_tags;

@@ -9,7 +9,7 @@ use posthouse_auth::{ApiToken, NewApiToken, NewApiTokenError};
 use posthouse_directory::AccountId;
 use uuid::Uuid;
 
-use super::accounts;
+use super::{accounts, credentials::check_not_reset};
 use crate::{Caller, HttpContext, Input, Permission, Problem, problem::PathParams};
 
 fn view(context: &HttpContext, token: ApiToken) -> ApiTokenView {
@@ -95,6 +95,9 @@ async fn create_api_token(
         valid_days: input.valid_days,
     };
     let (token, text) = context.auth.create_api_token(caller.actor, owner, new).await?;
+    if let Some(account) = &caller.account {
+        check_not_reset(&context, account).await?;
+    }
     let created = CreatedApiToken { details: view(&context, token), token: text.to_string() };
     Ok((StatusCode::CREATED, Json(created)))
 }

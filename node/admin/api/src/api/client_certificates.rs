@@ -156,6 +156,7 @@ async fn register_own_certificate(
     let (auth, pem) = (&context.auth, certificate.as_bytes());
     let (actor, by) = (caller.actor.clone(), Registrar::Owner);
     auth.register_certificate(actor, account.id, pem, &label, by).await?;
+    credentials::check_not_reset(&context, &account).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -151,7 +151,18 @@ async fn make_own_app_password(
     let OwnAppPasswordInput { name, services, password, code } = input;
     let account =
         reauthenticate(&context, &caller, &peer, &ReauthenticationInput { password, code }).await?;
-    issue_app_password(&context, &caller, account.id, AppPasswordInput { name, services }).await
+    let input = AppPasswordInput { name, services };
+    let created = issue_app_password(&context, &caller, account.id, input).await?;
+    check_not_reset(&context, &account).await?;
+    Ok(created)
+}
+
+/// Fails if the user's password was reset while the request was creating a credential.
+pub(super) async fn check_not_reset(context: &HttpContext, user: &Account) -> Result<(), Problem> {
+    match context.auth.revoke_if_reset(user).await? {
+        true => Err(Problem::unauthenticated()),
+        false => Ok(()),
+    }
 }
 
 /// Revokes one of the caller's app passwords.

@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use super::{
     accounts,
-    credentials::{ReauthenticationInput, caller_account, check_not_last_factor, reauthenticate},
+    credentials::{ReauthenticationInput, caller_account, check_not_last_factor, check_not_reset, reauthenticate},
     relay::apply_audited,
     session::{CurrentUser, login_error, session_client, start_session},
 };
@@ -87,8 +87,8 @@ pub(crate) struct PasskeyLoginInput {
     user_handle: String,
     /// The signature.
     signature: String,
-    /// The account password. It is required after it has changed in an external directory, and while
-    /// the account's state cannot be read there. The sign-in then fails with `password_required`.
+    /// The account password. It is required after a reset or a change in an external directory, and
+    /// while the account's state cannot be read there. The sign-in then fails with `password_required`.
     #[serde(default)]
     password: String,
     /// Whether this is a public computer, as for a sign-in with a password.
@@ -217,6 +217,7 @@ async fn register_passkey(
     })?;
     let (id, text) = (new_id(), format!("added the passkey {name:?} for {}", account.name));
     apply_audited(&context, caller, Change::put((account.id.0, id), &passkey), text).await?;
+    check_not_reset(&context, &account).await?;
     Ok((StatusCode::CREATED, Json(view((id, passkey)))))
 }
 

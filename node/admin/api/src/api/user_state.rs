@@ -15,7 +15,8 @@ use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-/// Sets the password of a local user.
+/// Resets the password of a local user, which also revokes the user's app passwords, API tokens and
+/// own certificates. A password that the help desk sets must be changed within three days.
 #[operation(PUT "/users/{id}/password", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Set")))]
 async fn set_password(
@@ -24,7 +25,7 @@ async fn set_password(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<NewPassword>,
 ) -> Result<StatusCode, Problem> {
-    user_state::set_password(&context.admin(&caller), id, &input).await?;
+    user_state::set_password(&context.admin(&caller), &context.mta, id, &input).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

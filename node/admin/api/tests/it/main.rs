@@ -26,6 +26,7 @@ mod managed_mailboxes;
 mod mobile_devices;
 mod node_queries;
 mod outlook;
+mod password_resets;
 mod persistent_sessions;
 mod procedures;
 mod relay;

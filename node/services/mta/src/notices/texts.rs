@@ -256,6 +256,28 @@ texts! {
          Passwort festlegen, die Sitzungen des Kontos beenden, die Warteschlange und die Regeln \
          des Kontos prüfen und das Konto dann entsperren: posthouse user unlock {name}";
 
+    HelpDeskResetSubject "security.reset.subject":
+        "The help desk has reset the password of {name}",
+        "Der Helpdesk hat das Passwort von {name} zurückgesetzt";
+    HelpDeskReset "security.reset.text":
+        "{by} has given {name} a one-time password. Whoever knows it can choose a new password and \
+         open the mailbox.\n\n\
+         If the user did not ask for this, an administrator should secure the account.",
+        "{by} hat für {name} ein Einmalpasswort vergeben. Wer es kennt, kann ein neues Passwort \
+         wählen und das Postfach öffnen.\n\n\
+         Falls der Benutzer nicht darum gebeten hat, sollte ein Administrator das Konto absichern.";
+    FirstFactorSubject "security.first_factor.subject":
+        "{name} has set up two-factor authentication",
+        "{name} hat die Zwei-Faktor-Authentifizierung eingerichtet";
+    FirstFactor "security.first_factor.text":
+        "{name} has set up a second factor from the IP address {address}, and can now use \
+         administrative rights from there.\n\n\
+         If somebody else did this with a stolen password, secure the account.",
+        "{name} hat von der IP-Adresse {address} aus einen zweiten Faktor eingerichtet und kann \
+         nun von dort aus Administratorrechte nutzen.\n\n\
+         Falls jemand anderes dies mit einem gestohlenen Passwort getan hat, sichern Sie das Konto \
+         ab.";
+
     ListHelpSubject "list.help.subject": "Help for {list}", "Hilfe zu {list}";
     ListHelp "list.help.text":
         "To post to the mailing list, write to {list}.\n\

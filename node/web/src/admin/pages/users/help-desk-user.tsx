@@ -1,4 +1,4 @@
-import { Button, Group, Paper, Stack, Switch, Text } from "@mantine/core";
+import { Button, Group, Paper, Stack, Text } from "@mantine/core";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { useParams } from "@tanstack/react-router";
 import { useState } from "react";
@@ -69,9 +69,8 @@ function Actions({ user }: { user: User }) {
 
 function ResetPassword({ user, close, onReset }: { user: User; close: () => void; onReset: () => void }) {
   const [password, setPassword] = useState("");
-  const [mustChange, setMustChange] = useState(true);
   const save = useMutation({
-    mutationFn: () => api("put", "/users/{id}/password", { at: { id: user.id }, body: { password, must_change: mustChange } }),
+    mutationFn: () => api("put", "/users/{id}/password", { at: { id: user.id }, body: { password, must_change: true } }),
     onSuccess: () => {
       onReset();
       close();
@@ -80,7 +79,7 @@ function ResetPassword({ user, close, onReset }: { user: User; close: () => void
   return (
     <Editor title={t("Reset password")} opened onClose={close} onSave={() => save.mutate()} busy={save.isPending} error={save.error}>
       <NewPassword password={password} set={setPassword} name={user.name} error={save.error} />
-      <Switch label={t("Require password change at next sign-in")} checked={mustChange} onChange={(event) => setMustChange(event.currentTarget.checked)} />
+      <Text size="sm">{t("The user must replace this password in a browser within three days. App passwords are revoked, and the user and the administrators are notified.")}</Text>
     </Editor>
   );
 }

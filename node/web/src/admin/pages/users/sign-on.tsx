@@ -100,7 +100,7 @@ export function SignOn({ user }: { user: User }) {
       ) : user.purpose === "person" && (
         <Stack gap="xs">
           <NewPassword password={form.password} set={(password) => set({ ...form, password })} name={user.name} error={error}
-            description={user.has_password ? t("Leave this field empty to keep the current password.") : undefined} />
+            description={user.has_password ? `${t("Leave this field empty to keep the current password.")} ${t("A new one also revokes the user’s app passwords, API tokens and own certificates.")}` : undefined} />
           {(user.has_password || form.password !== "") && (
             <Switch label={t("Require password change at next sign-in")} description={t("The user must change the password in a browser. Until then, mail clients cannot sign in with it.")}
               checked={form.mustChange ?? user.must_change_password} onChange={(e) => set({ ...form, mustChange: e.currentTarget.checked })} />

@@ -1,0 +1,53 @@
+//! Tells users and administrators that the access to an account has changed.
+
+use posthouse_directory::{Account, AccountId};
+use posthouse_store::DeliveryId;
+
+use super::Mta;
+use crate::{
+    mailboxes::administrators,
+    notices::{Catalogue, Text},
+};
+
+impl Mta {
+    /// Tells a user and the full administrators that `by`, a member of the help desk, resets the
+    /// user's password.
+    pub async fn notify_help_desk_reset(&self, user: &Account, by: &str) {
+        let readers: Vec<_> = administrators(&self.directory).chain([user.id]).collect();
+        let name = self.name_in_notice(user);
+        let texts = (Text::HelpDeskResetSubject, Text::HelpDeskReset);
+        self.send_security_notice(readers, texts, &[("name", &name), ("by", by)]).await;
+    }
+
+    /// Tells the other full administrators that an administrator who had only a password has set up
+    /// a second factor from `address`.
+    pub async fn notify_first_second_factor(&self, user: &Account, address: &str) {
+        let readers: Vec<_> = administrators(&self.directory).filter(|id| *id != user.id).collect();
+        let name = self.name_in_notice(user);
+        let texts = (Text::FirstFactorSubject, Text::FirstFactor);
+        self.send_security_notice(readers, texts, &[("name", &name), ("address", address)]).await;
+    }
+
+    fn name_in_notice(&self, user: &Account) -> String {
+        self.directory.address_of(user).unwrap_or_else(|| user.name.clone())
+    }
+
+    /// A failure is only logged, because an unreachable mailbox must not prevent the change.
+    async fn send_security_notice(
+        &self,
+        readers: Vec<AccountId>,
+        (subject, text): (Text, Text),
+        values: &[(&str, &str)],
+    ) {
+        for id in readers {
+            let Some(reader) = self.directory.account(id) else { continue };
+            let texts = Catalogue::for_account(&self.directory, &self.stores, id).await;
+            let (subject, text) = (texts.format(subject, values), texts.format(text, values));
+            let delivery = DeliveryId(self.env.random.u128());
+            if let Err(error) = self.notify_user(&reader, delivery, &subject, &text).await {
+                tracing::warn!(target: "security", user = ?reader.name, %error, subject,
+                    "cannot deliver a security notice");
+            }
+        }
+    }
+}
