@@ -125,6 +125,11 @@ impl Identity {
         is_recent && (grant.credential.is_none() || grant.mechanism == Mechanism::External)
     }
 
+    /// Returns whether the user has presented a second factor or a passkey.
+    pub fn is_multi_factor(&self) -> bool {
+        self.grant.is_multi_factor
+    }
+
     /// Returns the app password or registered certificate that was used to authenticate.
     pub fn credential(&self) -> Option<CredentialId> {
         self.grant.credential

@@ -588,8 +588,8 @@ settings! {
     /// everywhere except in webmail and the admin console.
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true";
     /// Comma-separated networks from which administrators may use the admin console and the admin
-    /// API. If empty, they may do so from anywhere. Webmail, self-service and the command line on a
-    /// node are not restricted.
+    /// API, also without a second factor. If empty, they may do so from anywhere with one. Webmail,
+    /// self-service and the command line on a node are not restricted.
     ADMIN_NETWORKS = "admin.networks", SettingType::Networks { max: 4096 }, "\"\"";
     /// Maximum lifetime of a webmail or admin console session, in seconds.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";

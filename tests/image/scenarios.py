@@ -1,7 +1,9 @@
 """Scenarios of the appliance in virtual machines: scenarios.py IMAGE_FOLDER WORK_FOLDER NAME...
 
 IMAGE_FOLDER is what `image/build` wrote for one version. Screens and serial lines are kept in WORK_FOLDER."""
+import base64
 import hashlib
+import hmac
 import http.client
 import imaplib
 import json
@@ -436,16 +438,17 @@ class Browser:
         self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=patience)
         self.headers = {"X-Posthouse-Request": "1"}
 
-    def enter(self, path, body):
+    def enter(self, path, body, method="POST"):
         """What is asked afterwards belongs to the session that this begins."""
-        answer = self.ask("POST", path, body)
+        answer = self.ask(method, path, body)
         self.headers["Cookie"] = answer.getheader("Set-Cookie").split(";")[0]
+        return answer
 
     def ask(self, method, path, body=None):
         """What can be tried again is an OSError."""
         kind = "application/octet-stream" if isinstance(body, bytes) else "application/json"
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
-        if method == "GET":
+        if method in ("GET", "DELETE"):
             # The server closes the connection if it responds before an unused body has arrived.
             data = None
         try:
@@ -461,12 +464,27 @@ class Browser:
         return answer
 
 
+def totp_code(secret: str) -> str:
+    """Returns the present code of an authenticator app (RFC 6238)."""
+    tag = hmac.digest(base64.b32decode(secret), (int(time.time()) // 30).to_bytes(8, "big"), "sha1")
+    return f"{(int.from_bytes(tag[tag[-1] & 15:][:4], 'big') & 0x7FFFFFFF) % 1_000_000:06}"
+
+
 class Page(Browser):
     """The administration, signed on."""
 
     def __init__(self, *where, **options):
         super().__init__(*where, **options)
-        self.enter("session", {"name": "admin", "password": PASSWORD})
+        session = json.loads(self.enter("session", {"name": "admin", "password": PASSWORD}).text)
+        needs_factor = session.get("admin_needs_second_factor", False)
+        if needs_factor:
+            secret = json.loads(self.ask("POST", "session/totp", {"password": PASSWORD}).text)["secret"]
+            self.enter("session/totp", {"code": totp_code(secret)}, "PUT")
+        # From listed networks, later sessions need only the password, also after an update.
+        if not next(one["value"] for one in json.loads(self.ask("GET", "settings").text) if one["name"] == "admin.networks"):
+            self.ask("PUT", "settings/admin.networks", {"value": f"10.0.0.0/8, {session['address']}"})
+        if needs_factor:
+            self.ask("DELETE", f"users/{session['id']}/totp")
 
     def upload(self, path):
         """An update, in parts as the page sends them; returns its version."""

@@ -115,6 +115,11 @@ impl TestCluster {
             cluster.add(&site)?;
         }
         cluster.wait_until_healthy()?;
+        if let (Some(hosts), Some(first)) = (&cluster.hosts, cluster.nodes.first()) {
+            // The administrator then needs no second factor across the bridge.
+            let networks = format!("{}/24, 127.0.0.0/8", hosts.ip(0));
+            first.json(["setting", "set", "admin.networks", &networks])?;
+        }
         Ok(cluster)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::{
     extract::{MatchedPath, Request, State},
-    http::{StatusCode, header, request::Parts},
+    http::{HeaderMap, StatusCode, header, request::Parts},
     middleware::Next,
     response::{IntoResponse, Response},
 };
@@ -121,7 +121,7 @@ pub(crate) async fn authenticate(
     }
     require_current_configuration(context)?;
     if let Some(token) = credentials(request, "basic") {
-        return authenticate_basic(context, &peer, token).await.map(Some);
+        return authenticate_basic(context, &peer, &request.headers, token).await.map(Some);
     }
     Ok(Caller::from_cookie(context, &peer, &request.headers))
 }
@@ -157,6 +157,7 @@ fn authenticate_api_token(
 async fn authenticate_basic(
     context: &HttpContext,
     peer: &Peer,
+    headers: &HeaderMap,
     token: &str,
 ) -> Result<Caller, Problem> {
     let refused = |reason| api::login_error(&reason);
@@ -166,7 +167,7 @@ async fn authenticate_basic(
     match exchange.step(&message).await {
         Step::Done { identity, .. } => {
             let is_app_password = identity.credential().is_some();
-            let caller = Caller::from_identity(context, identity, peer.address());
+            let caller = Caller::from_identity(context, identity, peer, headers);
             let rights = if is_app_password { Rights::None } else { caller.rights };
             Ok(Caller { rights, uses_app_password: is_app_password, ..caller })
         }

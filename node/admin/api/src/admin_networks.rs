@@ -12,6 +12,13 @@ pub(crate) fn allows(directory: &Directory, address: IpAddr) -> bool {
     list_allows(&configured_list(directory), address, |name| stored_group(directory, name))
 }
 
+/// Returns whether the setting names a network that contains `address`. The whole Internet does not
+/// count as one.
+pub(crate) fn names(directory: &Directory, address: IpAddr) -> bool {
+    let group = |name: &str| stored_group(directory, name);
+    longest_prefix(&configured_list(directory), address, group) > Some(0)
+}
+
 /// Returns the error for an administrative request from an address that is not allowed.
 pub(crate) fn denied(address: IpAddr) -> Problem {
     let message = format!("administration is not allowed from your IP address {address}");
@@ -80,21 +87,25 @@ fn entries(list: &str) -> impl Iterator<Item = String> {
 
 /// Returns whether `list` is empty or contains `address`. `group` resolves a group name.
 fn list_allows(list: &str, address: IpAddr, group: impl Fn(&str) -> String) -> bool {
+    entries(list).next().is_none() || longest_prefix(list, address, group).is_some()
+}
+
+/// Returns the prefix length of the smallest network in `list` that contains `address`.
+fn longest_prefix(list: &str, address: IpAddr, group: impl Fn(&str) -> String) -> Option<u8> {
     let mut pending: Vec<String> = entries(list).collect();
-    if pending.is_empty() {
-        return true;
-    }
-    let mut visited = HashSet::new();
+    let (mut visited, mut longest) = (HashSet::new(), None);
     while let Some(entry) = pending.pop() {
         if let Some(name) = entry.strip_prefix('@') {
             if visited.insert(name.to_owned()) {
                 pending.extend(entries(&group(name)));
             }
-        } else if parse_networks(&entry).unwrap_or_default().iter().any(|n| n.contains(&address)) {
-            return true;
+            continue;
         }
+        let networks = parse_networks(&entry).unwrap_or_default();
+        let matching = networks.iter().filter(|network| network.contains(&address));
+        longest = longest.max(matching.map(|network| network.prefix_len()).max());
     }
-    false
+    longest
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ mod notice_languages;
 mod oidc_login;
 mod oidc_provider;
 mod outlook;
-mod passkeys;
+pub(crate) mod passkeys;
 mod password_expiry;
 mod performance;
 mod photos;

@@ -9,12 +9,12 @@ use axum::{
 use posthouse_accounts::Administrator;
 use posthouse_archive::SearchRight;
 use posthouse_auth::{ApiToken, DeviceKind, Identity};
-use posthouse_directory::{Account, Actor, DomainId, Rights};
+use posthouse_directory::{Account, AccountId, Actor, DomainId, Rights};
 use posthouse_http::Peer;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{HttpContext, Problem, admin_networks, cookie::Cookie};
+use crate::{HttpContext, Problem, admin_factor, admin_networks, cookie::Cookie};
 
 /// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
@@ -83,6 +83,8 @@ pub struct Caller {
     pub(crate) outside_admin_networks: bool,
     /// Whether the account has such rights, but the session has outlasted the ordinary lifetime.
     pub(crate) admin_rights_expired: bool,
+    /// Whether the account has such rights, but the caller has signed in with only one factor.
+    pub(crate) needs_second_factor: bool,
 }
 
 impl Caller {
@@ -98,23 +100,27 @@ impl Caller {
             computer: DeviceKind::Unknown,
             address: None,
             outside_admin_networks: false,
+            needs_second_factor: false,
             admin_rights_expired: false,
         }
     }
 
-    /// Creates the caller for a user who connects from `address`. Outside the admin networks, every
+    /// Creates the caller for a user. Outside the admin networks, or without a second factor, every
     /// user has the rights of an ordinary user.
     pub(crate) fn from_identity(
         context: &HttpContext,
         identity: Identity,
-        address: IpAddr,
+        peer: &Peer,
+        headers: &HeaderMap,
     ) -> Self {
-        let is_privileged = identity.rights > Rights::None
-            || SearchRight::for_account(&context.directory, identity.account.id).is_some();
+        let (address, is_privileged) = (peer.address(), is_privileged(context, identity.account.id));
         let is_outside = is_privileged && !admin_networks::allows(&context.directory, address);
+        let needs_second_factor =
+            is_privileged && !admin_factor::is_satisfied(context, &identity, peer, headers);
         Self {
             actor: Actor::Account(identity.account.id),
-            rights: if is_outside { Rights::None } else { identity.rights },
+            rights: if is_outside || needs_second_factor { Rights::None } else { identity.rights },
+            needs_second_factor,
             mechanism: identity.mechanism.name().to_owned(),
             is_recent_passwordless: context.auth.is_recent_passwordless(&identity),
             is_fresh_login: identity.is_fresh_login(context.env.clock.now()),
@@ -140,6 +146,7 @@ impl Caller {
             rights: if is_outside { Rights::None } else { token.rights },
             account: Some(owner),
             mechanism: "API token".to_owned(),
+            needs_second_factor: false,
             uses_app_password: false,
             is_recent_passwordless: false,
             is_fresh_login: false,
@@ -162,11 +169,9 @@ impl Caller {
     ) -> Option<Self> {
         let token = session_token(headers)?;
         let identity = context.auth.session(token, peer.address())?;
-        let account = identity.account.id;
-        let admin_rights_expired = context.auth.is_session_extended(token)
-            && (context.directory.rights(account) > Rights::None
-                || SearchRight::for_account(&context.directory, account).is_some());
-        let caller = Self::from_identity(context, identity, peer.address());
+        let admin_rights_expired =
+            context.auth.is_session_extended(token) && is_privileged(context, identity.account.id);
+        let caller = Self::from_identity(context, identity, peer, headers);
         Some(Self { computer: context.auth.session_device(token), admin_rights_expired, ..caller })
     }
 
@@ -176,13 +181,16 @@ impl Caller {
             let remedy = "Sign in again. Staying signed in does not apply to administration.";
             return Err(Problem::unauthenticated().remedy(remedy));
         }
-        let (Some(account), Some(address), true) =
-            (&self.account, self.address, self.outside_admin_networks)
-        else {
+        let (Some(account), Some(address)) = (&self.account, self.address) else { return Ok(()) };
+        let (cause, problem) = if self.outside_admin_networks {
+            ("the address is not in admin.networks", admin_networks::denied(address))
+        } else if self.needs_second_factor {
+            ("no second factor", admin_factor::denied())
+        } else {
             return Ok(());
         };
-        tracing::warn!(target: "security", actor = %account.name, from = %address, "request denied: the address is not in admin.networks");
-        Err(admin_networks::denied(address))
+        tracing::warn!(target: "security", actor = %account.name, from = %address, "request denied: {cause}");
+        Err(problem)
     }
 
     /// Fails unless the caller has the permission `need`.
@@ -229,6 +237,12 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
         parts.extensions.get::<Self>().cloned().ok_or_else(Problem::unauthenticated)
     }
+}
+
+/// Returns whether an account has an administrative role or may search the archive.
+fn is_privileged(context: &HttpContext, account: AccountId) -> bool {
+    context.directory.rights(account) > Rights::None
+        || SearchRight::for_account(&context.directory, account).is_some()
 }
 
 /// Returns the session token from the request's cookie.

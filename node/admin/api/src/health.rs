@@ -68,10 +68,11 @@ async fn metrics(
         let (parts, _) = request.into_parts();
         let caller = access::authenticate(&context, &parts).await?;
         let mut caller = caller.ok_or_else(Problem::unauthenticated)?;
-        // An app password has no role elsewhere, but a scraper cannot provide a second factor.
+        // A password has no role elsewhere, but a scraper cannot provide a second factor.
         if let Some(account) = &caller.account
-            && caller.uses_app_password
+            && (caller.uses_app_password || caller.needs_second_factor)
             && !caller.outside_admin_networks
+            && !caller.admin_rights_expired
         {
             caller.rights = context.directory.rights(account.id);
         }

@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 mod access;
+mod admin_factor;
 mod admin_networks;
 mod api;
 mod caller;

@@ -73,3 +73,8 @@ pub fn has_foreign_origin(uri: &Uri, headers: &HeaderMap) -> bool {
         uri.authority().map(Authority::as_str).or_else(|| headers.get(header::HOST)?.to_str().ok());
     origin.is_none() || origin != host
 }
+
+/// Returns whether a request has a header that reveals a proxy, whether that is trusted or not.
+pub fn is_proxied(headers: &HeaderMap) -> bool {
+    ["via", "forwarded", "x-forwarded-for", "x-real-ip"].iter().any(|name| headers.contains_key(*name))
+}

@@ -200,6 +200,7 @@ fn every_service_sees_the_client_behind_haproxy() -> Result<()> {
     }
     let redirect = curl(&format!("http://{BALANCER}/"), &["--head"])?;
     assert!(redirect.starts_with("HTTP/1.1 308"), "{redirect}");
+    set(&node, "admin.networks", "192.0.2.0/24")?;
     assert_eq!(admin_request(BALANCER, PASSWORD, &[])?, 200);
     node.wait_for_log(&["login succeeded", CLIENT])?;
 
@@ -321,6 +322,7 @@ fn settings_lock_out_neither_the_command_line_nor_the_caller() -> Result<()> {
         assert!(error.contains(expected), "{error}");
     }
     set(&node, "proxy.protocol_services", "https, admin")?;
+    set(&node, "admin.networks", CLIENT)?;
     let body = format!(r#"{{"value": "{CLIENT}"}}"#);
     let user = format!("admin:{PASSWORD}");
     let options = ["--interface", CLIENT, "--user", &user, "--request", "PUT", "--json", &body];

@@ -23,7 +23,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks, passkeys, session};
-use crate::{Caller, HttpContext, Input, Problem, caller::session_token, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, admin_factor, caller::session_token, problem::PathParams};
 
 /// An app password to create for the caller.
 // This type holds a secret, so it must not implement `Debug`.
@@ -187,6 +187,7 @@ async fn begin_totp(
     peer: Peer,
     Input(input): Input<ReauthenticationInput>,
 ) -> Result<(StatusCode, Json<NewTotpView>), Problem> {
+    admin_factor::check_can_change_factors(&context, &caller)?;
     let account = reauthenticate(&context, &caller, &peer, &input).await?;
     begin_enrolment(&context, &account).await
 }
@@ -213,11 +214,13 @@ async fn confirm_totp(
     Input(input): Input<TotpCodeInput>,
 ) -> Result<Response, Problem> {
     let account = caller_account(&caller)?;
+    admin_factor::check_can_change_factors(&context, &caller)?;
     let token = session_token(&headers);
     let current = token.and_then(|token| context.auth.session(token, peer.address()));
     let confirmed = context.auth.confirm_totp(caller.actor.clone(), account.id, &input.code);
     match confirmed.await? {
         Some(recovery_codes) => {
+            admin_factor::announce_factor(&context, &caller, &account).await;
             // The recovery codes are shown only once, so return them even if no new session can be
             // created.
             let cookie = match current {

@@ -75,7 +75,7 @@ pub(crate) async fn negotiate(
         Outcome::Continue(challenge) => Ok(challenge.add_to(unauthenticated())),
         Outcome::Authenticated { identity, final_token, .. } => {
             let client = session_client(&context, &peer, options.public, options.stay_signed_in);
-            let response = start_session(&context, client, &headers, identity).await?;
+            let response = start_session(&context, client, &peer, &headers, identity).await?;
             // A browser would take a token in a 401 response for a further challenge.
             let final_token = final_token.filter(|_| response.status().is_success());
             Ok(with_www_authenticate(response, final_token))

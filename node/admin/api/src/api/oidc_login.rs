@@ -141,7 +141,7 @@ async fn finish_oidc_sign_in(
     let flow = resume(&context, (&peer, &headers), &input.state, None)?;
     let identity = context.auth.finish_oidc(&flow, &input.code, &peer.origin()).await;
     let client = SessionClient { address: peer.address(), computer: flow.request.device };
-    start_session(&context, client, &headers, identity.map_err(failure)?).await
+    start_session(&context, client, &peer, &headers, identity.map_err(failure)?).await
 }
 
 /// Starts a trial sign-in, which works while the provider is disabled.

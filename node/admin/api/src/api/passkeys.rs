@@ -27,7 +27,7 @@ use super::{
     relay::apply_audited,
     session::{CurrentUser, login_error, session_client, start_session},
 };
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, admin_factor, problem::PathParams};
 
 const MAX_PASSKEYS: usize = 20;
 const MAX_NAME_CHARS: usize = 64;
@@ -114,7 +114,7 @@ impl From<AuthenticatorInput> for AuthenticatorResponse {
 }
 
 /// Returns the relying party ID, which is the host name of the public URL.
-pub(super) fn host(context: &HttpContext) -> String {
+pub(crate) fn host(context: &HttpContext) -> String {
     context.public_origin().map_or_else(|| context.host.clone(), |(host, _)| host).to_lowercase()
 }
 
@@ -150,7 +150,7 @@ async fn sign_in_with_passkey(
     let identity = context.auth.verify_passkey(&host(&context), &assertion, &peer.origin()).await;
     let identity = identity.map_err(|reason| passkey_error(&reason))?;
     let client = session_client(&context, &peer, input.public, input.stay_signed_in);
-    start_session(&context, client, &headers, identity).await
+    start_session(&context, client, &peer, &headers, identity).await
 }
 
 fn passkey_error(reason: &AuthError) -> Problem {
@@ -176,6 +176,7 @@ async fn begin_passkey_registration(
     peer: Peer,
     Input(input): Input<ReauthenticationInput>,
 ) -> Result<Json<PasskeyCreation>, Problem> {
+    admin_factor::check_can_change_factors(&context, &caller)?;
     let account = reauthenticate(&context, &caller, &peer, &input).await?.id;
     let existing = context.auth.passkeys(account);
     if existing.len() >= MAX_PASSKEYS {
@@ -199,6 +200,7 @@ async fn register_passkey(
     caller: Caller,
     Input(input): Input<PasskeyInput>,
 ) -> Result<(StatusCode, Json<PasskeyView>), Problem> {
+    admin_factor::check_can_change_factors(&context, &caller)?;
     let (account, name) = (caller_account(&caller)?, input.name.trim());
     if !(1..=MAX_NAME_CHARS).contains(&name.chars().count()) || name.contains(char::is_control) {
         let message = format!("enter a name of at most {MAX_NAME_CHARS} characters");
@@ -216,8 +218,9 @@ async fn register_passkey(
         Problem::invalid("response", reason.to_string())
     })?;
     let (id, text) = (new_id(), format!("added the passkey {name:?} for {}", account.name));
-    apply_audited(&context, caller, Change::put((account.id.0, id), &passkey), text).await?;
+    apply_audited(&context, caller.clone(), Change::put((account.id.0, id), &passkey), text).await?;
     check_not_reset(&context, &account).await?;
+    admin_factor::announce_factor(&context, &caller, &account).await;
     Ok((StatusCode::CREATED, Json(view((id, passkey)))))
 }
 
@@ -245,6 +248,7 @@ async fn remove_own_passkey(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let account = caller_account(&caller)?;
+    admin_factor::check_can_change_factors(&context, &caller)?;
     check_not_last_factor(&context, account.id)?;
     remove(&context, caller, &account, id).await
 }

@@ -76,7 +76,7 @@ async fn complete_sign_in(
     let identity =
         identity.map_err(|it| if it.is_temporary() { login_error(&it) } else { wrong_code() })?;
     let client = SessionClient { address: peer.address(), computer: device };
-    start_session(&context, client, &headers, identity).await
+    start_session(&context, client, &peer, &headers, identity).await
 }
 
 /// Starts setting up an authenticator app after the error `second_step_enrolment`.
@@ -109,7 +109,7 @@ async fn confirm_required_enrolment(
     let client = SessionClient { address: peer.address(), computer: device };
     let identity = context.auth.after_totp_enrolment(identity);
     // The recovery codes are shown only once, so they are returned even if no session can be started.
-    let session = start_session(&context, client, &headers, identity).await.ok();
+    let session = start_session(&context, client, &peer, &headers, identity).await.ok();
     let cookie = session.and_then(|session| session.headers().get(header::SET_COOKIE).cloned());
     let cookie = cookie.map(|cookie| (header::SET_COOKIE, cookie));
     Ok((AppendHeaders(cookie), Json(RecoveryCodes { recovery_codes })).into_response())

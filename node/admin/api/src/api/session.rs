@@ -94,6 +94,9 @@ pub(crate) struct CurrentUser {
     /// Whether the account has administrative or archive search rights that do not apply, because
     /// the user has stayed signed in for longer than `http.session_seconds`.
     admin_rights_expired: bool,
+    /// Whether the account has administrative or archive search rights that do not apply, because
+    /// the user has signed in without a second factor.
+    admin_needs_second_factor: bool,
     /// The time by which the user must set up two-factor authentication, in milliseconds since the
     /// Unix epoch; null if that is not necessary.
     two_factor_due: Option<u64>,
@@ -121,12 +124,14 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> CurrentUser {
         public: caller.computer == DeviceKind::Public,
         searches_archive: !caller.outside_admin_networks
             && !caller.admin_rights_expired
+            && !caller.needs_second_factor
             && account.is_some_and(|one| {
                 posthouse_archive::SearchRight::for_account(&context.directory, one.id).is_some()
             }),
         address: caller.address.map(|address| address.to_string()),
         outside_admin_networks: caller.outside_admin_networks,
         admin_rights_expired: caller.admin_rights_expired,
+        admin_needs_second_factor: caller.needs_second_factor,
         two_factor_due: account
             .and_then(|account| two_factor_policy::enrolment_deadline(context, account.id))
             // A session that outlasts the deadline has had a second factor at the identity provider.
@@ -169,7 +174,7 @@ async fn login(
         renewed.map_err(|failure| password_change_error(failure, ("password", "new_password")))
     };
     let client = session_client(&context, &peer, *public, *stay_signed_in);
-    start_session(&context, client, &headers, identity?).await
+    start_session(&context, client, &peer, &headers, identity?).await
 }
 
 /// Describes a browser that has declared whether it is on a public computer, or has not.
@@ -256,6 +261,7 @@ pub(crate) fn login_error(reason: &AuthError) -> Problem {
 pub(crate) async fn start_session(
     context: &HttpContext,
     seat: SessionClient,
+    peer: &Peer,
     headers: &HeaderMap,
     identity: Identity,
 ) -> Result<Response, Problem> {
@@ -268,12 +274,12 @@ pub(crate) async fn start_session(
     }
     let cookie =
         new_cookie(context, &identity, seat).await.map_err(|reason| login_error(&reason))?;
-    let caller = Caller::from_identity(context, identity, seat.address);
+    let caller = Caller::from_identity(context, identity, peer, headers);
     let caller = Caller { computer: seat.computer, ..caller };
     if caller.rights > Rights::None {
         let text = format!("signed in as an administrator from {}", seat.address);
         audit(context, &caller, text).await?;
-    } else if caller.outside_admin_networks {
+    } else if caller.outside_admin_networks || caller.needs_second_factor {
         let text = format!("signed in without administrative rights from {}", seat.address);
         audit(context, &caller, text).await?;
     }

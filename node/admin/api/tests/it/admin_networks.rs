@@ -33,6 +33,8 @@ async fn a_session_has_no_administrative_rights_elsewhere() {
     node.change(SearchRight::set(id, Some(&SearchRight { domains: None }))).await;
     let mut admin = node.login("admin").await;
     let mut away = elsewhere(&admin);
+    let both = format!("{OFFICE}, 198.51.100.9");
+    assert_eq!(set_networks(&mut admin, &both).await.status, StatusCode::OK);
     assert_eq!(away.get("/api/v1/users").await.status, StatusCode::OK);
     assert_eq!(set_networks(&mut admin, OFFICE).await.status, StatusCode::OK);
 
@@ -98,5 +100,6 @@ async fn only_the_command_line_can_lock_an_administrator_out() {
     assert_eq!(set_group(&mut command_line, "office", "").await.status, StatusCode::OK);
     assert_eq!(admin.get("/api/v1/users").await.json()["code"], DENIED);
     assert_eq!(set_networks(&mut command_line, "").await.status, StatusCode::OK);
+    admin.address.set_ip([127, 0, 0, 1].into());
     assert_eq!(admin.get("/api/v1/users").await.status, StatusCode::OK);
 }

@@ -3,6 +3,7 @@
 
 mod access;
 mod activesync_login;
+mod admin_factor;
 mod admin_networks;
 mod administration;
 mod alerts;

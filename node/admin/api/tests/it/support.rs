@@ -26,7 +26,7 @@ use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::Bo
 use posthouse_control::nodes::message_tracking::open_tracking_log;
 use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, Directory, DirectoryOptions, Domain, DomainId,
-    NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo, User, new_id,
+    NodeInfo, Rights, SettingChange, SourceId, SourceSpec, StoreId, StoreInfo, User, key, new_id,
 };
 use posthouse_http::Peer;
 use posthouse_jobs::NodeState;
@@ -275,6 +275,11 @@ async fn set_up(directory: &Directory, domain: DomainId) {
             home: 1,
             replicas: vec![1],
             ..StoreInfo::default()
+        }),
+        // The administrators of the tests then need no second factor.
+        Change::Set(SettingChange {
+            name: key::ADMIN_NETWORKS.to_owned(),
+            value: Some(r#""192.0.2.0/24, 127.0.0.1""#.to_owned()),
         }),
     ];
     directory.change(Actor::System("set-up".to_owned()), Change::All(changes)).await.unwrap();

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use posthouse_api_types::{
-    ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore,
+    ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore, PasskeyView,
 };
 
 use super::terminal;
@@ -58,7 +58,24 @@ pub(super) fn reset_password(data: &Path) -> Result<()> {
     if name.is_empty() {
         return Ok(());
     }
-    run_command(data, &["user", "password", &name]).map(drop)
+    if run_command(data, &["user", "password", &name])?
+        && terminal::confirm("Also remove the authenticator app and the passkeys", false)?
+    {
+        remove_second_factors(data, &name)?;
+    }
+    Ok(())
+}
+
+fn remove_second_factors(data: &Path, name: &str) -> Result<()> {
+    let status: serde_json::Value = query(data, &["auth", "totp", "status", name, "--json"])?;
+    if status.get("totp").and_then(serde_json::Value::as_bool) == Some(true) {
+        run_command(data, &["auth", "totp", "off", name])?;
+    }
+    let passkeys: Vec<PasskeyView> = query(data, &["auth", "passkey", "list", name, "--json"])?;
+    for passkey in passkeys {
+        run_command(data, &["auth", "passkey", "remove", name, &passkey.id.to_string()])?;
+    }
+    Ok(())
 }
 
 /// Lifts the restriction of administration to networks, for administrators who are locked out.
@@ -91,7 +108,12 @@ fn arguments<'a>(data: &'a Path, words: &[&'a str]) -> Result<Vec<&'a str>> {
 }
 
 fn status(data: &Path) -> Result<ClusterStatus> {
-    let text = system::output(SERVER_BINARY, &arguments(data, &["cluster", "status", "--json"])?)?;
+    query(data, &["cluster", "status", "--json"])
+}
+
+/// Runs a `posthouse` command that prints JSON, and returns its result.
+fn query<T: serde::de::DeserializeOwned>(data: &Path, words: &[&str]) -> Result<T> {
+    let text = system::output(SERVER_BINARY, &arguments(data, words)?)?;
     serde_json::from_str(&text)
         .context("the node's response does not match this version of Posthouse")
 }

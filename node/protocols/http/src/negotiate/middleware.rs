@@ -14,13 +14,10 @@ use axum::{
 use posthouse_auth::{Authenticator, Mechanism, Service};
 
 use super::{ConnectionState, Negotiator, Outcome};
-use crate::{Peer, UPLOAD_READ_TIMEOUT, headers};
+use crate::{Peer, UPLOAD_READ_TIMEOUT, headers::{self, is_proxied}};
 
 /// Tells the client whether later requests on the connection need a token (MS-N2HT §2.2.1).
 const PERSISTENT_AUTH: HeaderName = HeaderName::from_static("persistent-auth");
-
-/// The headers that reveal a proxy, whether it is trusted or not.
-const PROXY_HEADERS: [&str; 4] = ["via", "forwarded", "x-forwarded-for", "x-real-ip"];
 
 /// Decides from the headers of a request whether its client may use Negotiate and NTLM.
 pub type ClientFilter = fn(&HeaderMap) -> bool;
@@ -126,10 +123,6 @@ async fn run_without_token(
         }
     }
     response
-}
-
-fn is_proxied(headers: &HeaderMap) -> bool {
-    PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
 }
 
 /// Reads a body to its end. An unread body would close the connection, and the exchange with it.

@@ -67,6 +67,7 @@ function NetworksForm({ stored }: { stored: string[] }) {
           {!readOnly && <Button size="xs" variant="default" disabled={networks.includes(address)} onClick={() => edit([...networks, address].join("\n"))}>{t("Add my IP address")}</Button>}
         </Group>
         <Text size="sm" c="dimmed">{t("From other networks, administrators have only the rights of ordinary users. A change applies immediately on all nodes, including to open sessions.")}</Text>
+        <Text size="sm" c="dimmed">{t("In the listed networks, administrators need no second factor. Do not list the address of a NAT gateway or proxy that hides its clients.")}</Text>
         <ProblemAlert error={save.error} />
         {save.isSuccess && <Alert color="green" variant="light" role="status" title={t("The networks were saved")} />}
         {!readOnly && <Group><Button type="submit" disabled={!changed} loading={save.isPending}>{t("Save")}</Button></Group>}

@@ -22,6 +22,7 @@ import { Icon } from "./icon";
 import { LanguageMenu } from "./language-menu";
 import { NavTree } from "./nav-tree";
 import { OutsideNetworksBanner } from "./outside-networks";
+import { SecondFactorBanner } from "./second-factor-banner";
 import { ReadOnlyBanner } from "./read-only";
 
 export function Brand() {
@@ -85,6 +86,7 @@ function Frame() {
       <AppShell.Main id="main" tabIndex={-1}>
         <ReadOnlyBanner />
         <OutsideNetworksBanner />
+        <SecondFactorBanner />
         <Outlet />
         <SettingsHere path={here} />
         <Footer />

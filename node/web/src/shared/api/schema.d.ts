@@ -9167,6 +9167,11 @@ export interface components {
             address?: string | null;
             /**
              * @description Whether the account has administrative or archive search rights that do not apply, because
+             *     the user has signed in without a second factor.
+             */
+            admin_needs_second_factor: boolean;
+            /**
+             * @description Whether the account has administrative or archive search rights that do not apply, because
              *     the user has stayed signed in for longer than `http.session_seconds`.
              */
             admin_rights_expired: boolean;

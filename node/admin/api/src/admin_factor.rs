@@ -1,0 +1,85 @@
+//! The second factor without which administrators cannot use their rights.
+//!
+//! A private address is no substitute, because a NAT gateway, a proxy or a container engine gives
+//! one to clients on the Internet. An administrator who lacks the factor is still signed in as an
+//! ordinary user, and can set one up.
+
+use axum::http::{HeaderMap, StatusCode};
+use posthouse_auth::{Identity, Mechanism};
+use posthouse_directory::{Account, AccountId, key};
+use posthouse_http::{Peer, headers::is_proxied};
+
+use crate::{Caller, HttpContext, Problem, admin_networks, api::passkeys};
+
+/// Returns whether a login is strong enough for administration over this connection.
+pub(crate) fn is_satisfied(
+    context: &HttpContext,
+    identity: &Identity,
+    peer: &Peer,
+    headers: &HeaderMap,
+) -> bool {
+    let directory = &context.directory;
+    // Without the KDC proxy, only a client that reaches a domain controller has a ticket.
+    let has_inside_ticket =
+        identity.mechanism == Mechanism::Negotiate && !directory.flag(key::KDC_PROXY);
+    // An outage must not lock out an administrator who cannot set up a second factor until it ends.
+    let cannot_enrol =
+        || directory.read_only_reason().is_some() && !has_passkey(context, identity.account.id);
+    identity.is_multi_factor()
+        || has_inside_ticket
+        || is_trusted_client(context, peer, headers)
+        || cannot_enrol()
+}
+
+/// Returns whether the client is on the loopback interface or in a network that `admin.networks`
+/// names. The address of an undeclared proxy is not the client's.
+fn is_trusted_client(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> bool {
+    let is_hidden = is_proxied(headers) && !peer.is_forwarded();
+    let is_loopback = peer.is_local() && peer.address().is_loopback();
+    !is_hidden && (is_loopback || admin_networks::names(&context.directory, peer.address()))
+}
+
+/// Returns whether an account has a passkey that works with the present host name.
+fn has_passkey(context: &HttpContext, account: AccountId) -> bool {
+    let host = passkeys::host(context);
+    context.auth.passkeys(account).iter().any(|(_, passkey)| passkey.host == host)
+}
+
+fn problem(remedy: &str) -> Problem {
+    let message = "administration requires two-factor authentication";
+    Problem::new(StatusCode::FORBIDDEN, "second_factor_required", message).remedy(remedy)
+}
+
+/// Returns the error for an administrative request that lacks the second factor.
+pub(crate) fn denied() -> Problem {
+    problem(
+        "Set up an authenticator app under Your account, or sign in with a passkey. Scripts need an \
+         API token, or an address that the setting admin.networks lists.",
+    )
+}
+
+/// Fails if an administrator who has a passkey tries to change the second factors without it. The
+/// password would otherwise be enough to replace it.
+pub(crate) fn check_can_change_factors(
+    context: &HttpContext,
+    caller: &Caller,
+) -> Result<(), Problem> {
+    let account = caller.account.as_ref().filter(|_| caller.needs_second_factor);
+    if account.is_some_and(|account| has_passkey(context, account.id)) {
+        return Err(problem(
+            "Sign in with your passkey. If you have lost it, ask another administrator to remove it.",
+        ));
+    }
+    Ok(())
+}
+
+/// Tells the other administrators about a second factor that would unlock the caller's rights,
+/// because a thief of the password could have set it up.
+pub(crate) async fn announce_factor(context: &HttpContext, caller: &Caller, account: &Account) {
+    if let Some(address) = caller.address.filter(|_| caller.needs_second_factor) {
+        // A task of its own sends the notices even if the client disconnects.
+        let (mta, account) = (context.mta.clone(), account.clone());
+        let notify = async move { mta.notify_first_second_factor(&account, &address.to_string()).await };
+        let _ = tokio::spawn(notify).await;
+    }
+}
