@@ -15,6 +15,8 @@ pub enum Feature {
     AccountStates,
     /// A registered certificate records that its issuer was trusted.
     CertificateIssuer,
+    /// The devices of a user stay with a [`crate::DeletedDeviceUser`].
+    DevicesOutliveUser,
     /// [`Change::IfDocument`].
     DocumentConditions,
     /// The [`crate::ForcedRemoval`] record.
@@ -92,6 +94,7 @@ impl DocumentSpace {
             Self::Inheritance | Self::CopiedShares => Some(Feature::InheritedShares),
             Self::SyncOmissions => Some(Feature::SyncOmissions),
             Self::RuleAuthor => Some(Feature::RuleAuthors),
+            Self::DeletedDeviceUser => Some(Feature::DevicesOutliveUser),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::RemovedEvent => Some(Feature::PreservedItems),
             _ => None,

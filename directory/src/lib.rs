@@ -17,6 +17,7 @@ mod claim;
 mod cluster;
 pub mod collection;
 mod delegates;
+mod deleted_device_user;
 mod directory;
 mod disclaimer;
 pub mod dn;
@@ -91,6 +92,7 @@ pub use directory::{
 };
 pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
+pub use deleted_device_user::DeletedDeviceUser;
 pub use domain_limits::DomainLimits;
 pub use dynamic_group::DynamicGroup;
 pub use entry::{

@@ -264,6 +264,8 @@ document_spaces! {
     /// The user who has written a mail rule or a Sieve script. Only stores hold this space. Key:
     /// account id, then a hash that identifies the rule, 16 bytes each.
     RuleAuthor: "rule author", "author of a mail rule", Account;
+    /// A [`crate::DeletedDeviceUser`]. Key: the former account id.
+    DeletedDeviceUser: "deleted device user", "record of a deleted user's devices", Nothing;
 }
 
 impl DocumentSpace {

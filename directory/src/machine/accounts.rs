@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
-    PasswordVerifier, Rights, audit,
+    DeletedDeviceUser, DocumentSpace, Feature, PasswordVerifier, Rights, audit,
     claim::{Claim, ClaimSpace, assigned_addresses, is_mapped, local_addresses, mail_key},
 };
 
@@ -101,7 +101,7 @@ impl CommandContext<'_> {
         let AccountKind::Group(info) = &mut account.kind else {
             return Err(ChangeRefusedError::NotFound("group".into()).into());
         };
-        if self.has_document(crate::DocumentSpace::DynamicGroup, group.0.as_bytes())? {
+        if self.has_document(DocumentSpace::DynamicGroup, group.0.as_bytes())? {
             let text = "the members of a dynamic group follow from its condition";
             return Err(ChangeRefusedError::Invalid(text.into()).into());
         }
@@ -209,7 +209,7 @@ impl CommandContext<'_> {
         // delegates of a shared mailbox have full access.
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
             self.drop_documents(
-                |space| space == crate::DocumentSpace::Delegate,
+                |space| space == DocumentSpace::Delegate,
                 account.id.0.as_bytes(),
             )?;
         }
@@ -307,11 +307,24 @@ impl CommandContext<'_> {
         let released = claims_of(self, id)?;
         self.note_owners(&released)?;
         rows::remove_account(self.db, id)?;
-        self.drop_documents(crate::DocumentSpace::is_keyed_by_account, id.0.as_bytes())?;
+        self.drop_account_documents(&account, &name)?;
         self.effect.accounts.insert(id);
         self.effect.claims_released = true;
         let text = format!("removed {} {name}", audit::kind_name(&account));
         self.audit_object(text, &name, [Some(&account), None])
+    }
+
+    /// Removes the documents of a removed account, except those that its devices need for their wipe.
+    fn drop_account_documents(&mut self, account: &Account, name: &str) -> CommandResult<()> {
+        let id = account.id.0.as_bytes();
+        if !self.supports(Feature::DevicesOutliveUser)?
+            || self.document_keys(DocumentSpace::Device, id)?.is_empty()
+        {
+            return self.drop_documents(DocumentSpace::is_keyed_by_account, id);
+        }
+        let record = DeletedDeviceUser::new(account, name.to_owned(), self.at);
+        self.save_document(account.id, Some(&record))?;
+        self.drop_documents(|space| space.is_keyed_by_account() && !space.outlives_device_user(), id)
     }
 
     fn drop_member(&mut self, group: AccountId, member: AccountId) -> CommandResult<()> {

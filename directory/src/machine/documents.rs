@@ -182,18 +182,27 @@ impl CommandContext<'_> {
         id: &[u8],
     ) -> CommandResult<()> {
         for space in DocumentSpace::ALL.iter().copied().filter(|space| predicate(*space)) {
-            let mut end = id.to_vec();
-            end.extend([0xff; 32]);
-            let sql = "select key from document where space = ? and key >= ? and key <= ?";
-            let keys: Vec<Vec<u8>> = self
-                .db
-                .prepare_cached(sql)?
-                .query_map(params![space.key(), id, end], |row| row.get(0))?
-                .collect::<rusqlite::Result<_>>()?;
-            for key in keys {
+            for key in self.document_keys(space, id)? {
                 self.write_document(space, key, None)?;
             }
         }
         Ok(())
+    }
+
+    /// Returns the keys in a space that start with the id of an account or source.
+    pub(super) fn document_keys(
+        &self,
+        space: DocumentSpace,
+        id: &[u8],
+    ) -> CommandResult<Vec<Vec<u8>>> {
+        let mut end = id.to_vec();
+        end.extend([0xff; 32]);
+        let sql = "select key from document where space = ? and key >= ? and key <= ?";
+        let keys = self
+            .db
+            .prepare_cached(sql)?
+            .query_map(params![space.key(), id, end], |row| row.get(0))?
+            .collect::<rusqlite::Result<_>>()?;
+        Ok(keys)
     }
 }

@@ -153,6 +153,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::AccountSite => vec![json::<directory::AccountSite>("")],
         DocumentSpace::SiteRules => vec![json::<directory::SiteRules>("")],
         DocumentSpace::StoreSite => vec![json::<directory::StoreSite>("")],
+        DocumentSpace::DeletedDeviceUser => vec![json::<directory::DeletedDeviceUser>("")],
         DocumentSpace::ForcedRemoval => vec![json::<directory::ForcedRemoval>("")],
         DocumentSpace::Branch => vec![json::<directory::Branch>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],

@@ -195,9 +195,18 @@ async fn activesync_path(session: &CliSession, user: &str) -> Result<String> {
 
 async fn find(session: &CliSession, wanted: &DeviceArguments) -> Result<MobileDeviceView> {
     let DeviceArguments { user, device } = wanted;
-    let mut all = user_devices(session, user).await?.body.items.into_iter();
-    all.find(|view| view.device_id.eq_ignore_ascii_case(device) || view.id.to_string() == *device)
-        .with_context(|| format!("{user} has no device {device}: see posthouse device list"))
+    let is_wanted = |view: &MobileDeviceView| {
+        view.device_id.eq_ignore_ascii_case(device) || view.id.to_string() == *device
+    };
+    let own = user_devices(session, user).await.and_then(|all| {
+        let found = all.body.items.into_iter().find(is_wanted);
+        found.with_context(|| format!("{user} has no device {device}: see posthouse device list"))
+    });
+    let Err(error) = own else { return own };
+    let path = format!("devices?contains={}", percent::encode(user));
+    let all = session.get_as::<MobileDeviceList>(&path).await?.body.items.into_iter();
+    let mut deleted = all.filter(|view| view.user_deleted && view.user_name.eq_ignore_ascii_case(user));
+    deleted.find(is_wanted).ok_or(error)
 }
 
 fn path_of(view: &MobileDeviceView) -> String {

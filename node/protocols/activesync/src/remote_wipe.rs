@@ -1,6 +1,6 @@
 //! Delivers a remote wipe (MS-ASPROV §3.2.5.1.2).
 //!
-//! When a phone is lost, its password is changed or its user is disabled, so it often cannot sign in
+//! When a phone is lost, its password is changed or its user is deleted, so it often cannot sign in
 //! any more. A request with rejected credentials therefore still receives the wipe that is waiting
 //! for its user name and device id. It receives nothing else, and its acknowledgement does not end
 //! the wipe request.
@@ -93,9 +93,9 @@ pub(crate) struct UnverifiedDevice {
 
 /// Returns the device of a request with rejected credentials if it has a pending wipe.
 pub(crate) fn without_login(devices: &DeviceService, request: &Parts) -> Option<UnverifiedDevice> {
-    let UnverifiedUser(account) = *request.extensions.get()?;
+    let user: &UnverifiedUser = request.extensions.get()?;
     let line = RequestLine::parse(request.uri.query()?, &request.headers).ok()?;
-    let key = (account, DeviceId::from_client_id(&line.device_id));
+    let key = devices.unverified_device(user, DeviceId::from_client_id(&line.device_id))?;
     let device = UnverifiedDevice { key, line, client: *request.extensions.get()? };
     device.exchange(devices).pending().is_some().then_some(device)
 }

@@ -83,7 +83,8 @@ impl ProtocolAuth {
         let login = without_domain(name, |name| self.directory.user_by_login(name).is_some());
         let origin = peer.origin_for(self.service);
         let login = self.auth.qualify_name(login.as_deref().unwrap_or(name), &origin);
-        Some(UnverifiedUser(self.directory.user_by_login(&login)?.id))
+        let account = self.directory.user_by_login(&login).map(|user| user.id);
+        Some(UnverifiedUser { name: name.to_owned(), account })
     }
 
     fn rejection(&self, reason: &AuthError) -> Response {

@@ -105,6 +105,10 @@ impl DeviceService {
 
     /// Removes the sync state and the activity of a device.
     pub(crate) async fn remove_state(&self, key: DeviceKey) -> CallResult<()> {
+        if self.directory.account(key.0).is_none() {
+            // The mailbox may have been deleted too.
+            return Ok(());
+        }
         let documents = self.documents(key.0);
         let mut changes = Vec::new();
         for space in [DocumentSpace::DeviceSyncState, DocumentSpace::DeviceActivity] {

@@ -10,8 +10,8 @@ use crate::{
     record::{device_key, key_bytes, stored_key},
 };
 
-/// Who acts on a device: an administrator, the device's user, or the setting
-/// `activesync.wipe_leavers`.
+/// Who acts on a device: an administrator, the device's user, or the server, because the user has
+/// left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = DeviceRequester)]
@@ -80,7 +80,8 @@ impl DeviceService {
     /// Returns the number of devices that wait for an administrator's decision.
     pub fn quarantined_count(&self) -> usize {
         let states = self.directory.get_all::<AccessState>();
-        states.iter().filter(|(_, state)| *state == AccessState::Quarantined).count()
+        let quarantined = states.iter().filter(|(_, state)| *state == AccessState::Quarantined);
+        quarantined.filter(|(key, _)| self.directory.account(device_key(*key).0).is_some()).count()
     }
 
     /// Allows, quarantines or blocks a device.

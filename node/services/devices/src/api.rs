@@ -18,6 +18,9 @@ pub struct MobileDeviceView {
     pub user: Uuid,
     /// The address or the name of the user.
     pub user_name: String,
+    /// Whether the user has been deleted. The device then stays for a year to receive its wipe.
+    #[serde(default)]
+    pub user_deleted: bool,
     /// The ActiveSync device ID that the device has chosen.
     pub device_id: String,
     /// The ActiveSync device type, such as `iPhone`.

@@ -10,6 +10,7 @@ mod activity;
 mod administration;
 mod admission;
 pub mod api;
+mod deleted_users;
 mod loops;
 mod maintenance;
 mod memory;
@@ -119,7 +120,7 @@ impl DeviceService {
     pub fn user_name(&self, account: AccountId) -> String {
         match self.directory.account(account) {
             Some(user) => self.directory.address_of(&user).unwrap_or_else(|| user.name.clone()),
-            None => account.0.to_string(),
+            None => self.deleted_user(account).map_or_else(|| account.0.to_string(), |it| it.address),
         }
     }
 

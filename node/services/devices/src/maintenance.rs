@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, Change, ChangeError, DirectoryUpdate, DocumentKey, DocumentSpace, key,
+    AccountId, Change, ChangeError, DeletedDeviceUser, DirectoryUpdate, DocumentKey, DocumentSpace, key,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
 
@@ -57,24 +57,27 @@ impl DeviceService {
         }
     }
 
-    /// Requests the wipes of users who have left, and cancels those of users who have returned.
+    /// Requests the wipes of users who have left, and cancels those of users who have returned. A
+    /// disabled user may return, so only deletion causes a wipe regardless of the setting.
     pub(crate) async fn process_leavers(&self) -> Result<(), ChangeError> {
         // While the clock is in doubt, an expiry date neither causes nor cancels a wipe.
         let status = self.directory.clock_status();
         let earliest =
             if status.is_paused() { status.clock.min(status.guarded_time()) } else { status.clock };
-        let has_left = |id, now| self.directory.account(id).is_some_and(|user| user.has_left(now));
+        let has_left = |id, now| self.directory.account(id).is_none_or(|user| user.has_left(now));
         for (account, options) in self.directory.get_all::<UserOptions>() {
             if options.leaver_wipe_requested && !has_left(account, status.stamp()) {
                 self.cancel_leaver_wipes(account).await?;
             }
         }
-        if !self.directory.flag(key::ACTIVESYNC_WIPE_LEAVERS) {
-            return Ok(());
+        let deleted = self.directory.get_all::<DeletedDeviceUser>().into_iter().map(|(id, _)| id);
+        let mut accounts: BTreeSet<_> = deleted.filter(|id| self.deleted_user(*id).is_some()).collect();
+        if self.directory.flag(key::ACTIVESYNC_WIPE_LEAVERS) {
+            let devices = self.directory.documents(DocumentSpace::Device, &[]);
+            let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
+            accounts.extend(keys.map(|key| device_key(key).0));
         }
-        let devices = self.directory.documents(DocumentSpace::Device, &[]);
-        let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
-        for account in keys.map(|key| device_key(key).0).collect::<BTreeSet<_>>() {
+        for account in accounts {
             if has_left(account, earliest) && !self.user_options(account).leaver_wipe_requested {
                 self.request_leaver_wipes(account).await?;
             }
@@ -88,23 +91,29 @@ impl DeviceService {
         let mut changes = self.new_account_wipes(Requester::Offboarding, account);
         changes.push(Change::put(account, &options));
         let text = format!(
-            "requested the account-only wipe of all devices of {}, who is disabled or has expired",
+            "requested the account-only wipe of all devices of {}, who has left",
             self.user_name(account)
         );
         self.apply_audited(system_actor(), changes, text).await
     }
 
-    /// Removes the wiped devices, so that they can be set up again, and cancels the other wipes.
+    /// Removes the wiped devices, so that they can be set up again, and cancels the other wipes. A
+    /// restored user may be another person, and therefore keeps no device that was allowed.
     async fn cancel_leaver_wipes(&self, account: AccountId) -> Result<(), ChangeError> {
         let _lock = self.lock_records(account).await?;
         let options = UserOptions { leaver_wipe_requested: false, ..self.user_options(account) };
         let mut changes = vec![Change::put(account, &options)];
+        let is_restored = matches!(self.directory.get::<DeletedDeviceUser>(account), Ok(Some(_)));
+        if is_restored {
+            changes.push(Change::remove::<DeletedDeviceUser>(account));
+        }
         for (stored, wipe) in self.directory.get_prefixed::<Wipe>(account.0.as_bytes()) {
             let key = device_key(stored);
             if wipe.requester != Requester::Offboarding {
                 continue;
             }
-            if wipe.state != WipeState::Pending && self.access(key) == AccessState::Allowed {
+            let starts_anew = is_restored || wipe.state != WipeState::Pending;
+            if starts_anew && self.access(key) == AccessState::Allowed {
                 // A wiped device synchronises from the start, so state that remains is merely unused.
                 if let Err(error) = self.remove_state(key).await {
                     tracing::debug!(%error, "cannot remove the sync state of a device");
@@ -122,6 +131,7 @@ impl DeviceService {
     /// Removes the devices that have not connected for the configured time. A block and a wipe
     /// request must outlast any absence, so their devices stay.
     pub(crate) async fn remove_inactive(&self, now: Timestamp) -> Result<(), DeviceError> {
+        self.forget_deleted_users(now).await?;
         let days = self.directory.integer(key::ACTIVESYNC_INACTIVE_DAYS);
         let limit = Duration::from_secs(days * 24 * 3600);
         let now = self.directory.clock_status().adjust_for(now, limit);

@@ -301,6 +301,57 @@ async fn leaver_is_wiped_once_and_the_request_ends_when_the_user_returns() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wipe_outlives_its_user_and_deletion_requests_one() {
+    let it = Fixture::start().await;
+    let (phone, lost, service) = (it.add("phone").await, it.add("lost").await, &it.service);
+    service.request_wipe(actor(), Administrator, lost, WipeKind::Full).await.unwrap();
+    let anna = service.directory.account(it.user).unwrap();
+    it.change(Change::RemoveAccount(it.user)).await;
+    service.process_leavers().await.unwrap();
+    assert_eq!(service.user_name(it.user), "anna@example.test");
+
+    // A new user gets the name and one of the phones.
+    let successor = AccountId(new_id());
+    it.change(Change::PutAccount(Box::new(Account { id: successor, ..(*anna).clone() }))).await;
+    let wipe = |name: &str, (_, device): DeviceKey| {
+        let account = service.directory.user_by_login(name).map(|user| user.id);
+        let key = service.unverified_device(&UnverifiedUser { name: name.into(), account }, device)?;
+        service.wipe_to_deliver(key, true)
+    };
+    for name in ["anna", "Anna@example.test", r"OFFICE\anna"] {
+        let wipes = [wipe(name, phone), wipe(name, lost), wipe(name, it.key("other"))];
+        assert_eq!(wipes, [Some(WipeKind::Account), Some(WipeKind::Full), None], "{name}");
+    }
+    assert_eq!(wipe("bert", lost), None);
+    let reassigned = DeviceRequest { key: (successor, lost.1), ..it.request("lost") };
+    assert_eq!(service.admit(&reassigned).await.unwrap(), Allowed);
+    assert_eq!(wipe("anna", lost), None);
+
+    for (days, is_kept) in [(364, true), (366, false)] {
+        let then = service.env.clock.now().after(Duration::from_hours(days * 24));
+        service.forget_deleted_users(then).await.unwrap();
+        assert_eq!(service.has_wipe(phone), is_kept);
+        assert_eq!(service.deleted_user(it.user).is_some(), is_kept);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restored_user_inherits_a_block_but_no_allowed_device() {
+    let it = Fixture::start().await;
+    let (phone, blocked, service) = (it.add("phone").await, it.add("blocked").await, &it.service);
+    service.set_access(actor(), blocked, AccessState::Blocked).await.unwrap();
+    let anna = service.directory.account(it.user).unwrap();
+    let restoration = Change::PutAccount(Box::new((*anna).clone()));
+    for (change, has_wipe) in [(Change::RemoveAccount(it.user), true), (restoration, false)] {
+        it.change(change).await;
+        service.process_leavers().await.unwrap();
+        assert_eq!(service.has_wipe(phone), has_wipe);
+    }
+    assert!(service.device(phone).is_none());
+    assert_eq!(it.admit("blocked").await, Refused(Refusal::Blocked));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn expiry_date_wipes_no_device_while_the_clock_is_in_doubt() {
     let it = Fixture::start().await;
     let phone = it.add("phone").await;

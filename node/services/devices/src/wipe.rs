@@ -62,8 +62,14 @@ impl Document for Wipe {
 
 /// The user whom a request with rejected credentials has named. It proves nothing, and is only used
 /// to find a pending wipe.
-#[derive(Clone, Copy, Debug)]
-pub struct UnverifiedUser(pub AccountId);
+// The name may be a password that was typed into the wrong field, so there is no `Debug`.
+#[derive(Clone)]
+pub struct UnverifiedUser {
+    /// The name as the client sent it.
+    pub name: String,
+    /// The user who has that name now.
+    pub account: Option<AccountId>,
+}
 
 impl DeviceService {
     /// Returns whether a device has a wipe request, in any state and even if it is unreadable.

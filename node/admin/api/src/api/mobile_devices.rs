@@ -12,7 +12,7 @@ use posthouse_devices::{
         DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
     },
 };
-use posthouse_directory::{AccountId, key};
+use posthouse_directory::{AccountId, Rights, key};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -59,6 +59,7 @@ fn view(context: &HttpContext, status: DeviceStatus) -> MobileDeviceView {
         id: id.0,
         user: user.0,
         user_name: context.devices.user_name(user),
+        user_deleted: context.devices.deleted_user(user).is_some(),
         device_id: device.client_id,
         device_type: device.device_type,
         name: information.name,
@@ -102,14 +103,18 @@ async fn user_view(context: &HttpContext, user: AccountId) -> UserDevices {
     }
 }
 
-/// Returns the key of a device whose user the caller may modify.
+/// Returns the key of a device whose user the caller may modify. A deleted user may have had any
+/// role, so such devices need a full administrator.
 fn managed_device(
     context: &HttpContext,
     caller: &Caller,
     user: Uuid,
     device: Uuid,
 ) -> Result<DeviceKey, Problem> {
-    Ok((accounts::find_modifiable(context, caller, "user", user)?.id, DeviceId(device)))
+    if caller.rights != Rights::Full || context.devices.deleted_user(AccountId(user)).is_none() {
+        accounts::find_modifiable(context, caller, "user", user)?;
+    }
+    Ok((AccountId(user), DeviceId(device)))
 }
 
 fn own_device(caller: &Caller, device: Uuid) -> Result<DeviceKey, Problem> {
@@ -139,7 +144,7 @@ fn contains(view: &MobileDeviceView, lowercase: &str) -> bool {
         .any(|field| field.to_lowercase().contains(lowercase))
 }
 
-/// Lists the ActiveSync devices of all users.
+/// Lists the ActiveSync devices of all users, including deleted ones.
 ///
 /// Domain administrators see only those of their domain's users.
 #[operation(GET "/devices", SeeAccounts, tag = "devices")]
@@ -149,8 +154,11 @@ async fn list_devices(
     Params(filter): Params<Filter>,
 ) -> Json<MobileDeviceList> {
     let text = filter.contains.unwrap_or_default().to_lowercase();
-    let is_visible =
-        |user| context.directory.account(user).is_some_and(|user| caller.can_see(user.domain));
+    let is_visible = |id| {
+        let deleted = || context.devices.deleted_user(id).map(|user| user.domain);
+        let domain = context.directory.account(id).map(|user| user.domain).or_else(deleted);
+        domain.is_some_and(|domain| caller.can_see(domain))
+    };
     let mut devices = context.devices.list(None).await;
     devices.retain(|one| {
         filter.access.is_none_or(|access| access == one.access) && is_visible(one.key.0)

@@ -12329,6 +12329,8 @@ export interface components {
             user_agent: string;
             /** @description The address or the name of the user. */
             user_name: string;
+            /** @description Whether the user has been deleted. The device then stays for a year to receive its wipe. */
+            user_deleted?: boolean;
             wipe?: components["schemas"]["DeviceWipeView"] | null;
         };
         /** @description A moderator's decision. */

@@ -122,5 +122,12 @@ fn phone_of_a_disabled_user_receives_its_wipe_and_nothing_else() -> Result<()> {
     assert_eq!(status(&lost)?, 129);
     node.json(["device", "remove", "anna", "Lost"])?;
     assert_eq!(status(&lost)?, 1);
+
+    node.json(["device", "wipe", "anna", "Lost", "--yes"])?;
+    node.json(["user", "remove", "anna"])?;
+    assert_eq!(status(&lost)?, 140);
+    perform_account_wipe(&lost)?;
+    let kept = node.json(["device", "show", "anna@example.test", "Lost"])?;
+    assert_eq!(kept["wipe"]["state"], "unverified");
     Ok(())
 }

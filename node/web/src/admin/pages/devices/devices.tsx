@@ -1,4 +1,4 @@
-import { Anchor, Group, NativeSelect, TextInput } from "@mantine/core";
+import { Anchor, Group, NativeSelect, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
@@ -52,6 +52,7 @@ export function DevicesPage(): ReactElement {
 }
 
 function UserLink({ device }: { device: Device }): ReactElement {
+  if (device.user_deleted) return <Text size="sm">{t("The user has been deleted. The device stays in this list for a year, so that it can receive its wipe.")}</Text>;
   return (
     <Anchor size="sm" w="fit-content" renderRoot={(props) => <Link {...props} to="/users/$id" params={{ id: device.user }} search={{ tab: "devices" }} />}>
       {t("Show the user’s devices and protocol trace")}
