@@ -33,8 +33,12 @@ use crate::{
     protocol_trace::TraceRecorder,
     source_lookup::RefusedBinds,
     state::{
-        auth_cache::AuthCache, failures::{FailureLog, MASKED_NAME}, last_login::LastLoginRecorder,
-        replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
+        auth_cache::AuthCache,
+        failures::{FailureLog, MASKED_NAME},
+        last_login::LastLoginRecorder,
+        replay_cache::ReplayCache,
+        sessions::SessionStore,
+        verifier_cache::VerifierCache,
     },
     vault::Vault,
     verify::{
@@ -356,7 +360,8 @@ impl AuthState {
             self.traces.record_login(account.id, origin, mechanism, reason.label());
         }
         let service = origin.service.kerberos_name();
-        let is_masked = account.is_none() && mechanism.is_password_based() && self.is_unknown(&name);
+        let is_masked =
+            account.is_none() && mechanism.is_password_based() && self.is_unknown(&name);
         let shown = if is_masked { MASKED_NAME.to_owned() } else { escaped(&name) };
         let mechanism = mechanism.name();
         metrics::counter!(

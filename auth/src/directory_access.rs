@@ -6,8 +6,8 @@ use std::sync::Arc;
 use posthouse_cluster::{Environment, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, DomainId, Feature, Rights, Sid, SourceAccess, SourceSpec, SyncConflict,
-    UnreadableDocument,
+    DocumentKey, DocumentSpace, DomainId, Feature, Rights, Sid, SourceAccess, SourceSpec,
+    SyncConflict, UnreadableDocument,
 };
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;

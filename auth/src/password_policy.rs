@@ -156,7 +156,8 @@ fn count_character_classes(password: &str) -> u64 {
 mod tests {
     use super::*;
 
-    const ANNA: PasswordOwner<'static> = PasswordOwner { name: "anna", domain: "blue-lake.ibx.test" };
+    const ANNA: PasswordOwner<'static> =
+        PasswordOwner { name: "anna", domain: "blue-lake.ibx.test" };
 
     #[test]
     fn settings_can_tighten_policy() {

@@ -84,6 +84,7 @@ pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
 pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
+pub use deleted_device_user::DeletedDeviceUser;
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery,
     copied_shares::{Adoption, RevokedShares},
@@ -92,7 +93,6 @@ pub use directory::{
 };
 pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
-pub use deleted_device_user::DeletedDeviceUser;
 pub use domain_limits::DomainLimits;
 pub use dynamic_group::DynamicGroup;
 pub use entry::{

@@ -433,9 +433,16 @@ const INVALID_HOST_MESSAGE: &str =
 const INVALID_NAME_MESSAGE: &str =
     "only lower-case letters, digits, dots, hyphens and underscores are allowed";
 
-fn check_user(field: &str, user: &UserAnswers, domain: &str, check: &mut impl FnMut(&str, bool, &str)) {
+fn check_user(
+    field: &str,
+    user: &UserAnswers,
+    domain: &str,
+    check: &mut impl FnMut(&str, bool, &str),
+) {
     check(&format!("{field}.name"), is_valid_name(&user.name), INVALID_NAME_MESSAGE);
-    if let Some(problem) = user.password.as_ref().and_then(|one| one.problem_for(&user.name, domain)) {
+    if let Some(problem) =
+        user.password.as_ref().and_then(|one| one.problem_for(&user.name, domain))
+    {
         check(&format!("{field}.password"), false, problem);
     }
 }

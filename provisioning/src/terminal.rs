@@ -289,7 +289,11 @@ fn confirm(
     })
 }
 
-fn prompt_new_password(console: &mut dyn Console, name: &str, domain: &str) -> Result<Password, SetupAbortedError> {
+fn prompt_new_password(
+    console: &mut dyn Console,
+    name: &str,
+    domain: &str,
+) -> Result<Password, SetupAbortedError> {
     loop {
         let first = console
             .prompt_secret("Password (at least 10 characters):")?

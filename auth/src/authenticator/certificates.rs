@@ -3,7 +3,10 @@
 use posthouse_directory::{AccountId, Actor, ChangeError};
 use rustls_pki_types::CertificateDer;
 
-use crate::{Authenticator, CredentialId, RegisteredCertificate, Registrar, RevocationStatus, ServerTls, TrustedCa};
+use crate::{
+    Authenticator, CredentialId, RegisteredCertificate, Registrar, RevocationStatus, ServerTls,
+    TrustedCa,
+};
 
 impl Authenticator {
     /// Makes the listeners that use `tls` request client certificates whenever the settings enable

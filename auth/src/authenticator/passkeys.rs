@@ -86,7 +86,8 @@ impl Authenticator {
         // The signature is checked first, so that only the owner can cause a replicated write.
         passkey.verify(assertion)?;
         self.consume_challenge(&challenge, None).await?;
-        let is_outdated = passkey.needs_password || self.inner.is_outdated(account.id, passkey.password_generation);
+        let is_outdated = passkey.needs_password
+            || self.inner.is_outdated(account.id, passkey.password_generation);
         // It is not simply refused like an app password, because it may be the only second factor.
         if is_outdated || self.inner.source_access(account.id).is_state_unreadable {
             if assertion.password.is_empty() {

@@ -7,7 +7,9 @@ use posthouse_directory::{Account, AccountKind, Actor, Change, ChangeError, Pass
 
 use super::derived::DerivedCredentials;
 use crate::{
-    Authenticator, PasswordPolicy, context::AuthContext, state::password_record::{PasswordState, PasswordUse},
+    Authenticator, PasswordPolicy,
+    context::AuthContext,
+    state::password_record::{PasswordState, PasswordUse},
     verify::password::text::Password,
 };
 
@@ -64,7 +66,12 @@ impl Authenticator {
             }
             Err(_) => None,
         };
-        NewPassword { ctx: self.inner.ctx.clone(), verifier, derived, usage: PasswordUse::Permanent }
+        NewPassword {
+            ctx: self.inner.ctx.clone(),
+            verifier,
+            derived,
+            usage: PasswordUse::Permanent,
+        }
     }
 
     /// Returns the password policy for local users.

@@ -37,7 +37,11 @@ impl Authenticator {
         self.revoke_credentials(actor, authenticated.id).await.map(|()| true)
     }
 
-    async fn revoke_credentials(&self, actor: Actor, account: AccountId) -> Result<(), ChangeError> {
+    async fn revoke_credentials(
+        &self,
+        actor: Actor,
+        account: AccountId,
+    ) -> Result<(), ChangeError> {
         let changes = self.revocations(account);
         if changes.is_empty() {
             return Ok(());
@@ -55,7 +59,8 @@ impl Authenticator {
         }
         for token in self.api_tokens(account) {
             changes.push(Change::remove::<StoredApiToken>((account.0, token.id.0)));
-            changes.push(Change::Audit(format!("revoked the API token {:?} of {owner}", token.name)));
+            changes
+                .push(Change::Audit(format!("revoked the API token {:?} of {owner}", token.name)));
         }
         for (id, mut passkey) in self.passkeys(account) {
             if !passkey.needs_password {

@@ -115,7 +115,8 @@ async fn password_change_keeps_only_new_session() {
     let web = origin(Service::Http, true);
     let identity = auth.verify_password("anna", "correct horse", &web).await.unwrap();
     let old = auth.create_session(&identity, web.address.into()).await.unwrap();
-    let changed = auth.change_password("anna", "correct horse", "battery staple 9", None, &web).await;
+    let changed =
+        auth.change_password("anna", "correct horse", "battery staple 9", None, &web).await;
     let identity = changed.unwrap();
     let new = auth.create_session(&identity, web.address.into()).await.unwrap();
     assert!(auth.session(&old, web.address).is_none());

@@ -1,7 +1,12 @@
 //! Records each user's last login on any node, overall and by service, so that administrators can
 //! find unused accounts and protocols. The same write records the [`KnownAddresses`].
 
-use std::{collections::{HashMap, HashSet}, net::IpAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    net::IpAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, Change};
@@ -142,7 +147,13 @@ impl LastLoginRecorder {
     }
 
     /// Records a login, unless recent ones of the account, service and address are recorded.
-    pub(crate) fn record(&self, account: AccountId, service: Service, address: IpAddr, now: Timestamp) {
+    pub(crate) fn record(
+        &self,
+        account: AccountId,
+        service: Service,
+        address: IpAddr,
+        now: Timestamp,
+    ) {
         let directory = &*self.directory;
         let overall = || get(directory, account).map(|last| last.at);
         let own =

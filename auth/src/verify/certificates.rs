@@ -17,9 +17,9 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 use posthouse_directory::{Account, AccountId, key};
 
-pub(crate) use registry::{is_certificate, is_registered_by_administrator};
 use registry::{Fingerprint, FingerprintCache};
 pub use registry::{RegisteredCertificate, Registrar};
+pub(crate) use registry::{is_certificate, is_registered_by_administrator};
 pub use revocation::RevocationStatus;
 use rustls_pki_types::CertificateDer;
 pub use trusted_cas::TrustedCa;
@@ -184,7 +184,9 @@ impl ClientCertificates {
     ) -> RevocationStatus {
         // The CAs also apply while client certificates are not requested.
         let cas = CaVerifier::new(&self.ctx.directory.text(key::CLIENT_CAS)).ok().map(Arc::new);
-        let issued = cas.zip(ClientChain::new(chain)).and_then(|(cas, chain)| RevocableCertificate::new(cas, chain));
+        let issued = cas
+            .zip(ClientChain::new(chain))
+            .and_then(|(cas, chain)| RevocableCertificate::new(cas, chain));
         let Some(issued) = issued else { return RevocationStatus::Unchecked };
         if self.is_trusted(&issued, pool).await != Ok(true) {
             return RevocationStatus::Unchecked;

@@ -208,10 +208,7 @@ impl CommandContext<'_> {
         // grants differ: a person's delegates may send on that person's behalf, whereas the
         // delegates of a shared mailbox have full access.
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
-            self.drop_documents(
-                |space| space == DocumentSpace::Delegate,
-                account.id.0.as_bytes(),
-            )?;
+            self.drop_documents(|space| space == DocumentSpace::Delegate, account.id.0.as_bytes())?;
         }
         rows::put_account(self.db, &account)?;
         self.audit_account(before, &account)?;
@@ -324,7 +321,10 @@ impl CommandContext<'_> {
         }
         let record = DeletedDeviceUser::new(account, name.to_owned(), self.at);
         self.save_document(account.id, Some(&record))?;
-        self.drop_documents(|space| space.is_keyed_by_account() && !space.outlives_device_user(), id)
+        self.drop_documents(
+            |space| space.is_keyed_by_account() && !space.outlives_device_user(),
+            id,
+        )
     }
 
     fn drop_member(&mut self, group: AccountId, member: AccountId) -> CommandResult<()> {

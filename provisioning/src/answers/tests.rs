@@ -33,7 +33,9 @@ fn each_invalid_answer_is_reported_by_field() {
         ("links", |a| a.links = vec!["10.1.0.2:4041".into()]),
         ("administrator.name", |a| a.administrator.name = "Admin".into()),
         ("administrator.password", |a| a.administrator.password = Some(Password::new("short"))),
-        ("administrator.password", |a| a.administrator.password = Some(Password::new("1234567890"))),
+        ("administrator.password", |a| {
+            a.administrator.password = Some(Password::new("1234567890"))
+        }),
         ("administrator.password", |a| {
             a.domain = "bluelake.test".into();
             a.administrator.password = Some(Password::new("Bluelake-2026!?"));

@@ -58,7 +58,8 @@ impl CaVerifier {
     ) -> Result<(), webpki::Error> {
         let (leaf, intermediates) = chain.split().ok_or(webpki::Error::UnknownIssuer)?;
         let algorithms = default_provider().signature_verification_algorithms.all;
-        let (leaf, roots, now) = (EndEntityCert::try_from(leaf)?, &self.roots.roots, unix_time(now));
+        let (leaf, roots, now) =
+            (EndEntityCert::try_from(leaf)?, &self.roots.roots, unix_time(now));
         leaf.verify_for_usage(algorithms, roots, intermediates, now, AnyUsage, revocation, None)?;
         Ok(())
     }

@@ -79,7 +79,8 @@ pub(crate) async fn announce_factor(context: &HttpContext, caller: &Caller, acco
     if let Some(address) = caller.address.filter(|_| caller.needs_second_factor) {
         // A task of its own sends the notices even if the client disconnects.
         let (mta, account) = (context.mta.clone(), account.clone());
-        let notify = async move { mta.notify_first_second_factor(&account, &address.to_string()).await };
+        let notify =
+            async move { mta.notify_first_second_factor(&account, &address.to_string()).await };
         let _ = tokio::spawn(notify).await;
     }
 }

@@ -113,7 +113,8 @@ impl Caller {
         peer: &Peer,
         headers: &HeaderMap,
     ) -> Self {
-        let (address, is_privileged) = (peer.address(), is_privileged(context, identity.account.id));
+        let (address, is_privileged) =
+            (peer.address(), is_privileged(context, identity.account.id));
         let is_outside = is_privileged && !admin_networks::allows(&context.directory, address);
         let needs_second_factor =
             is_privileged && !admin_factor::is_satisfied(context, &identity, peer, headers);

@@ -205,7 +205,8 @@ async fn find(session: &CliSession, wanted: &DeviceArguments) -> Result<MobileDe
     let Err(error) = own else { return own };
     let path = format!("devices?contains={}", percent::encode(user));
     let all = session.get_as::<MobileDeviceList>(&path).await?.body.items.into_iter();
-    let mut deleted = all.filter(|view| view.user_deleted && view.user_name.eq_ignore_ascii_case(user));
+    let mut deleted =
+        all.filter(|view| view.user_deleted && view.user_name.eq_ignore_ascii_case(user));
     deleted.find(is_wanted).ok_or(error)
 }
 

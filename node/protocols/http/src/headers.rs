@@ -76,5 +76,7 @@ pub fn has_foreign_origin(uri: &Uri, headers: &HeaderMap) -> bool {
 
 /// Returns whether a request has a header that reveals a proxy, whether that is trusted or not.
 pub fn is_proxied(headers: &HeaderMap) -> bool {
-    ["via", "forwarded", "x-forwarded-for", "x-real-ip"].iter().any(|name| headers.contains_key(*name))
+    ["via", "forwarded", "x-forwarded-for", "x-real-ip"]
+        .iter()
+        .any(|name| headers.contains_key(*name))
 }

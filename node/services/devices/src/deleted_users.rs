@@ -47,7 +47,8 @@ impl DeviceService {
                 Change::remove::<UserOptions>(account),
             ];
             changes.extend(devices.iter().flat_map(|(key, _)| self.removal(device_key(*key))));
-            let text = format!("stopped keeping the devices of the deleted user {}", record.address);
+            let text =
+                format!("stopped keeping the devices of the deleted user {}", record.address);
             self.apply_audited(system_actor(), changes, text).await?;
         }
         Ok(())

@@ -120,7 +120,9 @@ impl DeviceService {
     pub fn user_name(&self, account: AccountId) -> String {
         match self.directory.account(account) {
             Some(user) => self.directory.address_of(&user).unwrap_or_else(|| user.name.clone()),
-            None => self.deleted_user(account).map_or_else(|| account.0.to_string(), |it| it.address),
+            None => {
+                self.deleted_user(account).map_or_else(|| account.0.to_string(), |it| it.address)
+            }
         }
     }
 

@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, Change, ChangeError, DeletedDeviceUser, DirectoryUpdate, DocumentKey, DocumentSpace, key,
+    AccountId, Change, ChangeError, DeletedDeviceUser, DirectoryUpdate, DocumentKey, DocumentSpace,
+    key,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
 
@@ -71,7 +72,8 @@ impl DeviceService {
             }
         }
         let deleted = self.directory.get_all::<DeletedDeviceUser>().into_iter().map(|(id, _)| id);
-        let mut accounts: BTreeSet<_> = deleted.filter(|id| self.deleted_user(*id).is_some()).collect();
+        let mut accounts: BTreeSet<_> =
+            deleted.filter(|id| self.deleted_user(*id).is_some()).collect();
         if self.directory.flag(key::ACTIVESYNC_WIPE_LEAVERS) {
             let devices = self.directory.documents(DocumentSpace::Device, &[]);
             let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));

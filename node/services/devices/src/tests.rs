@@ -315,7 +315,8 @@ async fn wipe_outlives_its_user_and_deletion_requests_one() {
     it.change(Change::PutAccount(Box::new(Account { id: successor, ..(*anna).clone() }))).await;
     let wipe = |name: &str, (_, device): DeviceKey| {
         let account = service.directory.user_by_login(name).map(|user| user.id);
-        let key = service.unverified_device(&UnverifiedUser { name: name.into(), account }, device)?;
+        let key =
+            service.unverified_device(&UnverifiedUser { name: name.into(), account }, device)?;
         service.wipe_to_deliver(key, true)
     };
     for name in ["anna", "Anna@example.test", r"OFFICE\anna"] {

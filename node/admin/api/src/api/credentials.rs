@@ -23,7 +23,9 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks, passkeys, session};
-use crate::{Caller, HttpContext, Input, Problem, admin_factor, caller::session_token, problem::PathParams};
+use crate::{
+    Caller, HttpContext, Input, Problem, admin_factor, caller::session_token, problem::PathParams,
+};
 
 /// An app password to create for the caller.
 // This type holds a secret, so it must not implement `Debug`.

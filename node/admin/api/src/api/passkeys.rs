@@ -23,7 +23,10 @@ use uuid::Uuid;
 
 use super::{
     accounts,
-    credentials::{ReauthenticationInput, caller_account, check_not_last_factor, check_not_reset, reauthenticate},
+    credentials::{
+        ReauthenticationInput, caller_account, check_not_last_factor, check_not_reset,
+        reauthenticate,
+    },
     relay::apply_audited,
     session::{CurrentUser, login_error, session_client, start_session},
 };
@@ -218,7 +221,8 @@ async fn register_passkey(
         Problem::invalid("response", reason.to_string())
     })?;
     let (id, text) = (new_id(), format!("added the passkey {name:?} for {}", account.name));
-    apply_audited(&context, caller.clone(), Change::put((account.id.0, id), &passkey), text).await?;
+    apply_audited(&context, caller.clone(), Change::put((account.id.0, id), &passkey), text)
+        .await?;
     check_not_reset(&context, &account).await?;
     admin_factor::announce_factor(&context, &caller, &account).await;
     Ok((StatusCode::CREATED, Json(view((id, passkey)))))

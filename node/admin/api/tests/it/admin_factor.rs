@@ -83,7 +83,8 @@ async fn every_role_returns_with_an_authenticator_app_and_the_others_are_told() 
         assert_eq!(privileges(client.get("/api/v1/session").await.json()), (false, true));
         let proof = json!({"password": PASSWORD});
         let enrolment = send(&mut client, "POST", "session/totp", proof, 201).await;
-        send(&mut client, "PUT", "session/totp", json!({"code": code(&node, &enrolment)}), 200).await;
+        send(&mut client, "PUT", "session/totp", json!({"code": code(&node, &enrolment)}), 200)
+            .await;
         assert_eq!(privileges(client.get("/api/v1/session").await.json()), (true, false));
         let mailbox = node.context.stores.mailbox(MailboxId(colleague.0)).quota().await.unwrap();
         assert_eq!(mailbox.usage.items, count);

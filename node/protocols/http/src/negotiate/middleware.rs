@@ -14,7 +14,10 @@ use axum::{
 use posthouse_auth::{Authenticator, Mechanism, Service};
 
 use super::{ConnectionState, Negotiator, Outcome};
-use crate::{Peer, UPLOAD_READ_TIMEOUT, headers::{self, is_proxied}};
+use crate::{
+    Peer, UPLOAD_READ_TIMEOUT,
+    headers::{self, is_proxied},
+};
 
 /// Tells the client whether later requests on the connection need a token (MS-N2HT §2.2.1).
 const PERSISTENT_AUTH: HeaderName = HeaderName::from_static("persistent-auth");

@@ -57,8 +57,7 @@ pub(super) async fn list_all_ids(
 }
 
 pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
-    let (get, options) =
-        (parse_get(call, &all)?, Arc::new(EmailGetOptions::parse(&all, true)?));
+    let (get, options) = (parse_get(call, &all)?, Arc::new(EmailGetOptions::parse(&all, true)?));
     let mail = MailAccount::from_call(call).await?;
     let wanted = match &get.ids {
         Some(all) => all.iter().filter_map(|id| ids::parse_email(id)).collect(),
@@ -173,10 +172,8 @@ pub(super) fn looks_like_message(bytes: &[u8]) -> bool {
 }
 
 pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    let (EmailParseRequest { blob_ids }, options) = (
-        parse_arguments(&arguments)?,
-        Arc::new(EmailGetOptions::parse(&arguments, false)?),
-    );
+    let (EmailParseRequest { blob_ids }, options) =
+        (parse_arguments(&arguments)?, Arc::new(EmailGetOptions::parse(&arguments, false)?));
     if blob_ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "too many blobs"));
     }
