@@ -193,6 +193,8 @@ pub struct ErasurePreview {
     pub archived_messages: u64,
     /// The number of recoverable items, including those that only a legal hold has kept.
     pub recoverable_items: u64,
-    /// Whether there may be more, because a store is unavailable or the count timed out.
+    /// The number of restore points.
+    pub restore_points: u64,
+    /// Whether there may be more, because something could not be read in time.
     pub incomplete: bool,
 }

@@ -33,6 +33,7 @@ pub use ediscovery::{SearchPage, SearchQuery};
 pub use entry::build_entry;
 pub use export::{ArchiveExport, EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
 pub use legal_holds::{Hold, MailboxHolds, holds};
+pub use retention::ExpiredCount;
 pub use rights::{ArchiveSearcher, SearchRight};
 pub use rules::{ArchivePolicy, ArchiveRetentionRule, DomainScope, is_enabled};
 pub use seals::{Seal, SealState};

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::{ArchiveChange, ArchiveFilter, ChainGap, Month, RecordContent, Uid, Volume};
+use uuid::Uuid;
 
 use crate::{
-    Archive, ArchivePolicy, Result, SealState, holds,
+    Archive, ArchivePolicy, Hold, Result, SealState, holds,
     rows::{RecordCursor, RecordRow, uid_range},
     seals::erasure_hash,
 };
@@ -18,6 +19,25 @@ const BATCH_SIZE: u32 = 500;
 /// The number of erasures after which a volume is sealed. The limit is needed because the directory
 /// stores the hash of every erasure since the last seal.
 const MAX_UNSEALED_ERASURES: usize = 20;
+/// Counting stops after this time, because an administrator is waiting for the result.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The number of messages that have expired.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ExpiredCount {
+    pub messages: u64,
+    /// Part of the archive could not be read in time.
+    pub is_incomplete: bool,
+}
+
+/// Returns a filter for the records of a volume that may have expired, or `None` if none can have.
+fn expiry_filter(rules: &ArchivePolicy, volume: &Volume, now: Timestamp) -> Option<ArchiveFilter> {
+    let days = rules.retention.iter().filter_map(|rule| rule.days).min()?;
+    let before = Timestamp(now.0.saturating_sub(u64::from(days) * DAY));
+    let is_old = volume.id.month().0.saturating_sub(1) <= Month::from_timestamp(before).0;
+    (volume.messages > 0 && is_old)
+        .then(|| ArchiveFilter { before: Some(before), ..ArchiveFilter::default() })
+}
 
 impl Archive {
     /// Calls [`Self::run_maintenance`] with the guarded time. While expiry is paused, volumes are
@@ -47,18 +67,36 @@ impl Archive {
         failed.map_or(Ok(erased), Err)
     }
 
+    /// Counts the messages that [`Self::run_maintenance`] would erase under these rules and holds.
+    pub async fn count_expired(
+        &self,
+        rules: &ArchivePolicy,
+        holds: &[(Uuid, Hold)],
+        now: Timestamp,
+    ) -> ExpiredCount {
+        let deadline = self.env.clock.monotonic() + COUNT_TIMEOUT;
+        let mut messages = 0;
+        let count = async {
+            for volume in self.stores.volumes().await? {
+                let Some(filter) = expiry_filter(rules, &volume, now) else { continue };
+                let all = self.rows(volume, uid_range(1, volume.last));
+                let mut rows = RecordCursor { filter: Some(&filter), ..all };
+                while let Some(batch) = rows.next(BATCH_SIZE).await? {
+                    messages += self.expired_under(rules, holds, &batch, now).0.len() as u64;
+                    if self.env.clock.monotonic() >= deadline {
+                        return Ok(false);
+                    }
+                }
+            }
+            Result::<bool>::Ok(true)
+        };
+        let is_incomplete = !count.await.unwrap_or(false);
+        ExpiredCount { messages, is_incomplete }
+    }
+
     async fn erase_expired(&self, volume: Volume, now: Timestamp) -> Result<u64> {
         let rules = ArchivePolicy::load(&self.directory);
-        let Some(days) = rules.retention.iter().filter_map(|rule| rule.days).min() else {
-            return Ok(0);
-        };
-        let before = Timestamp(now.0.saturating_sub(u64::from(days) * DAY));
-        if volume.messages == 0
-            || volume.id.month().0.saturating_sub(1) > Month::from_timestamp(before).0
-        {
-            return Ok(0);
-        }
-        let filter = ArchiveFilter { before: Some(before), ..ArchiveFilter::default() };
+        let Some(filter) = expiry_filter(&rules, &volume, now) else { return Ok(0) };
         let mut rows =
             RecordCursor { filter: Some(&filter), ..self.rows(volume, uid_range(1, volume.last)) };
         let (clock, mut erased) = (&self.env.clock, 0);
@@ -112,6 +150,16 @@ impl Archive {
     /// they leave in the chain.
     fn expired_records(&self, rows: &[RecordRow], now: Timestamp) -> (Vec<Uid>, Vec<ChainGap>) {
         let (rules, holds) = (ArchivePolicy::load(&self.directory), holds(&self.directory));
+        self.expired_under(&rules, &holds, rows, now)
+    }
+
+    fn expired_under(
+        &self,
+        rules: &ArchivePolicy,
+        holds: &[(Uuid, Hold)],
+        rows: &[RecordRow],
+        now: Timestamp,
+    ) -> (Vec<Uid>, Vec<ChainGap>) {
         let (mut numbers, mut gaps) = (Vec::new(), Vec::<ChainGap>::new());
         let status = self.directory.clock_status();
         for RecordRow { stored, record, .. } in rows {

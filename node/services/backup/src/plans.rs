@@ -105,6 +105,15 @@ impl BackupPlans {
         self.plan(id).map(|plan| self.view_of(plan))
     }
 
+    /// Counts the restore points that a plan keeps now, but would delete with this retention.
+    pub async fn count_expiring(&self, id: Uuid, retention: BackupRetention) -> Result<u64> {
+        let current = self.view(id)?.retention;
+        let points = self.repository(id)?.points().await?;
+        let all: Vec<_> = points.iter().rev().map(|one| (one.id, one.at, one.complete)).collect();
+        let kept = retention.points_to_keep(&all, &self.zone);
+        Ok(current.points_to_keep(&all, &self.zone).difference(&kept).count() as u64)
+    }
+
     pub(crate) fn cluster_id(&self) -> u128 {
         self.directory.cluster_id().unwrap_or_default()
     }

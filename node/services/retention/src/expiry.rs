@@ -5,6 +5,7 @@
 //! kept between runs, and an interrupted run is simply repeated.
 
 mod preview;
+mod purge_count;
 mod rules;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ use utoipa::ToSchema;
 
 use crate::RetentionError;
 pub use preview::{ExpiryPreview, ExpiryPreviewFolder};
+pub use purge_count::PurgeCount;
 pub use rules::RetentionRules;
 use rules::{FolderPolicy, expires_mail};
 

@@ -42,7 +42,7 @@ pub fn is_actor(name: &str) -> bool {
 }
 
 /// Returns the mailboxes of all users, including shared, public and retained ones.
-fn all_mailboxes(directory: &Directory) -> Vec<MailboxId> {
+pub(crate) fn all_mailboxes(directory: &Directory) -> Vec<MailboxId> {
     let retained = directory.retained_mailboxes().into_iter().map(|(id, _)| id);
     let owners: BTreeSet<Uuid> =
         directory.users().map(|user| user.id).chain(retained).map(|id| id.0).collect();

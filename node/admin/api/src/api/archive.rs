@@ -11,12 +11,14 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
+use posthouse_api_types::ErasurePreview;
 use posthouse_archive::{
-    Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport,
+    Archive, ArchiveError, ArchivePolicy, Hold, Seal, SealState, SearchRight, VerificationReport,
     api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView},
     format_time,
 };
 use posthouse_directory::{AccountId, AccountKind};
+use posthouse_retention::expiry::ExpiryRunner;
 use posthouse_store::MailboxId;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -145,8 +147,8 @@ async fn list_holds(State(context): State<Arc<HttpContext>>) -> Json<Vec<HoldVie
     Json(posthouse_archive::holds(&context.directory).into_iter().map(hold_view).collect())
 }
 
-/// Places a hold on mail. Mail under a hold is not erased when its archive retention ends, when a
-/// retention policy expires it, or when it expires from recoverable items.
+/// Places a hold on mail. Nothing that it covers is erased from the archive or the mailbox, which
+/// also keeps what is replaced, discarded or sent.
 #[operation(POST "/archive/holds", Full, tag = "archive",
     responses((status = 201, body = HoldView)))]
 async fn place_hold(
@@ -181,6 +183,28 @@ async fn place_hold(
     let text = format!("placed a legal hold on {}", describe_hold(&hold));
     apply_audited(&context, caller, Hold::set(id, Some(&hold)), text).await?;
     Ok((StatusCode::CREATED, Json(hold_view((id, hold)))))
+}
+
+/// Counts the expired messages and items that would be erased within hours without a hold.
+#[operation(POST "/archive/holds/{id}/release/preview", Full, tag = "archive")]
+async fn preview_hold_release(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<ErasurePreview>, Problem> {
+    let (directory, now) = (&context.directory, context.env.clock.now());
+    let mut others = posthouse_archive::holds(directory);
+    let position = others.iter().position(|(known, _)| *known == id);
+    let (_, hold) = others.remove(position.ok_or_else(|| Problem::not_found("legal hold"))?);
+    let (archive, rules) = (archive(&context), ArchivePolicy::load(directory));
+    let expired = archive.count_expired(&rules, &others, now).await;
+    let runner = ExpiryRunner { directory, stores: &context.stores, now };
+    let purged = runner.purged_by_release(&hold).await;
+    Ok(Json(ErasurePreview {
+        archived_messages: expired.messages,
+        recoverable_items: purged.items,
+        restore_points: 0,
+        incomplete: expired.is_incomplete || purged.not_seen > 0,
+    }))
 }
 
 /// Lifts a hold. Mail whose retention period has expired is erased within hours.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
+use posthouse_api_types::ErasurePreview;
 use posthouse_backup::{
-    BackupError, BackupJob, PlanInput, PlanView,
+    BackupError, BackupJob, BackupRetention, PlanInput, PlanView,
     api::{BackupPlans, RestorePoints},
 };
 use posthouse_remote_storage::StorageErrorKind;
@@ -91,6 +92,22 @@ async fn change_backup_plan(
     Input(input): Input<PlanInput>,
 ) -> JsonResult<PlanView> {
     Ok(Json(context.plans().save(caller.actor, Some(id), input).await?))
+}
+
+/// Counts the restore points that the next backup would delete if the plan had this retention.
+#[operation(POST "/backup-plans/{id}/retention/preview", Full, tag = "backups",
+    responses((status = 200, body = ErasurePreview)))]
+async fn preview_backup_retention(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+    Input(retention): Input<BackupRetention>,
+) -> JsonResult<ErasurePreview> {
+    let plans = context.plans();
+    plans.view(id)?;
+    // An unreachable destination must not prevent the plan from being changed.
+    let count = plans.count_expiring(id, retention).await.ok();
+    let (restore_points, incomplete) = (count.unwrap_or(0), count.is_none());
+    Ok(Json(ErasurePreview { restore_points, incomplete, ..ErasurePreview::default() }))
 }
 
 /// Removes a backup plan. Its backups stay on the backup target and can be opened with the

@@ -62,6 +62,13 @@ async fn hold_overrides_retention_and_chain_stays_intact() {
     assert!(held(ANNA).covers(Timestamp(START + 2 * DAY)) && !held(ANNA).covers(Timestamp(START)));
     assert!(!held(BOB).any());
 
+    let directory = &fixture.archive.directory;
+    let (rules, holds) = (ArchivePolicy::load(directory), crate::holds(directory));
+    for (holds, messages) in [(&holds[..], 9), (&holds[..0], 13)] {
+        let count =
+            fixture.archive.count_expired(&rules, holds, Timestamp(START + 100 * DAY)).await;
+        assert_eq!((count.messages, count.is_incomplete), (messages, false));
+    }
     assert_eq!(fixture.run_maintenance(100).await, 9);
     assert_eq!(fixture.subjects().await, ["2", "4", "6", "rival"]);
     assert_eq!(fixture.problems().await, [""; 0]);

@@ -31,6 +31,9 @@ pub struct ExpiryPreview {
     pub not_seen: u64,
     /// The 20 folders that would lose the most messages.
     pub folders: Vec<ExpiryPreviewFolder>,
+    /// The number of recoverable items that a shorter period for them would purge.
+    #[serde(default)]
+    pub recoverable_items: u64,
 }
 
 /// A folder that would lose messages.
@@ -94,6 +97,9 @@ impl ExpiryRunner<'_> {
             preview.folders.sort_by_key(|line| std::cmp::Reverse(line.messages));
             preview.folders.truncate(MAX_LISTED_FOLDERS);
         }
+        let purged = self.purged_by_policy(scope, proposed).await;
+        preview.recoverable_items = purged.items;
+        preview.not_seen = preview.not_seen.max(purged.not_seen);
         preview
     }
 

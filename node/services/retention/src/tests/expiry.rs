@@ -268,3 +268,30 @@ fn invalid_rules_are_rejected_with_their_field() {
     }
     assert!(rules(r#"{"all": 0, "folders": {"inbox/a": 1}}"#).folders.contains_key("INBOX/a"));
 }
+
+#[tokio::test]
+async fn previews_count_the_recoverable_items_that_would_be_purged() {
+    let fixture = RetentionFixture::new().await;
+    let [anna, bob] = [fixture.user("anna").await, fixture.user("bob").await];
+    for user in [&anna, &bob] {
+        fixture.append(user, "INBOX", 60, &["Subject: 1\r\n\r\n", "Subject: 2\r\n\r\n"]).await;
+        let mailbox = MailboxId(user.id.0);
+        let folder = fixture.stores.mailbox(mailbox).folder("INBOX").await.unwrap().id;
+        for (uid, days) in [(1, 40), (2, 10)] {
+            let client = fixture.stores.mailbox_once(
+                mailbox,
+                RequestId(new_id().as_u128()),
+                fixture.ago(days),
+            );
+            client.remove_items(folder, posthouse_store::UidSet::from_uids([uid])).await.unwrap();
+        }
+    }
+    fixture.place_hold(&bob, None).await;
+    for (days, items) in [(60, 0), (14, 1), (0, 2)] {
+        let policy = rules(&format!(r#"{{"bin": {days}}}"#));
+        let preview = fixture.runner().preview(RetentionScope::Domain(DOMAIN), &policy).await;
+        assert_eq!((preview.recoverable_items, preview.not_seen), (items, 0), "{days} days");
+    }
+    let (_, hold) = posthouse_archive::holds(&fixture.directory).remove(0);
+    assert_eq!(fixture.runner().purged_by_release(&hold).await.items, 1);
+}

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
+use posthouse_api_types::ErasurePreview;
 use posthouse_archive::{
     ArchivePolicy, ArchiveRetentionRule, DomainScope,
     api::{ArchiveRetention, ArchiveRules, ArchiveScope},
@@ -11,7 +12,7 @@ use posthouse_archive::{
 use posthouse_directory::DomainId;
 use uuid::Uuid;
 
-use super::{accounts, address, apply_audited};
+use super::{accounts, address, apply_audited, archive};
 use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of rules of each kind. Every incoming message is matched against all of them.
@@ -88,6 +89,20 @@ fn validate_rules(context: &HttpContext, input: ArchiveRules) -> Result<ArchiveP
 #[operation(GET "/archive/rules", Read, tag = "archive")]
 async fn get_archive_rules(State(context): State<Arc<HttpContext>>) -> Json<ArchiveRules> {
     Json(view(&context, ArchivePolicy::load(&context.directory)))
+}
+
+/// Counts the archived messages that would be erased within hours under these rules.
+#[operation(POST "/archive/rules/preview", Full, tag = "archive")]
+async fn preview_archive_rules(
+    State(context): State<Arc<HttpContext>>,
+    Input(input): Input<ArchiveRules>,
+) -> Result<Json<ErasurePreview>, Problem> {
+    let rules = validate_rules(&context, input)?;
+    let holds = posthouse_archive::holds(&context.directory);
+    let archive = archive(&context);
+    let expired = archive.count_expired(&rules, &holds, context.env.clock.now()).await;
+    let (archived_messages, incomplete) = (expired.messages, expired.is_incomplete);
+    Ok(Json(ErasurePreview { archived_messages, incomplete, ..ErasurePreview::default() }))
 }
 
 /// Replaces all archive rules. Retention rules also apply to mail that is already archived.
