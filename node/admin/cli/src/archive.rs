@@ -8,11 +8,16 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use posthouse_api_types::ErasurePreview;
 use posthouse_archive::api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_mime::utc;
 use serde_json::json;
 
-use super::{CliSession, Target, format_utc, output::TableColumn};
+use super::{
+    CliSession, Target, format_utc,
+    output::TableColumn,
+    prompt::{at_least, confirm_erasure},
+};
 
 const DIRECTIONS: [&str; 4] = ["in", "out", "internal", "relayed"];
 const MILLIS_PER_DAY: u64 = 24 * 3600 * 1000;
@@ -88,11 +93,14 @@ pub enum ArchiveCommand {
         /// Apply to mail in this direction.
         #[arg(long, value_parser = DIRECTIONS)]
         direction: Option<String>,
+        /// Do not ask before shortening the period of mail that is already archived.
+        #[arg(long)]
+        yes: bool,
     },
     /// List the legal holds.
     Holds,
-    /// Place a legal hold, which prevents an address's mail from being purged from the archive and
-    /// the mailbox.
+    /// Place a legal hold, which keeps an address's archived mail, and everything that is deleted,
+    /// replaced, discarded or sent in its mailbox.
     Hold {
         /// A local or external address, or `*` for all addresses.
         address: String,
@@ -107,6 +115,9 @@ pub enum ArchiveCommand {
     Lift {
         /// The id shown by `posthouse archive holds`.
         id: uuid::Uuid,
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
     },
     /// List the users who may search the archive.
     Searchers,
@@ -165,6 +176,23 @@ fn parse_date(text: &str) -> Result<u64, String> {
         .ok_or_else(|| "expected a date such as 2026-01-31".to_owned())
 }
 
+async fn release_hold(session: &CliSession, id: uuid::Uuid, yes: bool) -> Result<()> {
+    let path = format!("archive/holds/{id}");
+    if !yes {
+        let preview_path = format!("{path}/release/preview");
+        let preview = session.post_as::<ErasurePreview>(&preview_path, &json!({})).await?;
+        let loss = format!(
+            "{}{} archived messages and {} recoverable items would be permanently deleted within \
+             hours, and the rest of what the hold has kept when its retention period ends.",
+            at_least(preview.incomplete),
+            preview.archived_messages,
+            preview.recoverable_items
+        );
+        confirm_erasure(&loss, session.json)?;
+    }
+    session.print_success("The legal hold was released.", &session.delete(&path).await?)
+}
+
 pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool) -> Result<()> {
     if let ArchiveCommand::Verify { export: Some(file), .. } = &command {
         return verify::export(target, file, json).await;
@@ -176,8 +204,8 @@ pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool
             rules::enable(session, domain, directions).await
         }
         ArchiveCommand::Off { domain } => rules::disable(session, domain).await,
-        ArchiveCommand::Keep { days, domain, address, direction } => {
-            rules::set_retention(session, &days, domain, address, direction).await
+        ArchiveCommand::Keep { days, domain, address, direction, yes } => {
+            rules::set_retention(session, &days, domain, address, direction, yes).await
         }
         ArchiveCommand::Holds => {
             let holds = session.get_as::<Vec<HoldView>>("archive/holds").await?;
@@ -195,10 +223,7 @@ pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool
             };
             session.print_success(text, &hold.json)
         }
-        ArchiveCommand::Lift { id } => session.print_success(
-            "The legal hold was released.",
-            &session.delete(&format!("archive/holds/{id}")).await?,
-        ),
+        ArchiveCommand::Lift { id, yes } => release_hold(session, id, yes).await,
         ArchiveCommand::Searchers => {
             let searchers = session.get_as::<Vec<SearcherView>>("archive/searchers").await?;
             session.print_rows(&searchers.json, &searchers.body, None, SEARCHERS)

@@ -2,7 +2,7 @@
 
 use std::{io::IsTerminal, path::PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use zeroize::Zeroizing;
 
@@ -32,6 +32,19 @@ pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
         bail!("nothing was changed: add --yes to skip the confirmation, or --dry-run to preview");
     }
     ask("Continue?")
+}
+
+/// Asks before data is erased for good, and returns an error unless the answer is yes. `loss` is a
+/// sentence that says how much, which a script gets in the error.
+pub(super) fn confirm_erasure(loss: &str, json: bool) -> Result<()> {
+    ensure!(is_interactive(json), "{loss} Nothing was changed: add --yes to confirm.");
+    ensure!(ask(&format!("{loss} Continue?"))?, "nothing was changed");
+    Ok(())
+}
+
+/// Returns the words that precede a count in the question of [`confirm_erasure`].
+pub(super) const fn at_least(is_incomplete: bool) -> &'static str {
+    if is_incomplete { "At least " } else { "" }
 }
 
 pub(super) fn ask(question: &str) -> Result<bool> {

@@ -1,12 +1,12 @@
 //! `posthouse recoverable-items`: the recoverable items and the audit log of a mailbox.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::{Args, Subcommand};
 use jiff::{Span, ZonedDateTime};
 use posthouse_api_types::{
-    ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView, MailboxAuditList,
-    RecoverableFolderList, RecoverableFolderView, RecoverableItemList, RecoverableItemView,
-    RecoveryResultView,
+    ErasurePreview, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
+    MailboxAuditList, RecoverableFolderList, RecoverableFolderView, RecoverableItemList,
+    RecoverableItemView, RecoveryResultView,
 };
 use posthouse_net::percent;
 use serde::de::DeserializeOwned;
@@ -15,6 +15,7 @@ use serde_json::json;
 use super::{
     CliSession, format_utc,
     output::{TableColumn, sanitized},
+    prompt::confirm_erasure,
     time::parse_instant,
 };
 
@@ -115,12 +116,12 @@ Examples:
         to: Option<String>,
     },
     /// Permanently delete recoverable items. Backups and the archive are not affected.
-    #[command(after_help = "Example:\n  posthouse recoverable-items purge anna 12-345 --yes")]
+    #[command(after_help = "Example:\n  posthouse recoverable-items purge anna 12-345")]
     #[command(name = "purge")]
     Erase {
         #[command(flatten)]
         choice: ItemSelection,
-        /// Confirm the purge, which cannot be undone.
+        /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
@@ -234,26 +235,29 @@ fn format_affected_items(entry: &MailboxAuditEntryView) -> String {
     }
 }
 
-/// Repeats the request until no items remain. Completed batches persist, so running the command
-/// again resumes the operation.
-async fn run_in_batches(
+/// Returns the path of an operation on the selected items, and the body of its request.
+async fn selection_request(
     session: &CliSession,
     what: &str,
     choice: ItemSelection,
     to: Option<String>,
-) -> Result<RecoveryResultView> {
+) -> Result<(String, ItemSelectionInput)> {
     let ItemSelection { user, ids, folder, since, all } = choice;
     let path = format!("{}/recoverable-items/{what}", user_path(session, &user).await?);
-    let body = ItemSelectionInput {
-        items: Some(ids).filter(|ids| !ids.is_empty()),
-        folder,
-        since,
-        all,
-        to,
-    };
+    let items = Some(ids).filter(|ids| !ids.is_empty());
+    Ok((path, ItemSelectionInput { items, folder, since, all, to }))
+}
+
+/// Repeats the request until no items remain. Completed batches persist, so running the command
+/// again resumes the operation.
+async fn run_in_batches(
+    session: &CliSession,
+    path: &str,
+    body: &ItemSelectionInput,
+) -> Result<RecoveryResultView> {
     let (mut items, mut folders) = (0, Vec::new());
     loop {
-        let batch = session.post_as::<RecoveryResultView>(&path, &body).await?.body;
+        let batch = session.post_as::<RecoveryResultView>(path, body).await?.body;
         items += batch.items;
         for folder in batch.folders {
             if !folders.contains(&folder) {
@@ -307,14 +311,20 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
             Ok(())
         }
         RecoverableItemsCommand::Recover { choice, to } => {
-            let outcome = run_in_batches(session, "recover", choice, to).await?;
+            let (path, body) = selection_request(session, "recover", choice, to).await?;
+            let outcome = run_in_batches(session, &path, &body).await?;
             session.print_success(&describe_recovery(&outcome), &json!(outcome))
         }
-        RecoverableItemsCommand::Erase { yes: false, .. } => {
-            bail!("purged items cannot be recovered: add --yes to confirm")
-        }
-        RecoverableItemsCommand::Erase { choice, .. } => {
-            let outcome = run_in_batches(session, "purge", choice, None).await?;
+        RecoverableItemsCommand::Erase { choice, yes } => {
+            let (path, body) = selection_request(session, "purge", choice, None).await?;
+            if !yes {
+                let preview_path = format!("{path}/preview");
+                let preview = session.post_as::<ErasurePreview>(&preview_path, &body).await?;
+                let count = preview.recoverable_items;
+                let loss = format!("{count} items would be permanently deleted.");
+                confirm_erasure(&loss, session.json)?;
+            }
+            let outcome = run_in_batches(session, &path, &body).await?;
             session.print_success(
                 &format!("{} items were permanently deleted.", outcome.items),
                 &json!(outcome),

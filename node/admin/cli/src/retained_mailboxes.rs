@@ -18,6 +18,7 @@ use super::{
     format_utc,
     output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
+    prompt::confirm_erasure,
 };
 
 const MAILBOXES: &[TableColumn<RetainedMailboxView>] = &[
@@ -103,7 +104,7 @@ pub enum RetainedMailboxCommand {
     Erase {
         /// The former user's name or address, or the mailbox id.
         name: String,
-        /// Confirm the deletion. Without this option, the command only shows what would be deleted.
+        /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
@@ -225,7 +226,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
                 json!(mailbox.messages)
             );
             if !yes {
-                bail!("{what} would be permanently deleted. Nothing was changed: add --yes.");
+                confirm_erasure(&format!("{what} would be permanently deleted."), session.json)?;
             }
             session.delete(&format!("retained-mailboxes/{}", mailbox.id)).await?;
             session.print_success(&format!("{what} was deleted."), &json!(mailbox))

@@ -13,6 +13,7 @@ use super::{
     client::ApiResponse,
     format_utc,
     output::{TableColumn, sanitized},
+    prompt::{at_least, confirm_erasure},
     units,
 };
 
@@ -95,6 +96,9 @@ pub enum RetentionCommand {
         /// Show what would be deleted now, without saving the policy.
         #[arg(long)]
         dry_run: bool,
+        /// Do not ask if the policy deletes messages now or shortens the recovery period.
+        #[arg(long, conflicts_with = "dry_run")]
+        yes: bool,
     },
     /// Apply the retention policies now and wait for completion. The job continues if this command
     /// is interrupted.
@@ -148,6 +152,9 @@ fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Resu
     if messages != 0 {
         session.print_rows(&view.json, &preview.folders, None, FOLDERS)?;
     }
+    if preview.recoverable_items != 0 {
+        say!("{} recoverable items would be permanently deleted.", preview.recoverable_items);
+    }
     if preview.held != 0 {
         say!("{} more messages are retained because of a legal hold.", preview.held);
     }
@@ -156,6 +163,35 @@ fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Resu
     }
     say!("Nothing was changed (--dry-run).");
     Ok(())
+}
+
+/// Asks before a policy is saved that deletes messages now, or that shortens the recovery period
+/// which `old_bin` gave.
+async fn confirm_losses(
+    session: &CliSession,
+    path: &str,
+    rules: &RetentionRules,
+    old_bin: Option<u32>,
+) -> Result<()> {
+    let view = session.put_as::<RetentionView>(&format!("{path}?dry_run=true"), rules).await?;
+    let preview = view.preview.as_ref().context("the node's response has no preview")?;
+    let (bin, at_least) = (rules.bin.or(view.inherited.bin), at_least(preview.not_seen != 0));
+    let mut losses = Vec::new();
+    if bin < old_bin.or(view.inherited.bin) {
+        losses.push(format!(
+            "{at_least}{} recoverable items would be permanently deleted within hours.",
+            preview.recoverable_items
+        ));
+    }
+    if preview.messages != 0 || preview.not_seen != 0 {
+        losses.push(format!(
+            "{at_least}{} messages would be deleted from their folders within hours, and could be \
+             recovered for {} days.",
+            preview.messages,
+            bin.unwrap_or(0)
+        ));
+    }
+    if losses.is_empty() { Ok(()) } else { confirm_erasure(&losses.join(" "), session.json) }
 }
 
 async fn run(session: &CliSession) -> Result<()> {
@@ -182,15 +218,9 @@ pub(super) async fn run_command(session: &CliSession, command: RetentionCommand)
             let view = session.get_as::<RetentionView>(&path(session, &whose).await?).await?;
             session.print_success(&describe_policy(&view), &view.json)
         }
-        RetentionCommand::Set { whose, bin, junk, trash, sent, all, folders, dry_run } => {
+        RetentionCommand::Set { whose, bin, junk, trash, sent, all, folders, dry_run, yes } => {
             let path = path(session, &whose).await?;
             let current = session.get_as::<RetentionView>(&path).await?.body.set;
-            if dry_run && !session.json && bin.is_some() {
-                say!(
-                    "Recoverable items older than this limit would be purged; they are not \
-                     counted below."
-                );
-            }
             let given_or = |given: Option<RetentionDays>, days| given.map_or(days, |given| given.0);
             let mut rules = RetentionRules {
                 bin: given_or(bin, current.bin),
@@ -205,6 +235,9 @@ pub(super) async fn run_command(session: &CliSession, command: RetentionCommand)
                     Some(days) => rules.folders.insert(name, days),
                     None => rules.folders.remove(&name),
                 };
+            }
+            if !dry_run && !yes {
+                confirm_losses(session, &path, &rules, current.bin).await?;
             }
             let path = format!("{path}?dry_run={dry_run}");
             let view = session.put_as::<RetentionView>(&path, &rules).await?;

@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use posthouse_api_types::RemovalView;
 
-use super::{CliSession, cluster_status::format_size};
+use super::{CliSession, cluster_status::format_size, prompt::confirm_erasure};
 
 #[derive(Debug, Args)]
 pub struct RemoveUser {
@@ -22,10 +22,13 @@ pub struct RemoveUser {
     /// Show what would be done without doing it.
     #[arg(long)]
     dry_run: bool,
+    /// Do not ask before deleting the mailbox.
+    #[arg(long, requires = "with_mailbox")]
+    yes: bool,
 }
 
 pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Result<()> {
-    let RemoveUser { name, with_mailbox, mail_to, keep_addresses, dry_run } = arguments;
+    let RemoveUser { name, with_mailbox, mail_to, keep_addresses, dry_run, yes } = arguments;
     let id = session.id("users", &name).await?;
     let mut path = format!("users/{id}?remove_mailbox={with_mailbox}&dry_run={dry_run}");
     if let Some(transfer_target) = &mail_to {
@@ -35,6 +38,16 @@ pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Resul
         path += "&keep_addresses=true";
     }
     session.warn_of_rule_targets(&id).await;
+    if with_mailbox && !dry_run && !yes {
+        let trial = format!("users/{id}?remove_mailbox=true&dry_run=true");
+        let RemovalView { messages, bytes, .. } =
+            session.delete_as::<RemovalView>(&trial).await?.body;
+        let size = format_size(bytes);
+        let loss = format!(
+            "The mailbox of {name} ({messages} messages, {size}) would be permanently deleted."
+        );
+        confirm_erasure(&loss, session.json)?;
+    }
     let response = session.delete_as::<Option<RemovalView>>(&path).await?;
     let text = describe_removal(&name, response.as_ref(), with_mailbox, dry_run);
     session.print_success(&text, &response.json)

@@ -118,12 +118,19 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     assert_eq!(reset(), 204);
     run_ok(one, &["archive", "grant", "chen", "--domain", "example.test"]);
 
-    assert!(run_ok(one, &["archive", "keep", "2190", "--direction", "in"]).contains("2190"));
+    let refusal = run(one, &["archive", "keep", "10"]).1;
+    assert!(refusal.contains("0 archived messages") && refusal.contains("add --yes"), "{refusal}");
+    assert!(
+        run_ok(one, &["archive", "keep", "2190", "--direction", "in", "--yes"]).contains("2190")
+    );
+    run_ok(one, &["archive", "keep", "2191", "--direction", "in"]);
     assert!(run(one, &["archive", "keep", "0"]).1.contains("between 1 and 36500 days"));
     let hold = ["archive", "hold", "Anna@example.test", "--until", "1970-01-01", "--reason", "why"];
     let hold = one.json(hold).unwrap();
     assert!(hold["mailbox"] == true && hold["before"] == 86_400_000, "{hold}");
-    run_ok(one, &["archive", "release-hold", hold["id"].as_str().unwrap()]);
+    let id = hold["id"].as_str().unwrap();
+    assert!(run(one, &["archive", "release-hold", id]).1.contains("add --yes"));
+    run_ok(one, &["archive", "release-hold", id, "--yes"]);
 
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();

@@ -95,7 +95,10 @@ fn removal_respects_holds_the_quarantine_and_allow_lists() -> Result<()> {
 
     let removal = cli(&node, &format!("message-removal start {ids} --yes"))?;
     assert_eq!((&removal["state"], &removal["removed"]), (&json!("removed"), &json!(1)));
-    assert_eq!(cli(&node, "recoverable-items list anna")?["items"][0]["subject"], "plain");
+    let copy = cli(&node, "recoverable-items list anna")?["items"][0].take();
+    assert_eq!(copy["subject"], "plain");
+    let recover = format!("recoverable-items recover anna {}", copy["id"].as_str().unwrap());
+    assert!(cli(&node, &recover).unwrap_err().to_string().contains("removed from all mailboxes"));
     let held = cli(&node, "quarantine list program")?["items"][0]["id"].take();
     let release = || node.json(["quarantine", "release", held.as_str().unwrap()]);
     assert!(release().unwrap_err().to_string().contains("removed it from all mailboxes"));
@@ -114,7 +117,9 @@ fn removal_respects_holds_the_quarantine_and_allow_lists() -> Result<()> {
 #[test]
 fn undo_keeps_a_shared_block_and_explains_missing_copies() -> Result<()> {
     let node = TestNode::start()?;
-    cli(&node, "retention set --bin 0")?;
+    let refusal = cli(&node, "retention set --bin 0").unwrap_err().to_string();
+    assert!(refusal.contains("0 recoverable items") && refusal.contains("add --yes"), "{refusal}");
+    cli(&node, "retention set --bin 0 --yes")?;
     for name in ["first", "second"] {
         ensure!(send(&node, "anna", name, "")?.starts_with("250"));
     }

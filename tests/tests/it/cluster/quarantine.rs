@@ -156,7 +156,7 @@ fn held_mail_is_released_once_and_only_by_those_who_may() -> Result<()> {
         let path = format!("session/quarantine/{}/release", id_of(node, name)?);
         assert_eq!(call(user, "POST", &path, &Value::Null)?.0, status, "{name}");
     }
-    node.json(["quarantine", "remove", &id_of(node, "unwanted")?])?;
+    node.json(["quarantine", "remove", &id_of(node, "unwanted")?, "--yes"])?;
     node.json(["quarantine", "release", &id_of(node, "new-virus")?, "--skip-virus-scan"])?;
     cluster.wait_for_inbox(2, "anna", &["invoice", "new-virus"])?;
     let inbox = fetch(node, "anna", "INBOX")?.concat();
@@ -206,7 +206,7 @@ fn domain_administrator_sees_only_the_own_domain_and_legal_holds_prevent_deletio
     let delete = || call(&chen, "DELETE", &format!("quarantine/{local}"), &Value::Null);
     let hold = node.json(["archive", "hold", "anna@example.test", "--reason", "audit"])?;
     assert_eq!(delete()?.0, 409);
-    node.json(["archive", "release-hold", hold["id"].as_str().context("no id")?])?;
+    node.json(["archive", "release-hold", hold["id"].as_str().context("no id")?, "--yes"])?;
     assert_eq!(delete()?.0, 204);
     Ok(())
 }

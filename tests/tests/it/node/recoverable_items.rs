@@ -139,6 +139,7 @@ fn check_other_users_are_denied(
             ("recoverable-items/folders", None),
             ("mailbox-audit", None),
             ("recoverable-items/recover", all()),
+            ("recoverable-items/purge/preview", all()),
             ("recoverable-items/purge", all()),
         ] {
             let (status, _) =

@@ -3,13 +3,20 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
-use posthouse_archive::api::{ArchiveRetention, ArchiveRules, ArchiveScope};
+use posthouse_api_types::ErasurePreview;
+use posthouse_archive::api::{ArchiveRetention, ArchiveRules, ArchiveScope, ArchiveVolume};
 use posthouse_store::Direction;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::DIRECTIONS;
-use crate::{CliSession, client::ApiResponse, output::TableColumn, units};
+use crate::{
+    CliSession,
+    client::ApiResponse,
+    output::TableColumn,
+    prompt::{at_least, confirm_erasure},
+    units,
+};
 
 const PATH: &str = "archive/rules";
 
@@ -73,6 +80,7 @@ pub(super) async fn set_retention(
     domain: Option<String>,
     address: Option<String>,
     direction: Option<String>,
+    yes: bool,
 ) -> Result<()> {
     let days = match (period, units::parse_days(period)) {
         ("none" | "forever", _) => None,
@@ -85,15 +93,41 @@ pub(super) async fn set_retention(
         direction: serde_json::from_value(json!(direction))?,
         days,
     };
-    update(session, |rules| {
-        rules.retention.retain(|old| {
-            old.domain != new.domain || old.address != new.address || old.direction != new.direction
-        });
-        if period != "none" {
-            rules.retention.push(new);
-        }
-    })
-    .await
+    let mut rules = session.get_as::<ArchiveRules>(PATH).await?.body;
+    let is_same = |old: &mut ArchiveRetention| {
+        old.domain == new.domain && old.address == new.address && old.direction == new.direction
+    };
+    let replaced: Vec<_> = rules.retention.extract_if(.., is_same).map(|old| old.days).collect();
+    let may_shorten = match period {
+        // The removed rule may have overridden a shorter one.
+        "none" => !replaced.is_empty() && rules.retention.iter().any(|rule| rule.days.is_some()),
+        _ => days.is_some_and(|days| {
+            replaced.is_empty() || replaced.iter().any(|old| old.is_none_or(|old| days < old))
+        }),
+    };
+    if period != "none" {
+        rules.retention.push(new);
+    }
+    if may_shorten && !yes {
+        confirm_shorter_period(session, &rules).await?;
+    }
+    print(session, &session.put_as(PATH, &rules).await?)
+}
+
+/// Asks unless the archive is empty.
+async fn confirm_shorter_period(session: &CliSession, rules: &ArchiveRules) -> Result<()> {
+    let preview = session.post_as::<ErasurePreview>(&format!("{PATH}/preview"), rules).await?;
+    let volumes = session.get_as::<Vec<ArchiveVolume>>("archive/volumes").await?;
+    if volumes.iter().all(|volume| volume.messages == 0) {
+        return Ok(());
+    }
+    let loss = format!(
+        "{}{} archived messages would be permanently deleted within hours, and others when they \
+         reach the age that applies to them.",
+        at_least(preview.incomplete),
+        preview.archived_messages
+    );
+    confirm_erasure(&loss, session.json)
 }
 
 /// Fetches the rules, applies `change`, stores the rules and prints them.

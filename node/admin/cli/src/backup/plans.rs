@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
+use posthouse_api_types::ErasurePreview;
 use posthouse_backup::{
     BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanInput, PlanView,
     RestorePointInfo, RestoreTestReport,
@@ -18,6 +19,7 @@ use crate::{
     backup_target::{self, TargetSecret},
     format_utc,
     output::sanitized,
+    prompt::{at_least, confirm_erasure},
     units,
 };
 
@@ -51,6 +53,9 @@ pub enum PlanCommand {
         /// Prompt for a new passphrase. Alternatively, use --passphrase-file.
         #[arg(long)]
         new_passphrase: bool,
+        /// Do not ask if a shorter retention deletes restore points.
+        #[arg(long)]
+        yes: bool,
     },
     /// Remove a backup job. Its backups remain at the destination.
     Remove {
@@ -199,6 +204,29 @@ fn describe_point(point: &RestorePointInfo) -> String {
     )
 }
 
+/// Asks if the new retention of a plan may delete restore points.
+async fn confirm_retention(
+    session: &CliSession,
+    plan: &PlanView,
+    new: BackupRetention,
+) -> Result<()> {
+    let old = plan.retention;
+    if new.days >= old.days && new.weeks >= old.weeks && new.months >= old.months {
+        return Ok(());
+    }
+    let path = format!("backup-plans/{}/retention/preview", plan.id);
+    let ErasurePreview { restore_points, incomplete, .. } =
+        session.post_as::<ErasurePreview>(&path, &new).await?.body;
+    if restore_points == 0 && !incomplete {
+        return Ok(());
+    }
+    let at_least = at_least(incomplete);
+    let loss = format!(
+        "{at_least}{restore_points} restore points would be permanently deleted by the next backup."
+    );
+    confirm_erasure(&loss, session.json)
+}
+
 pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<()> {
     let plan = match command {
         PlanCommand::List => {
@@ -214,9 +242,12 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
                 .post_as::<PlanView>("backup-plans", &settings.to_input(&name, None, true)?)
                 .await?
         }
-        PlanCommand::Set { name, settings, new_passphrase } => {
+        PlanCommand::Set { name, settings, new_passphrase, yes } => {
             let before = find(session, Some(&name)).await?;
             let input = settings.to_input(&before.name, Some(&before), new_passphrase)?;
+            if !yes {
+                confirm_retention(session, &before, input.retention).await?;
+            }
             session.put_as(&format!("backup-plans/{}", before.id), &input).await?
         }
         PlanCommand::Remove { name } => {
