@@ -7,6 +7,7 @@ import { locale, plural, t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSaveBlocker, useSection, useUnsavedWarning } from "../../shared/parts/form";
 import { Listing } from "../../shared/parts/listing";
+import { PurgedItems } from "./erasure";
 
 type View = Schemas["RetentionView"];
 type Rules = Schemas["RetentionRules"];
@@ -114,6 +115,7 @@ function Preview({ preview, bin, isShorter }: { preview: Schemas["ExpiryPreview"
         {" "}{bin ? plural(bin, "Deleted items can be recovered for {n} day.", "Deleted items can be recovered for {n} days.") : t("Deleted items cannot be recovered, and all existing recoverable items will be purged.")}
         {isShorter && ` ${t("Older recoverable items will be purged.")}`}
       </Text>
+      {Boolean(preview.recoverable_items) && <PurgedItems count={preview.recoverable_items ?? 0} />}
       {preview.held > 0 && <Text>{plural(preview.held, "A legal hold protects {n} other message.", "A legal hold protects {n} other messages.")}</Text>}
       {preview.not_seen > 0 && <Text c="red">{plural(preview.not_seen, "{n} mailbox could not be scanned, so more messages may be deleted.", "{n} mailboxes could not be scanned, so more messages may be deleted.")}</Text>}
       {preview.folders.length > 0 && (

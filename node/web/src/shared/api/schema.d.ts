@@ -9865,8 +9865,15 @@ export interface components {
             /** @description The server. */
             server: components["schemas"]["RelayView"];
         };
+        ErasurePreview: {
+            archived_messages: number;
+            incomplete: boolean;
+            recoverable_items: number;
+            restore_points: number;
+        };
         /** @description The messages that a retention policy would delete now. */
         ExpiryPreview: {
+            recoverable_items?: number;
             /** @description The 20 folders that would lose the most messages. */
             folders: components["schemas"]["ExpiryPreviewFolder"][];
             /**

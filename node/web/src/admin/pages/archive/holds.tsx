@@ -4,7 +4,7 @@ import { MultiSelect, SimpleGrid, Text, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../../shared/api/client";
+import { api, request, type Schemas } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -12,6 +12,7 @@ import { fieldError, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { type Erasure, ErasureCount } from "../../parts/erasure";
 import { midnight, Section, useDomainNames, useSave } from "./parts";
 
 type Hold = Schemas["HoldView"];
@@ -25,11 +26,12 @@ export function Holds() {
   const { full } = useRights();
   const [adding, setAdding] = useState(false);
   const lift = (hold: Hold) => (
-    <RemoveButton label={t("Release hold")} what={t("on {address}|hold", { address: whose(hold) })} consequence={t("Mail whose retention period has expired will be permanently deleted within hours.")} onRemoved={() => {}}
+    <RemoveButton label={t("Release hold")} what={t("on {address}|hold", { address: whose(hold) })} onRemoved={() => {}}
+      consequence={<ErasureCount id={hold.id} count={() => request<Erasure>("post", `/archive/holds/${hold.id}/release/preview`, {})}>{t("Mail whose retention period has expired will be permanently deleted within hours.")}</ErasureCount>}
       remove={() => api("delete", "/archive/holds/{id}", { at: { id: hold.id } })} />
   );
   return (
-    <Section title={t("Legal holds")} about={t("Mail on legal hold is not deleted by archive retention or retention policies, and is not purged from recoverable items. The user's mailbox cannot be deleted.")} add={t("Add a legal hold")} onAdd={() => setAdding(true)}>
+    <Section title={t("Legal holds")} about={t("A legal hold keeps archived mail, and everything that is deleted, replaced, discarded or sent in the mailbox. An export of the mailbox contains all of it. The mailbox cannot be deleted.")} add={t("Add a legal hold")} onAdd={() => setAdding(true)}>
       <Loaded query={holds}>
         {(all) => all.length === 0 ? <Text c="dimmed">{t("There are no legal holds.")}</Text> : (
           <Listing label={t("Legal holds")} rows={all} rowKey={(hold) => hold.id}

@@ -2,7 +2,7 @@ import { Checkbox, Group, NativeSelect, NumberInput, Text, TextInput } from "@ma
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../../shared/api/client";
+import { api, request, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError, Loaded } from "../../../shared/parts/feedback";
@@ -10,6 +10,7 @@ import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { type Erasure, ErasureCount, useErasureGuard } from "../../parts/erasure";
 import { Holds, Searchers } from "./holds";
 import { DIRECTIONS, directionsInWords, Section, useDomainNames, useSave } from "./parts";
 
@@ -18,10 +19,18 @@ type Scope = Schemas["ArchiveScope"];
 type Retention = Schemas["ArchiveRetention"];
 
 /** Puts a rule in the place of another, among the rules of this moment: somebody else may have changed others. */
-async function replace<K extends keyof Rules>(kind: K, before?: Rules[K][number], after?: Rules[K][number]) {
+async function replaced<K extends keyof Rules>(kind: K, before?: Rules[K][number], after?: Rules[K][number]): Promise<Rules> {
   const rules = await api("get", "/archive/rules");
   const others = rules[kind].filter((one) => JSON.stringify(one) !== JSON.stringify(before));
-  return api("put", "/archive/rules", { body: { ...rules, [kind]: after ? [...others, after] : others } });
+  return { ...rules, [kind]: after ? [...others, after] : others };
+}
+
+async function replace<K extends keyof Rules>(kind: K, before?: Rules[K][number], after?: Rules[K][number]): Promise<Rules> {
+  return api("put", "/archive/rules", { body: await replaced(kind, before, after) });
+}
+
+async function countExpired(before?: Retention, after?: Retention): Promise<Erasure> {
+  return request<Erasure>("post", "/archive/rules/preview", await replaced("retention", before, after));
 }
 
 function mailInWords({ direction, domain, address }: Retention): string {
@@ -97,14 +106,18 @@ function RetentionEditor({ before, close }: { before?: Retention; close: () => v
   const [days, setDays] = useState<number | string>(before ? before.days ?? "" : 3650);
   const rule = { domain: domain || null, address: address.trim() || null, direction: direction || null, days: days === "" ? null : Number(days) };
   const save = useSave(() => replace("retention", before, rule), close);
+  const guard = useErasureGuard(() => countExpired(before, rule), () => save.mutate());
+  const error = guard.error ?? save.error;
   return (
-    <Editor title={t("Retention rule")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} consequence={t("If a rule with a shorter period matches the same mail, that rule will apply.")} onRemoved={close} remove={() => replace("retention", before)} />}>
-      <DomainChoice value={domain} set={setDomain} error={save.error} />
-      <TextInput label={t("Address")} description={t("Enter a sender or recipient, or leave empty to match all addresses.")} value={address} error={fieldError(save.error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
+    <Editor title={t("Retention rule")} opened onClose={close} busy={guard.isPending || save.isPending} error={error} onSave={guard.start}
+      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} onRemoved={close} remove={() => replace("retention", before)}
+        consequence={<ErasureCount id="rule" count={() => countExpired(before)}>{t("If a rule with a shorter period matches the same mail, that rule will apply.")}</ErasureCount>} />}>
+      {guard.dialog}
+      <DomainChoice value={domain} set={setDomain} error={error} />
+      <TextInput label={t("Address")} description={t("Enter a sender or recipient, or leave empty to match all addresses.")} value={address} error={fieldError(error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
       <NativeSelect label={t("Direction")} data={[{ value: "", label: t("Any") }, ...DIRECTIONS]} value={direction} onChange={(e) => setDirection(e.currentTarget.value)} />
       <NumberInput label={t("Retention period (days)")} description={t("Older archived mail is permanently deleted within hours. Leave empty to keep mail indefinitely.")} allowDecimal={false} allowNegative={false} hideControls
-        value={days} onChange={setDays} error={fieldError(save.error, "days")} />
+        value={days} onChange={setDays} error={fieldError(error, "days")} />
     </Editor>
   );
 }

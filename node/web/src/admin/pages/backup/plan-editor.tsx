@@ -2,11 +2,12 @@ import { Checkbox, Fieldset, Group, NumberInput, PasswordInput, SimpleGrid, Stac
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
-import { api, Problem } from "../../../shared/api/client";
+import { api, Problem, request } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError } from "../../../shared/parts/feedback";
 import { RemoveButton } from "../../../shared/parts/remove";
+import { type Erasure, useErasureGuard } from "../../parts/erasure";
 import { NEW_PLACE, PlaceFields } from "../../parts/place";
 import { type Plan, WEEKDAYS } from "./plan";
 
@@ -22,6 +23,7 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
   const [retention, setRetention] = useState<Record<"days" | "weeks" | "months", number | string>>(before?.retention ?? { days: 14, weeks: 8, months: 12 });
   const [rehearsal, setRehearsal] = useState<number | string>(before?.rehearsal_days ?? 30);
   const [paused, setPaused] = useState(before?.paused ?? false);
+  const kept = { days: Number(retention.days), weeks: Number(retention.weeks), months: Number(retention.months) };
   const save = useMutation({
     mutationFn: async () => {
       if (passphrase !== again) throw new Problem(0, "invalid", t("The passphrases do not match."), t("Enter both again."), "again");
@@ -30,7 +32,7 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
       if (rehearsal === "") throw new Problem(0, "invalid", t("The number of days between restore tests is missing."), t("Enter a number, or 0 to run restore tests only manually."), "rehearsal_days");
       const body = {
         name, location: place.location, secret: place.secret || null, passphrase: passphrase || null, timetable, paused, rehearsal_days: Number(rehearsal),
-        retention: { days: Number(retention.days), weeks: Number(retention.weeks), months: Number(retention.months) },
+        retention: kept,
       };
       return before ? api("put", "/backup-plans/{id}", { at: { id: before.id }, body }) : api("post", "/backup-plans", { body });
     },
@@ -39,12 +41,15 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
       await queries.invalidateQueries();
     },
   });
+  const isShorter = before && !Object.values(retention).includes("") && KEPT.some(([field]) => kept[field] < before.retention[field]);
+  const guard = useErasureGuard(async () => (before && isShorter ? request<Erasure>("post", `/backup-plans/${before.id}/retention/preview`, kept) : null), () => save.mutate());
   return (
-    <Editor title={before?.name ?? t("Add a backup job")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+    <Editor title={before?.name ?? t("Add a backup job")} opened onClose={close} busy={guard.isPending || save.isPending} error={guard.error ?? save.error} onSave={guard.start}
       extra={before && (
         <RemoveButton label={t("Delete backup job")} what={before.name} onRemoved={close} remove={() => api("delete", "/backup-plans/{id}", { at: { id: before.id } })}
           consequence={t("The job will no longer run. Its backups remain at the destination, and a new job with the same passphrase can read them.")} />
       )}>
+      {guard.dialog}
       <TextInput label={t("Name")} value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} data-autofocus />
       <Fieldset legend={t("Destination")}>
         <PlaceFields value={place} onChange={setPlace} error={save.error} writes hasSecret={Boolean(before)} />

@@ -19,6 +19,7 @@ import { AccountFields, accountInput, newAccount } from "../../parts/accounts";
 import { type Chosen, People } from "../../parts/people";
 import { NewPassword } from "../users/sign-on";
 import { Reader } from "./reader";
+import { DeletedMailboxSize } from "../../parts/erasure";
 
 type Kept = Schemas["RetainedMailboxView"];
 
@@ -71,7 +72,7 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
     <Editor title={kept.mail} opened onClose={close} keep
       extra={!kept.held && (
         <RemoveButton label={t("Delete mailbox")} what={kept.mail} onRemoved={close} remove={() => api("delete", "/retained-mailboxes/{id}", { at: { id: kept.id } })}
-          consequence={t("All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive.")} />
+          consequence={<>{t("All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive.")}<DeletedMailboxSize items={kept.messages} /></>} />
       )}>
       {kept.held && <Alert color="blue" role="note">{t("This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.")}</Alert>}
       <Tabs value={tab} onChange={setTab} keepMounted={false}>

@@ -126,7 +126,7 @@ export function RemovalDialog({
     >
       <Text size="sm" c="dimmed">
         {t(
-          "The copies move to the recoverable items of their mailboxes. Nothing changes until you confirm.",
+          "The copies and their events move to recoverable items that only administrators see. Nothing changes until you confirm.",
         )}
       </Text>
       <Loaded query={preview}>

@@ -3,6 +3,7 @@ import { useState } from "react";
 
 import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { said, t } from "../../../shared/language";
+import { DeletedMailboxSize } from "../../parts/erasure";
 import { type Chosen, People } from "../../parts/people";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { RuleTargetWarning } from "../../parts/rule-target-warning";
@@ -31,6 +32,7 @@ export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => v
             <Radio value="remove" label={t("Delete the mailbox and all its messages")} description={t("This cannot be undone.")} />
           </Stack>
         </Radio.Group>
+        {mailbox === "remove" && <DeletedMailboxSize items={user.used_items} />}
         {mailbox === "move" && (
           <People title={t("Selected user")} add={t("Transfer to")} none={t("No user selected")} kinds={["user"]} most={1} self={user.id}
             people={heir} set={setHeir} readOnly={false} />
