@@ -4,7 +4,9 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
-use posthouse_directory::{AccountId, Change, Delegate, DocumentSpace, key};
+use posthouse_directory::{
+    AccountId, Change, Delegate, DocumentSpace, MessageRemoval, RemovedMessage, key,
+};
 use posthouse_filter::rules::sending_lock::set_locked;
 use posthouse_mta::{
     Mta, QueueContext, ScheduledMail, message::date_time, run_queue, tracking::EventKind,
@@ -253,4 +255,24 @@ async fn notice_of_a_cancellation_waits_until_a_full_mailbox_has_room() {
     site.advance_clock(Duration::from_secs(120));
     let notice = site.wait_for_inbox("anna", 1).await.remove(0);
     assert!(notice.contains("scheduled message"), "{notice}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removed_message_is_neither_released_nor_sent_from_the_queue() {
+    let site = TestServer::new().await;
+    let scheduled = submission(&site, 1, &["ben@example.test"], from_now(DAY / 24));
+    let scheduled = site.mta.submit(scheduled).await.unwrap();
+    let queued = site.mta.submit(submission(&site, 2, &["pal@broken.test"], None)).await.unwrap();
+    site.wait_for_spool(|spool| spool.iter().any(|entry| entry.recipients[0].attempts > 0)).await;
+    let named = |one: &Submission| RemovedMessage { log_id: one.id.log_id(), ..Default::default() };
+    let messages = vec![named(&scheduled), named(&queued)];
+    let removal = MessageRemoval { messages, ..Default::default() };
+    site.change(Change::put(posthouse_directory::new_id(), &removal)).await;
+
+    site.advance_clock(DAY / 12);
+    for (one, cause) in [(&scheduled, "cancelled"), (&queued, "removed")] {
+        site.wait_for_event(&one.id.log_id(), |event| event.cause == cause).await;
+    }
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.inbox("ben").await, [""; 0]);
 }
