@@ -4,6 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use posthouse_directory::key;
+use posthouse_filter::rules::{Decision, MailScope, set_mail_rules};
 use posthouse_mta::{Quarantine, QuarantineError};
 use posthouse_smtp::session::ListenerMode;
 use posthouse_store::HoldReason;
@@ -11,6 +12,7 @@ use posthouse_store::HoldReason;
 use crate::{
     client_checks::proxied_listener,
     filtering::{mock_daemon, with_file},
+    routing_rules::rule,
     support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED},
 };
 
@@ -154,9 +156,12 @@ async fn overdue_scan_holds_external_mail_until_a_scanner_responds() {
         let (mute, _) = mock_daemon(b"never", "").await;
         let missing = ", clamd:/missing".repeat(59);
         site.server.set(key::FILTER_SCANNERS, &format!("\"clamd://{mute}{missing}\"")).await;
-        let (message, own) = (mail(from, TEXT), mail(BEN, TEXT));
+        let (message, own) = (mail(from, "Subject: offer\r\n\r\nHello\r\n"), mail(BEN, TEXT));
         let mut user = site.server.authenticated("ben").await;
-        for code in ["451", "451", "250"] {
+        let copy = [rule(MailScope::Inbound, Decision::Copy, BEN)];
+        // The scan is overdue from the third attempt, but a hold would bypass the copy rule.
+        for (code, rules) in [("451", &[][..]), ("451", &[]), ("451", &copy), ("250", &[])] {
+            site.server.change(set_mail_rules(rules)).await;
             let reply = site.send(INTERNET, "a@good.test", ANNA, &message).await;
             assert!(reply.starts_with(code), "{reply}");
             assert!(user.transaction(BEN, &[ANNA], &own).await.starts_with("451"));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use posthouse_directory::DeliveryTarget;
 use posthouse_filter::{
     rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput, is_external},
-    verdict::FilterAction,
+    verdict::{DecidedBy, FilterAction},
 };
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::NOTIFY_SUCCESS;
@@ -179,6 +179,14 @@ impl Mta {
         let sends_on = rules.iter().any(|rule| rule.decision.has_address());
         if sends_on && self.has_returned_too_often(&mail.transaction) {
             return Err(Reply::Loop.into());
+        }
+        // The release from the quarantine adds no copy, so the sender must keep the message.
+        let is_unscanned = mail
+            .verdict
+            .as_ref()
+            .is_some_and(|one| matches!(one.decided_by, DecidedBy::NotScanned));
+        if is_unscanned && rules.iter().any(|rule| rule.decision == Decision::Copy) {
+            return Err(Reply::ScannerUnavailable.into());
         }
         Ok(())
     }
