@@ -169,6 +169,8 @@ kinds! {
         Critical, Local, QUARTER_HOUR, &[];
     ANTIVIRUS_FAILED: "antivirus_failed", "Built-in virus scanner is not running", "/antivirus",
         Critical, Local, FIVE_MINUTES, &[];
+    UNSCANNED_MAIL: "unscanned_mail", "Held mail awaits a virus scan", "/quarantine",
+        Warning, Shared, HOUR, &[];
     VIRUS_SIGNATURES: "virus_signatures", "Virus signatures missing or outdated", "/antivirus",
         Warning, Local, HOUR, &[];
     DNS_RECORDS: "dns_records", "DNS records missing or wrong", "/records",

@@ -4,6 +4,9 @@ use posthouse_alerts::Channel;
 use posthouse_directory::{Change, DocumentSpace, Rights};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_health::findings::scan_mailboxes;
+use posthouse_store::{
+    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
+};
 use serde_json::{Value, json};
 
 use crate::support::TestNode;
@@ -108,6 +111,31 @@ async fn only_an_enabled_channel_to_the_outside_ends_the_finding_about_alerts() 
         let channel = Channel { disabled, ..Channel::mail("on call", address) };
         node.change(Change::put(Channel::BUILT_IN, &channel)).await;
         assert_eq!(has_finding(&node, "alerts_local_only").await, is_reported, "{address}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn scan_reports_held_mail_that_awaits_a_virus_scan() {
+    let node = TestNode::start().await;
+    let anna = MailboxId(node.user("anna", Rights::None, node.domain).await.0);
+    for (id, reason, is_reported) in
+        [(1, HoldReason::SpamScore(150), false), (2, HoldReason::NotScanned, true)]
+    {
+        let envelope = Envelope {
+            sender: String::new(),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: false,
+            utf8: false,
+        };
+        let target = HoldTarget::Mailbox { delivered_to: None, notify: 0 };
+        let record = HoldRecord { release: DeliveryId(id + 10), reason, envelope, target };
+        let message = Message("Subject: x\r\n\r\ntext\r\n".into());
+        let hold =
+            QuarantineHold { delivery: DeliveryId(id), copies: vec![(anna, record)], message };
+        node.context.stores.by_recipient().hold(hold).await.unwrap();
+        scan_mailboxes(&node.context.health).await;
+        assert_eq!(has_finding(&node, "unscanned_mail").await, is_reported);
     }
 }
 

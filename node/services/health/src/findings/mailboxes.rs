@@ -1,4 +1,4 @@
-//! The findings about the rules, Internet calendars and search indexes of mailboxes.
+//! The findings about the rules, Internet calendars, held mail and search indexes of mailboxes.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use posthouse_documents::DocumentSet;
 use posthouse_filter::rules::{SenderList, StoredScript};
 use posthouse_internet_calendars::{Subscription, is_refreshed};
 use posthouse_jobs::fail_run;
-use posthouse_store::{CallResult, Store};
+use posthouse_mta::Quarantine;
+use posthouse_store::{CallError, CallResult, Store};
 
 use super::own;
 use crate::Health;
@@ -67,7 +68,28 @@ async fn scan_store(health: &Health, store: GroupId) -> CallResult<Vec<Finding>>
             Correct it, or unsubscribe.";
         Finding::new(kind::INTERNET_CALENDAR_FAILING, "", message, remedy)
     });
-    Ok(rules.into_iter().chain(calendars).collect())
+    let unscanned = unscanned_mail(health, store).await?;
+    Ok(rules.into_iter().chain(calendars).chain(unscanned).collect())
+}
+
+/// A message whose scan always times out stays in the quarantine although the scanners work.
+async fn unscanned_mail(health: &Health, store: GroupId) -> CallResult<Option<Finding>> {
+    let (quarantine, mut owners) = (Quarantine::new(health.mta.clone()), Vec::new());
+    for mailbox in health.stores.in_store(store).quarantine_mailboxes().await? {
+        let held = health.stores.mailbox(mailbox).held_messages(None).await;
+        // The mailbox may have been deleted or moved in the meantime.
+        if !matches!(held, Err(CallError::Refused(_)))
+            && held?.iter().any(|one| quarantine.awaits_scan(one))
+        {
+            owners.push(AccountId(mailbox.0));
+        }
+    }
+    Ok(names(health, owners).map(|names| {
+        let message = format!("held mail for {names} awaits a virus scan");
+        let remedy = "If the virus scanners work, they cannot scan these messages in time. Release \
+            each without a scan, or delete it, under Mail flow › Quarantine.";
+        Finding::new(kind::UNSCANNED_MAIL, "", message, remedy)
+    }))
 }
 
 /// Decodes the documents itself, because a read of the set would log each failure at every scan.

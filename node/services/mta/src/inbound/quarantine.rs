@@ -369,14 +369,14 @@ impl Quarantine {
     }
 
     /// Erases the messages of a mailbox that have expired by `now`. The caller must ensure that the
-    /// time is correct.
+    /// time is correct. Unscanned mail stays, because no check has objected to it.
     pub async fn expire(&self, mailbox: MailboxId, now: Timestamp) -> Result<()> {
         if self.is_on_legal_hold(mailbox) {
             return Ok(());
         }
         let now = self.0.directory.clock_status().adjust_for(now, self.retention());
         for held in self.list(mailbox).await? {
-            if self.expiry(&held) > now {
+            if self.expiry(&held) > now || self.awaits_scan(&held) {
                 continue;
             }
             self.bounce_expired(&held).await?;

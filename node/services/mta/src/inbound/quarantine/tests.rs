@@ -241,6 +241,15 @@ async fn legal_hold_prevents_deletion_and_expiry_but_not_release() {
     assert_eq!((site.held().await.len(), site.spool().await.len()), (0, 1));
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unscanned_mail_does_not_expire() {
+    let site = TestSite::new().await;
+    let unscanned = site.hold(HoldReason::NotScanned).await;
+    let spam = site.hold(HoldReason::SpamScore(150)).await;
+    site.quarantine.expire(site.anna, site.quarantine.expiry(&spam)).await.unwrap();
+    assert_eq!(site.held().await, [unscanned]);
+}
+
 /// A clock whose wall time the test can set ahead.
 struct JumpingClock {
     real: Arc<dyn Clock>,

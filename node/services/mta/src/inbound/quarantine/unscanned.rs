@@ -11,18 +11,20 @@ use posthouse_store::{
 use super::{Quarantine, QuarantineError, Result, explain_hold, unavailable};
 use crate::{
     inbound::hold::{derive_id, recorded_reason},
-    message::log_id,
     tracking::EventKind,
 };
 
 impl Quarantine {
+    /// Returns whether a message is to be delivered as soon as a scanner finds it clean.
+    pub fn awaits_scan(&self, held: &HeldMessage) -> bool {
+        held.record.reason == HoldReason::NotScanned && !self.is_removed(held)
+    }
+
     /// Scans the unscanned messages of a mailbox. It ends with
     /// [`QuarantineError::ScannerUnavailable`] if the outage lasts.
     pub async fn scan_pending(&self, mailbox: MailboxId) -> Result<()> {
         for held in self.list(mailbox).await? {
-            if held.record.reason == HoldReason::NotScanned
-                && !self.0.directory.is_message_removed(&log_id(held.record.release))
-            {
+            if self.awaits_scan(&held) {
                 self.scan_again(&held).await?;
             }
         }
