@@ -360,7 +360,7 @@ settings! {
     /// mail is held in the quarantine until it has been scanned. With 0, its sender keeps retrying.
     FILTER_SCANNER_TIMEOUT = "filter.scanner_timeout_minutes" stored "filter.scanner_patience_minutes", integer(0, 10_080), "30";
     /// Whether each node scans mail with the built-in ClamAV, in addition to `filter.scanners`. Every
-    /// node needs 4 GiB of memory. Scanning starts after the first download of the signatures.
+    /// node needs 4 GiB of memory. Mail is deferred until the signatures are downloaded.
     ANTIVIRUS_ENABLED = "antivirus.enabled", SettingType::Bool, "false";
     /// HTTP or HTTPS URL of a private mirror of the ClamAV signatures. The URL of a single signature
     /// file, such as `https://host/own.ndb`, replaces the official signatures with that file. If

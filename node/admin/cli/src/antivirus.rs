@@ -27,8 +27,8 @@ pub(super) async fn antivirus(session: &CliSession, command: AntivirusCommand) -
         AntivirusCommand::Status => return status(session).await,
         AntivirusCommand::Enable => (
             set(true).await?,
-            "The built-in virus scanner is turned on. It scans mail after the first download of \
-             the signatures: see posthouse antivirus status.",
+            "The built-in virus scanner is turned on. Mail is deferred until it has downloaded \
+             its signatures: see posthouse antivirus status.",
         ),
         AntivirusCommand::Disable => {
             (set(false).await?, "The built-in virus scanner is turned off.")

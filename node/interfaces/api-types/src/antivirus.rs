@@ -48,8 +48,7 @@ pub struct NodeAntivirus {
     pub attachments_checked: u64,
 }
 
-/// The state of the built-in scanner. With `no_signatures` and `unsupported`, mail is delivered
-/// without its scan. With `starting` and `failed`, mail is deferred.
+/// The state of the built-in scanner. Mail is deferred unless it is `off` or `running`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BuiltinScannerState {

@@ -68,8 +68,6 @@ pub enum ScanResult {
     Deferred(String),
     /// No scanner has responded for so long that the message should be held, if it can be.
     Overdue(String),
-    /// The built-in scanner is not in operation yet, so the message is accepted without a scan.
-    Skipped(String),
 }
 
 impl ScanResult {
@@ -77,12 +75,11 @@ impl ScanResult {
     /// defers the message until it is overdue, and the other scanner's result then decides.
     pub fn combine(self, other: Self) -> Self {
         std::cmp::max_by_key(other, self, |result| match result {
-            Self::Skipped(_) => 0,
-            Self::Overdue(_) => 1,
-            Self::Clean => 2,
-            Self::Unchecked(_) => 3,
-            Self::Deferred(_) => 4,
-            Self::Infected(_) => 5,
+            Self::Overdue(_) => 0,
+            Self::Clean => 1,
+            Self::Unchecked(_) => 2,
+            Self::Deferred(_) => 3,
+            Self::Infected(_) => 4,
         })
     }
 }

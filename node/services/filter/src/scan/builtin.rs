@@ -22,17 +22,14 @@ impl BuiltinScanner {
         Path::new(LAST_SUCCESS_FILE).exists()
     }
 
-    /// Scans a message, like [`Scanners::scan`]. Mail is not deferred before the first download,
-    /// which can take long or fail.
+    /// Scans a message, like [`Scanners::scan`]. Without signatures clamd does not run, which is an
+    /// outage like any other.
     pub async fn scan(
         &self,
         request: &ScanRequest<'_>,
         max_outage: Option<Duration>,
         deadline: Instant,
     ) -> ScanResult {
-        if !tokio::fs::try_exists(LAST_SUCCESS_FILE).await.unwrap_or(false) {
-            return ScanResult::Skipped("the built-in scanner has no signatures yet".to_owned());
-        }
         self.0.scan(&[ScannerAddress::clamd_socket(SOCKET)], request, max_outage, deadline).await
     }
 
@@ -45,32 +42,5 @@ impl BuiltinScanner {
         // mail would be held.
         *self.0.outage.lock() = None;
         clamav::version(address.connect().await?).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt;
-
-    use super::*;
-
-    #[test]
-    fn signatures_are_looked_for_on_a_blocking_thread() {
-        let mut builder = tokio::runtime::Builder::new_current_thread();
-        let runtime = builder.max_blocking_threads(1).build().unwrap();
-        let _context = runtime.enter();
-        // The only blocking thread is busy until `_release` is dropped.
-        let (_release, released) = std::sync::mpsc::channel::<()>();
-        runtime.spawn_blocking(move || released.recv());
-        let request = ScanRequest {
-            client: [127, 0, 0, 1].into(),
-            client_name: None,
-            helo: "",
-            sender: "",
-            recipients: &[],
-            message: PROBE_MESSAGE,
-        };
-        let scanner = BuiltinScanner::default();
-        assert!(scanner.scan(&request, None, Instant::now()).now_or_never().is_none());
     }
 }

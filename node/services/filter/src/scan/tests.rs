@@ -152,7 +152,7 @@ async fn scanner_outage_defers_mail_for_a_limited_time() {
 
 #[test]
 fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner() {
-    use ScanResult::{Clean, Deferred, Infected, Overdue, Skipped, Unchecked};
+    use ScanResult::{Clean, Deferred, Infected, Overdue, Unchecked};
     let text = String::new;
     for (winner, loser) in [
         (Infected(text()), Deferred(text())),
@@ -160,7 +160,6 @@ fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner(
         (Deferred(text()), Clean),
         (Unchecked(text()), Clean),
         (Clean, Overdue(text())),
-        (Overdue(text()), Skipped(text())),
     ] {
         assert_eq!(winner.clone().combine(loser.clone()), winner);
         assert_eq!(loser.combine(winner.clone()), winner);

@@ -24,10 +24,10 @@ fn node_findings(node: &NodeAntivirus, now: u64) -> Vec<Finding> {
         let message = format!("the built-in virus scanner of {host} is not running: {reason}");
         Finding::new(kind::ANTIVIRUS_FAILED, host, message, remedy)
     };
-    let signatures = |message: String| {
+    let signatures = |kind, message: String| {
         let error = node.update_error.as_ref().map(|error| format!(": {error}"));
         let message = message + &error.unwrap_or_default();
-        Finding::new(kind::VIRUS_SIGNATURES, host, message, UPDATE_REMEDY)
+        Finding::new(kind, host, message, UPDATE_REMEDY)
     };
     let mut all = Vec::new();
     match (node.builtin, &node.unmet_requirement, &node.error) {
@@ -35,19 +35,19 @@ fn node_findings(node: &NodeAntivirus, now: u64) -> Vec<Finding> {
         (_, Some(unmet), _) => all.push(failed(&unmet.message, &unmet.remedy)),
         (BuiltinScannerState::Failed, _, Some(error)) => all.push(failed(error, FAILURE_REMEDY)),
         (BuiltinScannerState::NoSignatures, ..) => {
-            return vec![signatures(format!(
+            let message = format!(
                 "the built-in virus scanner of {host} does not scan mail yet, because the first \
                  download of the signatures is not complete"
-            ))];
+            );
+            // Mail is deferred, so this is as urgent as a failure.
+            return vec![signatures(kind::ANTIVIRUS_FAILED, message)];
         }
         _ => {}
     }
     let age = node.signatures_at.map_or(0, |at| now.saturating_sub(at));
     if age > MAX_SIGNATURE_AGE_MS {
-        all.push(signatures(format!(
-            "the virus signatures of {host} are {} days old",
-            age / DAY_MS
-        )));
+        let message = format!("the virus signatures of {host} are {} days old", age / DAY_MS);
+        all.push(signatures(kind::VIRUS_SIGNATURES, message));
     }
     all
 }
@@ -67,6 +67,7 @@ mod tests {
         assert_eq!(kinds(BuiltinScannerState::Running, 47), "");
         assert_eq!(kinds(BuiltinScannerState::Running, 49), "virus_signatures");
         assert_eq!(kinds(BuiltinScannerState::Failed, 49), "antivirus_failed virus_signatures");
+        assert_eq!(kinds(BuiltinScannerState::NoSignatures, 0), "antivirus_failed");
         assert_eq!(kinds(BuiltinScannerState::Off, 49), "");
     }
 }

@@ -26,7 +26,7 @@ use posthouse_filter::{
     dnsbl::{DnsblClient, DnsblKind},
     rules::{ActiveMailRules, MailScope, resolved_sender_list},
     scan::{ScanRequest, ScanResult, ScannerAddress},
-    spam_score::{Points, RuleHit, ScoreInputs, ScoringConfig},
+    spam_score::{Points, ScoreInputs, ScoringConfig},
     verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
 };
 use posthouse_mime::{Header, MailAddress};
@@ -109,10 +109,6 @@ impl ScannerConfig {
 fn prepend_fields(fields: &str, message: &[u8]) -> Vec<u8> {
     let mbox = Header::parse(message).lines().next().and_then(Result::err).map_or(0, <[u8]>::len);
     [fields.as_bytes(), message.get(mbox..).unwrap_or_default()].concat()
-}
-
-fn not_scanned(reason: &str) -> RuleHit {
-    RuleHit::custom("not-scanned", 0, reason)
 }
 
 /// The result of filtering a message.

@@ -299,7 +299,7 @@ impl Quarantine {
                 self.track(held, EventKind::Held, &text);
                 Err(QuarantineError::Infected(name))
             }
-            ScanResult::Deferred(_) | ScanResult::Overdue(_) | ScanResult::Skipped(_) => {
+            ScanResult::Deferred(_) | ScanResult::Overdue(_) => {
                 Err(QuarantineError::ScannerUnavailable)
             }
         }

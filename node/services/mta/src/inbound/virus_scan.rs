@@ -63,7 +63,6 @@ impl VirusScanners {
             ScanResult::Unchecked(_) => ("incomplete", true),
             ScanResult::Deferred(_) => ("deferred", false),
             ScanResult::Overdue(_) => ("overdue", false),
-            ScanResult::Skipped(_) => ("skipped", false),
         };
         metrics::counter!("posthouse_virus_scans_total", "result" => label).increment(1);
         self.scanned.fetch_add(is_scanned.into(), Relaxed);

@@ -129,7 +129,7 @@ export const SECTIONS: Section[] = [
     "filter.partner_domains": [t("Partner domains"), t("Mail from these domains is not marked if SPF or DKIM authenticates the sender.")],
   } },
   { at: "/antivirus", title: t("Built-in scanner"), settings: {
-    "antivirus.enabled": [t("Scan mail with the built-in ClamAV"), t("Every node needs 4 GiB of memory. Scanning starts after the first download of the signatures.")],
+    "antivirus.enabled": [t("Scan mail with the built-in ClamAV"), t("Every node needs 4 GiB of memory. Mail is deferred until the signatures are downloaded.")],
   } },
   { at: "/antivirus", title: t("Signature updates"), settings: {
     "antivirus.update_hours": [t("Check for new signatures every"), ""],

@@ -8146,8 +8146,7 @@ export interface components {
             tickets: boolean;
         };
         /**
-         * @description The state of the built-in scanner. With `no_signatures` and `unsupported`, mail is delivered
-         *     without its scan. With `starting` and `failed`, mail is deferred.
+         * @description The state of the built-in scanner. Mail is deferred unless it is `off` or `running`.
          * @enum {string}
          */
         BuiltinScannerState: "off" | "unsupported" | "no_signatures" | "starting" | "running" | "failed";

@@ -111,7 +111,7 @@ fn switch_is_refused_without_clamav(server: &Server) {
 }
 
 /// freshclam exits with status 0 after this response, although it has downloaded nothing.
-fn mail_is_not_deferred_before_the_first_download(server: &Server) {
+fn mail_is_deferred_before_the_first_download(server: &Server) {
     server.set_mirror_response("429 Too Many Requests", "");
     server.shell("posthouse antivirus enable");
     let status = server.wait_for(|status| status["update_error"].is_string());
@@ -119,7 +119,7 @@ fn mail_is_not_deferred_before_the_first_download(server: &Server) {
     let problems = server.shell("posthouse status");
     assert!(problems.contains("does not scan mail yet"), "{problems}");
     assert!(problems.contains("limits the rate"), "{problems}");
-    server.assert_reply("early", "first-test-marker", "250");
+    server.assert_reply("early", "first-test-marker", "451 4.7.1");
     // The limit of one mirror does not apply to another.
     server.set_mirror_response("404 Not Found", "");
     server.shell("posthouse setting set antivirus.mirror http://127.0.0.1:8080/other.ndb");
@@ -175,7 +175,7 @@ fn hung_clamd_defers_mail_and_is_restarted(server: &Server) {
 fn builtin_scanner_rejects_viruses_and_loses_no_mail_when_clamd_fails() {
     let server = Server::start();
     switch_is_refused_without_clamav(&server);
-    mail_is_not_deferred_before_the_first_download(&server);
+    mail_is_deferred_before_the_first_download(&server);
 
     server.publish("first-test-marker");
     let reply = server.send("infected", "first-test-marker");
@@ -199,5 +199,5 @@ fn builtin_scanner_rejects_viruses_and_loses_no_mail_when_clamd_fails() {
 
     server.shell("posthouse antivirus disable");
     server.wait_for(|status| status["builtin"] == "off" && server.clamd().is_empty());
-    assert_eq!(inbox_ids(&server.0), ["early", "clean", "retried"]);
+    assert_eq!(inbox_ids(&server.0), ["clean", "retried"]);
 }

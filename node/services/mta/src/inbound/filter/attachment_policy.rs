@@ -17,7 +17,7 @@ use posthouse_filter::{
 };
 use posthouse_mime::Header;
 
-use super::{FilterResult, not_scanned, reputation};
+use super::{FilterResult, reputation};
 use crate::{
     inbound::Mta,
     transaction::{AuthenticatedUser, Peer, Transaction},
@@ -312,9 +312,9 @@ fn outbound_result(
             refused = Some(DecidedBy::Virus(name));
         }
         ScanResult::Deferred(_) | ScanResult::Overdue(_) => scanner_unavailable = true,
-        ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner responded.")),
         ScanResult::Unchecked(_) => {
-            reasons.push(not_scanned("The virus scanner could not scan the whole message."));
+            let text = "The virus scanner could not scan the whole message.";
+            reasons.push(RuleHit::custom("not-scanned", 0, text));
         }
         ScanResult::Clean => {}
     }

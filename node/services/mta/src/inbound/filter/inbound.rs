@@ -21,8 +21,8 @@ use posthouse_mime::Header;
 use tokio::time::Instant;
 
 use super::{
-    ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, greylist,
-    not_scanned, reject, reputation::is_in_domain,
+    ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, greylist, reject,
+    reputation::is_in_domain,
 };
 use crate::{
     DnsRouter,
@@ -214,9 +214,6 @@ impl InboundCheck {
         let scanner_unavailable = is_scan_overdue || matches!(scanned, ScanResult::Deferred(_));
         match scanned {
             ScanResult::Infected(name) => opinions.virus = Some(name),
-            ScanResult::Skipped(_) => {
-                opinions.reasons.push(not_scanned("No virus scanner responded."))
-            }
             ScanResult::Unchecked(reason) => {
                 opinions.attachment = opinions.attachment.max(Some((FilterAction::Junk, reason)))
             }

@@ -42,7 +42,7 @@ impl Quarantine {
             }
             ScanResult::Infected(name) => HoldReason::Virus(name),
             ScanResult::Unchecked(name) => HoldReason::Attachment(name),
-            ScanResult::Deferred(_) | ScanResult::Overdue(_) | ScanResult::Skipped(_) => {
+            ScanResult::Deferred(_) | ScanResult::Overdue(_) => {
                 return self.require_scanner(held).await;
             }
         };
