@@ -16,8 +16,8 @@ use posthouse_http::{Peer, login::audit_actor};
 use zeroize::Zeroizing;
 
 use crate::{
-    Caller, HttpContext, Operation, Permission, Problem, api, caller::session_token, csrf,
-    help_desk,
+    Caller, HttpContext, Operation, Permission, Problem, admin_factor, api, caller::session_token,
+    csrf, help_desk,
 };
 
 /// Authenticates and authorises a request before its handler runs. An operation that is not
@@ -71,7 +71,10 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
     if permission == Permission::Anonymous {
         return Ok(caller);
     }
-    let caller = caller.ok_or_else(Problem::unauthenticated)?;
+    let mut caller = caller.ok_or_else(Problem::unauthenticated)?;
+    if caller.repair_rights != Rights::None && admin_factor::is_repair(operation) {
+        caller.rights = caller.repair_rights;
+    }
     match (permission, &caller.account) {
         (Permission::SearchArchive, Some(_)) => {
             drop(api::authorize_search(context, &caller, None)?)

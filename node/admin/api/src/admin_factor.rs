@@ -5,11 +5,24 @@
 //! ordinary user, and can set one up.
 
 use axum::http::{HeaderMap, StatusCode};
+use posthouse_api_types::ClusterOperation;
 use posthouse_auth::{Identity, Mechanism};
 use posthouse_directory::{Account, AccountId, key};
 use posthouse_http::{Peer, headers::is_proxied};
 
-use crate::{Caller, HttpContext, Problem, admin_networks, api::passkeys};
+use crate::{Caller, HttpContext, Operation, Problem, admin_networks, api::passkeys};
+
+/// The operations that show and end an outage. None may return mail, accounts or secrets, or change
+/// the release, because an earlier one may not ask for the second factor.
+const REPAIRS: &[(&str, &str)] = &[
+    ("GET", "/status"),
+    ("GET", "/alerts"),
+    ("GET", "/cluster"),
+    ("POST", "/cluster/orders"),
+    ("GET", "/updates"),
+    ("GET", "/disks"),
+    ("POST", "/disks/move"),
+];
 
 /// Returns whether a login is strong enough for administration over this connection.
 pub(crate) fn is_satisfied(
@@ -18,17 +31,31 @@ pub(crate) fn is_satisfied(
     peer: &Peer,
     headers: &HeaderMap,
 ) -> bool {
-    let directory = &context.directory;
     // Without the KDC proxy, only a client that reaches a domain controller has a ticket.
     let has_inside_ticket =
-        identity.mechanism == Mechanism::Negotiate && !directory.flag(key::KDC_PROXY);
-    // An outage must not lock out an administrator who cannot set up a second factor until it ends.
-    let cannot_enrol =
-        || directory.read_only_reason().is_some() && !has_passkey(context, identity.account.id);
-    identity.is_multi_factor()
-        || has_inside_ticket
-        || is_trusted_client(context, peer, headers)
-        || cannot_enrol()
+        identity.mechanism == Mechanism::Negotiate && !context.directory.flag(key::KDC_PROXY);
+    identity.is_multi_factor() || has_inside_ticket || is_trusted_client(context, peer, headers)
+}
+
+/// Returns whether an outage keeps an administrator from setting up a second factor. Whoever sends
+/// mail can fill a disk, so this permits only [`REPAIRS`].
+pub(crate) fn cannot_enrol(context: &HttpContext, account: AccountId) -> bool {
+    context.cluster.writable().is_err() && !has_passkey(context, account)
+}
+
+pub(crate) fn is_repair(operation: &Operation) -> bool {
+    REPAIRS.contains(&(operation.method, operation.path))
+}
+
+/// Fails if a caller without the second factor gives an order that is no repair. A recovery removes
+/// nodes for good, and is possible without a factor on the node itself.
+pub(crate) fn check_order(caller: &Caller, order: &ClusterOperation) -> Result<(), Problem> {
+    match order {
+        ClusterOperation::Promote { .. }
+        | ClusterOperation::SkipEntry { .. }
+        | ClusterOperation::Transfer { .. } => Ok(()),
+        _ => caller.check_rights_apply(),
+    }
 }
 
 /// Returns whether the client is on the loopback interface or in a network that `admin.networks`

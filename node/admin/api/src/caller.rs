@@ -85,6 +85,8 @@ pub struct Caller {
     pub(crate) admin_rights_expired: bool,
     /// Whether the account has such rights, but the caller has signed in with only one factor.
     pub(crate) needs_second_factor: bool,
+    /// The rights for repairs, while an outage keeps the caller from setting up a second factor.
+    pub(crate) repair_rights: Rights,
 }
 
 impl Caller {
@@ -101,6 +103,7 @@ impl Caller {
             address: None,
             outside_admin_networks: false,
             needs_second_factor: false,
+            repair_rights: Rights::None,
             admin_rights_expired: false,
         }
     }
@@ -118,10 +121,15 @@ impl Caller {
         let is_outside = is_privileged && !admin_networks::allows(&context.directory, address);
         let needs_second_factor =
             is_privileged && !admin_factor::is_satisfied(context, &identity, peer, headers);
+        let may_repair = needs_second_factor
+            && !is_outside
+            && identity.credential().is_none()
+            && admin_factor::cannot_enrol(context, identity.account.id);
         Self {
             actor: Actor::Account(identity.account.id),
             rights: if is_outside || needs_second_factor { Rights::None } else { identity.rights },
             needs_second_factor,
+            repair_rights: if may_repair { identity.rights } else { Rights::None },
             mechanism: identity.mechanism.name().to_owned(),
             is_recent_passwordless: context.auth.is_recent_passwordless(&identity),
             is_fresh_login: identity.is_fresh_login(context.env.clock.now()),
@@ -148,6 +156,7 @@ impl Caller {
             account: Some(owner),
             mechanism: "API token".to_owned(),
             needs_second_factor: false,
+            repair_rights: Rights::None,
             uses_app_password: false,
             is_recent_passwordless: false,
             is_fresh_login: false,

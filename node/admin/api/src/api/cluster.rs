@@ -13,7 +13,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{Caller, ClusterError, HttpContext, Input, Problem, problem::PathParams, validate};
+use crate::{
+    Caller, ClusterError, HttpContext, Input, Problem, admin_factor, problem::PathParams, validate,
+};
 
 const SECONDS_PER_MINUTE: u64 = 60;
 
@@ -176,6 +178,7 @@ async fn give_order(
     Input(input): Input<ClusterOperationInput>,
 ) -> Result<Json<ClusterOutcome>, Problem> {
     let ClusterOperationInput { order, dry_run } = input;
+    admin_factor::check_order(&caller, &order)?;
     let order = validate(&context, order)?;
     if !dry_run {
         audit(&context, &caller, format!("requested to {}", describe(&context, &order))).await;

@@ -112,7 +112,8 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> CurrentUser {
         display_name: account.map(|account| account.display_name.clone()).unwrap_or_default(),
         mail: account.and_then(|account| context.directory.address_of(account)).unwrap_or_default(),
         domain: account.map(|account| account.domain.0),
-        rights: caller.rights.into(),
+        // The admin console offers its pages for repairs only to a user with rights.
+        rights: caller.rights.max(caller.repair_rights).into(),
         mechanism: caller.mechanism.clone(),
         local_password: user.is_some_and(|user| user.password.is_some()),
         can_change_password: account.is_some_and(|one| context.auth.can_change_password(one)),

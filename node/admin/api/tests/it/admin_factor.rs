@@ -114,3 +114,28 @@ async fn password_cannot_replace_a_passkey_that_still_works() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn outage_permits_only_repairs_without_a_second_factor() {
+    let node = node_without_admin_networks().await;
+    let id = node.user("admin", Rights::Full, node.domain).await.0;
+    let mut client = node.login("admin").await;
+    let order = |order: Value| Some(json!({"order": order, "dry_run": true}));
+    for outage in [Some("the disk of this node is full"), None] {
+        node.cluster.read_only(outage);
+        for (path, body, is_repair) in [
+            ("cluster", None, true),
+            ("cluster/orders", order(json!({"kind": "promote", "store": 1, "node": 1})), true),
+            ("cluster/orders", order(json!({"kind": "replace", "node": 1})), false),
+            ("users", None, false),
+            ("support-bundle", None, false),
+            (format!("users/{id}/sign-out").as_str(), Some(json!({})), false),
+        ] {
+            let method = if body.is_some() { "POST" } else { "GET" };
+            let response = client.send(method, &format!("/api/v1/{path}"), body).await;
+            let (text, is_admitted) = (response.text(), is_repair && outage.is_some());
+            assert_eq!(response.status.is_success(), is_admitted, "{path} {outage:?}: {text}");
+            assert_eq!(text.contains(REQUIRED), !is_admitted, "{path} {outage:?}: {text}");
+        }
+    }
+}
