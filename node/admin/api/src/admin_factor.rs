@@ -100,11 +100,15 @@ pub(crate) fn check_can_change_factors(
     Ok(())
 }
 
-/// Tells the other administrators about a second factor that would unlock the caller's rights,
-/// because a thief of the password could have set it up.
+/// Announces a second factor that would unlock the caller's rights, because a thief of the password
+/// could have set it up. The thief can delete the user's notice, but not one to an alert address.
 pub(crate) async fn announce_factor(context: &HttpContext, caller: &Caller, account: &Account) {
     if let Some(address) = caller.address.filter(|_| caller.needs_second_factor) {
-        // A task of its own sends the notices even if the client disconnects.
+        // Tasks of their own send the notices even if the client disconnects. The response does not
+        // wait for other mail servers.
+        let [subject, text] = context.mta.first_second_factor_notice(account, &address.to_string());
+        let alerts = context.alerts.clone();
+        tokio::spawn(async move { alerts.send_to_addresses(&subject, &text).await });
         let (mta, account) = (context.mta.clone(), account.clone());
         let notify =
             async move { mta.notify_first_second_factor(&account, &address.to_string()).await };

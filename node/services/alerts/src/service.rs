@@ -115,10 +115,25 @@ impl Alerts {
     /// Sends a message that is not an alert to the enabled email channels, once per address. A
     /// failure is logged and not retried.
     pub async fn send_report(&self, subject: &str, text: &str) {
+        self.send_once(self.mail_recipients(), subject, text).await;
+    }
+
+    /// Like [`Self::send_report`], for a message that the administrators receive in another way.
+    pub async fn send_to_addresses(&self, subject: &str, text: &str) {
+        let mut recipients = self.mail_recipients();
+        recipients.remove(&None);
+        self.send_once(recipients, subject, text).await;
+    }
+
+    /// Returns each [`AlertMail::to`] of the enabled email channels.
+    fn mail_recipients(&self) -> BTreeSet<Option<String>> {
         let mut channels = self.channels();
         channels.retain(|(_, channel)| channel.kind == ChannelKind::Mail && !channel.disabled);
         let destinations = channels.iter().flat_map(|(id, channel)| channel.destinations(*id));
-        let recipients: BTreeSet<_> = destinations.map(|one| one.address).collect();
+        destinations.map(|one| one.address).collect()
+    }
+
+    async fn send_once(&self, recipients: BTreeSet<Option<String>>, subject: &str, text: &str) {
         for to in recipients {
             let mail = AlertMail { to, subject: subject.to_owned(), text: text.to_owned() };
             if let Err(error) = (self.context.mailer)(mail).await {

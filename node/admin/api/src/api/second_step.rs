@@ -18,7 +18,7 @@ use super::{
     credentials::{NewTotpView, RecoveryCodes, TotpCodeInput, begin_enrolment, wrong_code},
     session::{CurrentUser, login_error, start_session},
 };
-use crate::{HttpContext, Input, Problem, cookie::Cookie};
+use crate::{Caller, HttpContext, Input, Problem, admin_factor, cookie::Cookie};
 
 /// Returns the error that tells the browser which step is missing.
 pub(super) fn problem(step: SecondStep) -> Problem {
@@ -106,6 +106,8 @@ async fn confirm_required_enrolment(
     let confirmed =
         context.auth.confirm_totp(Actor::Account(account), account, &input.code).await?;
     let recovery_codes = confirmed.ok_or_else(wrong_code)?;
+    let caller = Caller::from_identity(&context, identity.clone(), &peer, &headers);
+    admin_factor::announce_factor(&context, &caller, &identity.account).await;
     let client = SessionClient { address: peer.address(), computer: device };
     let identity = context.auth.after_totp_enrolment(identity);
     // The recovery codes are shown only once, so they are returned even if no session can be started.

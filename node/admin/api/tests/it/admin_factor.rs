@@ -1,8 +1,13 @@
 //! Tests the second factor without which administrators cannot use their rights.
 
+use std::sync::{Arc, Mutex};
+
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_alerts::{AlertMail, Alerts, AlertsContext, Channel};
 use posthouse_archive::SearchRight;
-use posthouse_directory::{Change, DocumentSpace, Rights, key};
+use posthouse_auth::{TwoFactorPolicy, TwoFactorScope};
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Change, DocumentSpace, Rights, key, new_id};
 use posthouse_store::MailboxId;
 use ring::hmac;
 use serde_json::{Value, json};
@@ -89,6 +94,42 @@ async fn every_role_returns_with_an_authenticator_app_and_the_others_are_told() 
         let mailbox = node.context.stores.mailbox(MailboxId(colleague.0)).quota().await.unwrap();
         assert_eq!(mailbox.usage.items, count);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_administrator_is_told_of_a_factor_that_was_set_up_while_signing_in() {
+    let node = node_without_admin_networks().await;
+    let id = node.user("admin", Rights::Full, node.domain).await;
+    let policy =
+        TwoFactorPolicy::default().with_scopes(&[TwoFactorScope::Administrators], Timestamp(1));
+    node.change(Change::put(TwoFactorPolicy::KEY, &policy)).await;
+    let (mut client, path) = (node.client(), "session/second-step/enrolment");
+    send(&mut client, "POST", "session", json!({"name": "admin", "password": PASSWORD}), 401).await;
+    let enrolment = send(&mut client, "POST", path, Value::Null, 201).await;
+    send(&mut client, "PUT", path, json!({"code": code(&node, &enrolment)}), 200).await;
+    let mailbox = node.context.stores.mailbox(MailboxId(id.0)).quota().await.unwrap();
+    assert_eq!(mailbox.usage.items, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn notice_for_alert_addresses_skips_the_administrators() {
+    let (node, folder) = (TestNode::start().await, tempfile::tempdir().unwrap());
+    node.change(Change::put(new_id(), &Channel::mail("Outside", "it@partner.test"))).await;
+    let recipients = Arc::new(Mutex::new(Vec::new()));
+    let recorded = recipients.clone();
+    let alerts = Alerts::new(AlertsContext {
+        directory: node.context.directory.clone(),
+        auth: node.context.auth.clone(),
+        node: 1,
+        host: "mail.example.test".to_owned(),
+        data_dir: folder.path().to_owned(),
+        mailer: Arc::new(move |mail: AlertMail| {
+            recorded.lock().unwrap().push(mail.to);
+            Box::pin(async { Ok(()) })
+        }),
+    });
+    alerts.send_to_addresses("subject", "text").await;
+    assert_eq!(*recipients.lock().unwrap(), [Some("it@partner.test".to_owned())]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -19,13 +19,22 @@ impl Mta {
         self.send_security_notice(readers, texts, &[("name", &name), ("by", by)]).await;
     }
 
-    /// Tells the other full administrators that an administrator who had only a password has set up
-    /// a second factor from `address`.
+    /// Tells an administrator who had only a password, and the full administrators, that a second
+    /// factor was set up from `address`.
     pub async fn notify_first_second_factor(&self, user: &Account, address: &str) {
-        let readers: Vec<_> = administrators(&self.directory).filter(|id| *id != user.id).collect();
+        let others = administrators(&self.directory).filter(|id| *id != user.id);
+        let readers: Vec<_> = others.chain([user.id]).collect();
         let name = self.name_in_notice(user);
         let texts = (Text::FirstFactorSubject, Text::FirstFactor);
         self.send_security_notice(readers, texts, &[("name", &name), ("address", address)]).await;
+    }
+
+    /// Returns the subject and text of [`Self::notify_first_second_factor`] in English, for readers
+    /// whose language is unknown.
+    pub fn first_second_factor_notice(&self, user: &Account, address: &str) -> [String; 2] {
+        let (texts, name) = (Catalogue::default(), self.name_in_notice(user));
+        let values = [("name", name.as_str()), ("address", address)];
+        [Text::FirstFactorSubject, Text::FirstFactor].map(|text| texts.format(text, &values))
     }
 
     fn name_in_notice(&self, user: &Account) -> String {
