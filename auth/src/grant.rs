@@ -1,7 +1,7 @@
 //! The credentials and account state on which a session depends.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountId, UnreadableDocument};
+use posthouse_directory::{Account, AccountId, SourcePassword, UnreadableDocument};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -81,6 +81,9 @@ pub(crate) struct SessionGrant {
     /// When the directory must confirm a mapped user again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) valid_until: Option<Timestamp>,
+    /// See [`crate::Identity::is_password_in_doubt`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_password_in_doubt: bool,
 }
 
 impl SessionGrant {
@@ -107,6 +110,15 @@ impl SessionGrant {
             own_password_change: None,
             missing_since: ctx.source_access(account.id).missing_since,
             valid_until: ctx.valid_until(account.id, mechanism),
+            is_password_in_doubt: false,
         }
+    }
+
+    /// Limits a login that may have used the previous password to the time in which that works.
+    pub(crate) fn doubt_password(&mut self, ctx: &AuthContext) {
+        // The sync may not have reported a change that the user has made here.
+        let latest = || ctx.now().after(SourcePassword::GRACE_PERIOD);
+        self.valid_until = Some(ctx.grace_period_end(self.account).unwrap_or_else(latest));
+        self.is_password_in_doubt = true;
     }
 }

@@ -125,6 +125,12 @@ impl Identity {
         is_recent && (grant.credential.is_none() || grant.mechanism == Mechanism::External)
     }
 
+    /// Returns whether the login may have used the previous password, because no KDC has responded.
+    /// Its session must not create a credential that would outlast that password.
+    pub fn is_password_in_doubt(&self) -> bool {
+        self.grant.acting.as_deref().unwrap_or(&self.grant).is_password_in_doubt
+    }
+
     /// Returns whether the user has presented a second factor or a passkey.
     pub fn is_multi_factor(&self) -> bool {
         self.grant.is_multi_factor

@@ -7,7 +7,9 @@ use uuid::Uuid;
 
 use crate::{
     AuthError, Authenticator, Identity, LoginOrigin, Mechanism, Passkey, PasskeyAssertion,
-    PasskeyRegistration, sasl::password, verify::passkey::rejected,
+    PasskeyRegistration,
+    sasl::password::{self, Proof},
+    verify::passkey::rejected,
 };
 
 const CHALLENGE_PURPOSE: &str = "passkey challenge";
@@ -88,19 +90,24 @@ impl Authenticator {
         self.consume_challenge(&challenge, None).await?;
         let is_outdated = passkey.needs_password
             || self.inner.is_outdated(account.id, passkey.password_generation);
+        let mut is_in_doubt = false;
         // It is not simply refused like an app password, because it may be the only second factor.
         if is_outdated || self.inner.source_access(account.id).is_state_unreadable {
             if assertion.password.is_empty() {
                 return Err(AuthError::OutdatedCredential);
             }
-            password::confirm(&self.inner, &account, &assertion.password, origin).await?;
+            let proof = password::confirm(&self.inner, &account, &assertion.password, origin);
+            is_in_doubt = proof.await? == Proof::PasswordInDoubt;
         }
-        if is_outdated {
+        if is_outdated && !is_in_doubt {
             self.renew_passkey(&account, id, passkey).await?;
         }
         let mut identity =
             self.inner.admission.admit_federated(account, Mechanism::Passkey, origin, true)?;
         identity.grant.passkey = Some(id);
+        if is_in_doubt {
+            identity.grant.doubt_password(&self.inner.ctx);
+        }
         Ok(identity)
     }
 

@@ -104,12 +104,20 @@ impl AuthContext {
         account: AccountId,
         mechanism: Mechanism,
     ) -> Option<Timestamp> {
-        let (access, now) = (self.source_access(account), self.now());
         // NTLM may have used the previous password, and clients repeat it without asking the user.
-        let grace_end = access.password.and_then(|password| password.noticed);
-        let grace_end = grace_end.map(|noticed| noticed.after(SourcePassword::GRACE_PERIOD));
-        let grace_end = grace_end.filter(|end| mechanism == Mechanism::Ntlm && now < *end);
-        grace_end.or(access.is_state_unreadable.then(|| now.after(UNCHECKED_SESSION)))
+        if mechanism == Mechanism::Ntlm
+            && let Some(end) = self.grace_period_end(account)
+        {
+            return Some(end);
+        }
+        self.source_access(account).is_state_unreadable.then(|| self.now().after(UNCHECKED_SESSION))
+    }
+
+    /// Returns when Active Directory stops accepting the previous password, unless it has already.
+    pub(crate) fn grace_period_end(&self, account: AccountId) -> Option<Timestamp> {
+        let end =
+            self.source_access(account).password?.noticed?.after(SourcePassword::GRACE_PERIOD);
+        (self.now() < end).then_some(end)
     }
 
     /// Returns the change that starts the grace period before the sync reports the new password.

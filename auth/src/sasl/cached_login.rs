@@ -46,7 +46,11 @@ impl AuthState {
             .ok()?;
         // Admission is checked again, because the password may have expired or a second factor may
         // have been enabled since the login was cached.
-        self.admission.admit(account, Mechanism::Basic, origin).ok()
+        let mut identity = self.admission.admit(account, Mechanism::Basic, origin).ok()?;
+        if grant.is_password_in_doubt {
+            identity.grant.doubt_password(&self.ctx);
+        }
+        Some(identity)
     }
 
     /// Caches a successful login. App passwords are not cached because they are cheap to verify,

@@ -220,3 +220,44 @@ async fn errors_other_than_wrong_password_cause_no_lockout() {
     fixture.server.with(|state| state.refusal = None);
     assert_eq!(fixture.login("anna", "right").await.as_deref(), Ok("anna"));
 }
+
+#[tokio::test]
+async fn password_that_no_kdc_has_confirmed_is_good_only_for_the_grace_period() {
+    use posthouse_cluster::Timestamp;
+    use posthouse_directory::{PasswordSet, SourceAccess, SourceAttributes, SourcePassword};
+
+    use crate::{Step, directory_access::DirectoryAccess, verify::password::text::Password};
+
+    for is_recent in [true, false] {
+        let entry = schmidt("schmidt", 1, "schmidt@AD.EXAMPLE.TEST", "secret");
+        let fixture = Fixture::new(SourceKind::ActiveDirectory, vec![entry]).await;
+        let (fake, inner) = (&fixture.fake, &fixture.auth.inner);
+        fake.set(key::CACHED_PASSWORDS_HOURS, 24);
+        fixture.map("schmidt", vec![1; 16], "CN=schmidt,CN=Users,DC=ad", "example\\schmidt");
+        // No KDC can be asked about a user without a principal.
+        let mut account = Account::clone(&fake.login("schmidt").unwrap());
+        if let AccountKind::User(user) = &mut account.kind {
+            user.principals.clear();
+        }
+        let id = account.id;
+        fake.put(account);
+        let noticed = if is_recent { inner.now() } else { Timestamp(1) };
+        let set = PasswordSet::At(noticed);
+        let password = SourcePassword { set, changes: 1, noticed: Some(noticed), replaced: None };
+        let access = SourceAccess { password: Some(password), ..SourceAccess::default() };
+        let attributes = SourceAttributes { access, ..SourceAttributes::default() };
+        fake.change(Actor::Account(id), attributes.set(id)).await.unwrap();
+
+        let end = is_recent.then(|| noticed.after(SourcePassword::GRACE_PERIOD));
+        for attempt in ["verified", "repeated"] {
+            let mut exchange = fixture.auth.start("Basic", origin(Service::Http, true)).unwrap();
+            let Step::Done { identity, .. } = exchange.step(b"schmidt:secret").await else {
+                panic!("the {attempt} login has failed");
+            };
+            let limits = (identity.is_password_in_doubt(), identity.grant.valid_until);
+            assert_eq!(limits, (is_recent, end), "{attempt}");
+        }
+        let is_cached = inner.verifier_cache.is_fresh(id, &Password::new("secret").unwrap());
+        assert_eq!(is_cached, !is_recent);
+    }
+}

@@ -8,6 +8,7 @@ use posthouse_directory::{
 };
 use tokio::time::Instant;
 
+use super::password::Proof;
 use crate::{
     AuthError,
     auth_state::AuthState,
@@ -26,21 +27,23 @@ impl AuthState {
         &self,
         account: &Account,
         password: &Password,
-    ) -> Result<(), VerifyError> {
+    ) -> Result<Proof, VerifyError> {
         let has_grace_period = self.has_new_password(account.id)
             && account_source(self, account)
                 .is_some_and(|source| source.kind == SourceKind::ActiveDirectory);
         if !has_grace_period {
-            return Ok(());
+            return Ok(Proof::Password);
         }
         match self.ask_kdc(account, password).await {
-            Some(Ok(()) | Err(VerifyError::Rejected(AuthError::PasswordExpired))) => Ok(()),
+            Some(Ok(()) | Err(VerifyError::Rejected(AuthError::PasswordExpired))) => {
+                Ok(Proof::Password)
+            }
             Some(Err(wrong @ VerifyError::Rejected(AuthError::WrongPassword))) => Err(wrong),
             _ if self.stolen_password(account.id).is_some() => {
                 Err(VerifyError::Rejected(AuthError::PasswordReported))
             }
             // Without a KDC, a routine change must not lock the user out for an hour.
-            _ => Ok(()),
+            _ => Ok(Proof::PasswordInDoubt),
         }
     }
 

@@ -188,7 +188,11 @@ async fn verify(
     };
     let is_password_change = attempt.new_password.is_some();
     let result = verify_password(inner, account.clone(), password, attempt).await;
-    let (verified_account, credential) = result.map_err(failed)?;
+    let (verified_account, proof) = result.map_err(failed)?;
+    let credential = match proof {
+        Proof::AppPassword(id) => Some(id),
+        Proof::Password | Proof::PasswordInDoubt => None,
+    };
     let identity = match is_password_change && credential.is_none() {
         true => inner.admission.admit_account(
             verified_account,
@@ -203,12 +207,24 @@ async fn verify(
             credential,
         ),
     };
-    let identity = identity.map_err(failed)?;
+    let mut identity = identity.map_err(failed)?;
+    if proof == Proof::PasswordInDoubt {
+        identity.grant.doubt_password(&inner.ctx);
+    }
     inner.proxy.authorize(identity, &attempt.authzid, &attempt.origin).await.map_err(failed)
 }
 
-/// The authenticated account, and the id of the app password if one was used.
-type VerifiedPassword = (Arc<Account>, Option<CredentialId>);
+/// Which of an account's passwords a client knows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Proof {
+    Password,
+    /// The present password or the previous one, which Active Directory still accepts.
+    PasswordInDoubt,
+    AppPassword(CredentialId),
+}
+
+/// The authenticated account, and what has authenticated it.
+type VerifiedPassword = (Arc<Account>, Proof);
 
 async fn verify_password(
     inner: &Arc<AuthState>,
@@ -245,7 +261,7 @@ async fn verify_password(
                 id,
                 (origin.service, origin.address),
             );
-            return Ok((account, Some(id)));
+            return Ok((account, Proof::AppPassword(id)));
         }
         AppPasswordMatch::OtherService => {
             let service = origin.service.title();
@@ -272,11 +288,12 @@ pub(crate) async fn confirm(
     account: &Arc<Account>,
     password: &str,
     origin: &LoginOrigin,
-) -> Result<(), AuthError> {
+) -> Result<Proof, AuthError> {
     let queue = inner.attempt_queue("", Some(account)).ok_or(AuthError::Busy)?;
     let _permit = queue.acquire().await.map_err(|_| AuthError::Busy)?;
     inner.check_password_lockout(account.id, origin)?;
-    verify_account_password(inner, account.clone(), &Password::new(password)?, true).await.map(drop)
+    let password = Password::new(password)?;
+    Ok(verify_account_password(inner, account.clone(), &password, true).await?.1)
 }
 
 /// Verifies the account's own password, either locally or with its external directory.
@@ -294,7 +311,7 @@ async fn verify_account_password(
                 Ok(true) if end.is_some_and(|end| end <= inner.now()) => {
                     Err(AuthError::OneTimePasswordExpired)
                 }
-                Ok(true) => Ok((account, None)),
+                Ok(true) => Ok((account, Proof::Password)),
                 Ok(false) => Err(AuthError::WrongPassword),
                 Err(_) => Err(AuthError::Busy),
             }
@@ -305,15 +322,19 @@ async fn verify_account_password(
                 .await)
         }
         (AccountOrigin::Mapped { .. }, None) => {
-            match verify_upstream(inner, &account, password).await {
+            let (verified, proof) = verify_upstream(inner, &account, password).await;
+            match verified {
                 Ok(()) => {
                     inner.observe_password(&account, password).await;
-                    inner.verifier_cache.store(&account, password);
-                    Ok((account, None))
+                    // A verifier would keep the previous password valid during a later outage.
+                    if proof != Proof::PasswordInDoubt {
+                        inner.verifier_cache.store(&account, password);
+                    }
+                    Ok((account, proof))
                 }
                 Err(VerifyError::Rejected(AuthError::PasswordExpired)) if may_have_expired => {
                     inner.observe_password(&account, password).await;
-                    Ok((account, None))
+                    Ok((account, proof))
                 }
                 // The cached verifier is used only if the directory gave no response.
                 Err(VerifyError::Unreachable(text) | VerifyError::NoResponse(text)) => {
@@ -326,22 +347,26 @@ async fn verify_account_password(
 }
 
 /// Verifies a password with the account's external directory, unless that could lock the account
-/// there.
+/// there. The proof also applies to a password that is correct but has expired.
 async fn verify_upstream(
     inner: &AuthState,
     account: &Account,
     password: &Password,
-) -> Result<(), VerifyError> {
+) -> (Result<(), VerifyError>, Proof) {
     let likely_correct =
         async { inner.verifier_cache.verify(account, password).await == Some(true) };
-    let bind = |deadline| async move {
+    let mut proof = Proof::Password;
+    let found = &mut proof;
+    let bind = move |deadline| async move {
         let verified = mapped::verify(&inner.directories, account, password, deadline).await;
         if matches!(verified, Ok(()) | Err(VerifyError::Rejected(AuthError::PasswordExpired))) {
-            inner.check_password_is_current(account, password).await?;
+            *found = inner.check_password_is_current(account, password).await?;
         }
         verified
     };
-    inner.upstream.attempt(account, password.as_sent().as_bytes(), likely_correct, bind).await
+    let secret = password.as_sent().as_bytes();
+    let verified = inner.upstream.attempt(account, secret, likely_correct, bind).await;
+    (verified, proof)
 }
 
 /// Converts a directory's rejection to an authentication error, and invalidates the cached verifier
@@ -387,7 +412,7 @@ async fn verify_from_cache(
             metrics::counter!("posthouse_auth_cached_total").increment(1);
             tracing::warn!(target: "security", name = %escaped(&account.name), why = ?text,
                 "login verified against cached credentials");
-            Ok((account, None))
+            Ok((account, Proof::Password))
         }
         Some(false) => Err(AuthError::WrongPassword),
         None => Err(fail_after_dummy_hash(inner, password, AuthError::DirectoryDown(text)).await),

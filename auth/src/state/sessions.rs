@@ -376,6 +376,7 @@ mod tests {
             own_password_change: None,
             missing_since: None,
             valid_until: None,
+            is_password_in_doubt: false,
         }
     }
 

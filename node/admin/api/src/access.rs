@@ -89,6 +89,9 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         return Err(Problem::forbidden("app passwords have read-only access to this API")
             .remedy("Sign in with the account password to make changes."));
     }
+    if caller.is_password_in_doubt && operation.creates_credential() {
+        return Err(password_in_doubt());
+    }
     if !request.method.is_safe() && !operation.without_quorum {
         api::check_writable(context)?;
     }
@@ -100,6 +103,12 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         context.auth.touch_session(token, peer.address());
     }
     Ok(Some(caller))
+}
+
+/// Returns the error for a new credential after a login that may have used the previous password.
+pub(crate) fn password_in_doubt() -> Problem {
+    Problem::forbidden("your password has just changed, and no KDC has confirmed the new one")
+        .remedy("Sign in again an hour after the change, or when a KDC responds on port 88.")
 }
 
 /// Authenticates a request by its session cookie, the local command-line token, an API token or

@@ -74,6 +74,8 @@ pub struct Caller {
     pub(crate) is_recent_passwordless: bool,
     /// See [`Identity::is_fresh_login`].
     pub(crate) is_fresh_login: bool,
+    /// See [`Identity::is_password_in_doubt`].
+    pub(crate) is_password_in_doubt: bool,
     /// Whether the session is on a private or a public computer.
     pub(crate) computer: DeviceKind,
     /// The client's IP address, or `None` for the local command line.
@@ -99,6 +101,7 @@ impl Caller {
             uses_app_password: false,
             is_recent_passwordless: false,
             is_fresh_login: false,
+            is_password_in_doubt: false,
             computer: DeviceKind::Unknown,
             address: None,
             outside_admin_networks: false,
@@ -133,6 +136,7 @@ impl Caller {
             mechanism: identity.mechanism.name().to_owned(),
             is_recent_passwordless: context.auth.is_recent_passwordless(&identity),
             is_fresh_login: identity.is_fresh_login(context.env.clock.now()),
+            is_password_in_doubt: identity.is_password_in_doubt(),
             account: Some(identity.account),
             uses_app_password: false,
             computer: DeviceKind::Unknown,
@@ -160,6 +164,7 @@ impl Caller {
             uses_app_password: false,
             is_recent_passwordless: false,
             is_fresh_login: false,
+            is_password_in_doubt: false,
             computer: DeviceKind::Unknown,
             address: Some(address),
             outside_admin_networks: is_outside,

@@ -20,6 +20,19 @@ use utoipa::{
 
 use crate::{HttpContext, Permission};
 
+/// The paths at which a signed-in caller creates a credential.
+const CREDENTIAL_PATHS: &[&str] = &[
+    "/api-tokens",
+    "/session/app-passwords",
+    "/session/certificates",
+    "/session/passkeys",
+    "/session/passkeys/challenge",
+    "/session/totp",
+    "/users/{id}/app-passwords",
+    "/users/{id}/certificates",
+    "/users/{id}/oidc-link",
+];
+
 /// One operation of the API.
 #[derive(Debug)]
 pub struct Operation {
@@ -77,6 +90,11 @@ impl Operation {
             | Permission::Full => (self.method, self.path) != ("POST", "/api-tokens"),
         }
     }
+
+    /// Returns whether the operation creates a credential, with which access outlasts the session.
+    pub(crate) fn creates_credential(&self) -> bool {
+        matches!(self.method, "POST" | "PUT") && CREDENTIAL_PATHS.contains(&self.path)
+    }
 }
 
 /// Returns the routes of all operations, without access checks.
@@ -111,4 +129,19 @@ pub(crate) fn describe<P: utoipa::Path + Tags<'static> + SchemaReferences>(docum
     let mut schemas = Vec::new();
     P::schemas(&mut schemas);
     document.components.get_or_insert_default().schemas.extend(schemas);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_credential_path_has_one_operation_that_creates_it() {
+        for path in CREDENTIAL_PATHS {
+            let at_path = operations().iter().filter(|operation| operation.path == *path);
+            let count = at_path.filter(|operation| operation.creates_credential()).count();
+            // An authenticator app is set up in two steps.
+            assert_eq!(count, if *path == "/session/totp" { 2 } else { 1 }, "{path}");
+        }
+    }
 }

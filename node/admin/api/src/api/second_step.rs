@@ -18,7 +18,7 @@ use super::{
     credentials::{NewTotpView, RecoveryCodes, TotpCodeInput, begin_enrolment, wrong_code},
     session::{CurrentUser, login_error, start_session},
 };
-use crate::{Caller, HttpContext, Input, Problem, admin_factor, cookie::Cookie};
+use crate::{Caller, HttpContext, Input, Problem, access, admin_factor, cookie::Cookie};
 
 /// Returns the error that tells the browser which step is missing.
 pub(super) fn problem(step: SecondStep) -> Problem {
@@ -56,6 +56,9 @@ fn resume(
         Problem::new(StatusCode::UNAUTHORIZED, "sign_on_failed", "the sign-in has timed out")
             .remedy("Sign in again.")
     })?;
+    if step == SecondStep::Enrolment && login.identity.is_password_in_doubt() {
+        return Err(access::password_in_doubt());
+    }
     match context.auth.second_step(login.identity.account.id) {
         needed if needed == step => Ok(login),
         needed => Err(problem(needed)),
