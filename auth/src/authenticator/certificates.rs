@@ -66,7 +66,7 @@ impl Authenticator {
         self.inner.certificates.trust_cas(actor, pem).await
     }
 
-    /// Removes a trusted CA. Open sessions are not affected. Returns `false` if the CA was not
+    /// Removes a trusted CA. Its sessions end within an hour. Returns `false` if the CA was not
     /// trusted.
     pub async fn distrust_ca(&self, actor: Actor, fingerprint: &str) -> Result<bool, ChangeError> {
         self.inner.certificates.distrust_ca(actor, fingerprint).await

@@ -124,3 +124,19 @@ async fn access_rule_ends_sessions_and_rejects_new_logins() {
         auth.verify_password("anna", "correct horse", &origin(Service::Http, true)).await.is_ok()
     );
 }
+
+#[tokio::test]
+async fn session_with_a_client_certificate_lasts_an_hour() {
+    use crate::Mechanism::{External, Plain};
+    let (_fake, auth, _folder, anna) = anna().await;
+    let (anna, from) = (Arc::new(anna), origin(Service::Imap, true));
+    for (mechanism, minutes, expected) in [
+        (External, 50, Ok(())),
+        (External, 60, Err(SessionEndReason::CertificateCheckDue)),
+        (Plain, 60, Ok(())),
+    ] {
+        let mut identity = auth.inner.admission.admit(anna.clone(), mechanism, &from).unwrap();
+        identity.grant.logged_in_at.0 -= minutes * 60_000;
+        assert_eq!(auth.watch_session(&identity, &from).check(), expected, "{mechanism:?}");
+    }
+}

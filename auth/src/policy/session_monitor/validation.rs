@@ -1,18 +1,22 @@
 //! Checks whether an open session may continue, by comparing the state recorded at login (its
 //! grant) with the current state of the account.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_directory::{Account, AccountId, Change, DocumentSpace};
 
 use crate::{
-    AuthError, Passkey, Service,
+    AuthError, Mechanism, Passkey, Service,
     context::AuthContext,
     credential::{document_key, fixed, put_credential, verifier_hash},
     grant::{SessionEpoch, SessionGrant},
     identity::{check_proxy_target, check_usable},
     policy::{access::AccessRules, proxy_authz},
 };
+
+/// How long a session with a client certificate lasts. Only a login checks the certificate's CA,
+/// revocation and expiry, and clients repeat it without asking the user.
+const CERTIFICATE_SESSION: Duration = Duration::from_hours(1);
 
 /// The reason why an authenticated session is ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
@@ -32,6 +36,9 @@ pub enum SessionEndReason {
     /// The external directory must confirm the user by another login.
     #[error("the directory must confirm the user again")]
     Unconfirmed,
+    /// The client must present its certificate again.
+    #[error("the client certificate must be checked again")]
+    CertificateCheckDue,
     /// The app password or registered certificate used for the login was revoked.
     #[error("the app password was revoked")]
     CredentialRevoked,
@@ -68,7 +75,9 @@ impl SessionEndReason {
             Self::Expired => "the account has expired",
             Self::StaleConfiguration => "the server is temporarily unavailable, try again later",
             Self::PasswordChanged => "the password was changed, sign in again",
-            Self::Unconfirmed => "the session has expired, sign in again",
+            Self::Unconfirmed | Self::CertificateCheckDue => {
+                "the session has expired, sign in again"
+            }
             Self::CredentialRevoked => "the app password was revoked",
             Self::SignedOut => "all sessions of the account were ended, sign in again",
             Self::NotAllowedHere => "the service is no longer allowed from this address",
@@ -156,6 +165,11 @@ impl AuthContext {
             && !matches!(self.directory.get::<Passkey>((grant.account.0, id)), Ok(Some(_)))
         {
             return Err(SessionEndReason::PasskeyRemoved);
+        }
+        if grant.mechanism == Mechanism::External
+            && self.now().since(grant.logged_in_at) >= CERTIFICATE_SESSION
+        {
+            return Err(SessionEndReason::CertificateCheckDue);
         }
         Ok(account)
     }

@@ -155,6 +155,10 @@ impl SessionMonitor {
 
     /// Reports ended sessions and the reason in the server log and the audit log.
     fn report_ended(&self, account: AccountId, cause: &SessionEndReason, services: &[Service]) {
+        // Every client with a certificate would otherwise add an entry each hour.
+        if *cause == SessionEndReason::CertificateCheckDue {
+            return;
+        }
         let name =
             self.admission.ctx.directory.account(account).map(|account| account.name.clone());
         let name = name.unwrap_or_else(|| account.0.to_string());

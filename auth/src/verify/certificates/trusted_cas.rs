@@ -61,7 +61,7 @@ impl ClientCertificates {
         self.store_cas(actor, &all).await
     }
 
-    /// Removes a trusted CA. Open sessions are not affected. Returns `false` if the CA was not
+    /// Removes a trusted CA. Its sessions end within an hour. Returns `false` if the CA was not
     /// trusted.
     pub(crate) async fn distrust_ca(
         &self,

@@ -358,6 +358,7 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
         }
         SessionEndReason::PasswordChanged
         | SessionEndReason::Unconfirmed
+        | SessionEndReason::CertificateCheckDue
         | SessionEndReason::CredentialRevoked
         | SessionEndReason::PasskeyRemoved
         | SessionEndReason::SecondFactorRequired
