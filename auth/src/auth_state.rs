@@ -21,6 +21,7 @@ use crate::{
     error::escaped,
     explain::{self, Explanation},
     hourly_throttle::HourlyThrottle,
+    mechanism::MECHANISMS,
     password_expiry::ExpiryCache,
     policy::{
         admission::Admission,
@@ -280,6 +281,20 @@ impl AuthState {
     /// Returns whether a client has sent a name that belongs to no user in any domain.
     fn is_unknown(&self, name: &str) -> bool {
         !name.is_empty() && self.directory.login(name).is_none() && self.namesakes(name).is_empty()
+    }
+
+    /// See [`crate::Authenticator::mask_log_line`].
+    pub(crate) fn mask_log_line(&self, text: &str) -> Option<String> {
+        let (before, rest) = text.strip_prefix("login failed ")?.split_once(" name=")?;
+        // A long name can have displaced the reason.
+        let (name, after) = rest.split_at(rest.rfind(" reason=").unwrap_or(rest.len()));
+        let all = MECHANISMS.iter().map(|spec| spec.mechanism).chain([Mechanism::Password]);
+        let is_typed = all
+            .filter(|mechanism| mechanism.is_password_based())
+            .any(|mechanism| before.ends_with(&format!("mechanism={:?}", mechanism.name())));
+        let name = name.replace(r"\'", "'").replace(r"\\", r"\");
+        (is_typed && self.is_unknown(&name))
+            .then(|| format!("login failed {before} name={MASKED_NAME}{after}"))
     }
 
     /// Logs a successful login and updates the metrics and the last login time.

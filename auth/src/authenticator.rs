@@ -417,6 +417,12 @@ impl Authenticator {
         self.inner.vault.key()
     }
 
+    /// Returns the log line of a failed login without its name, if that was typed and matches no
+    /// account. Earlier releases logged such a name, which may be a password.
+    pub fn mask_log_line(&self, text: &str) -> Option<String> {
+        self.inner.mask_log_line(text)
+    }
+
     /// Returns the most recent login failures, newest first. If `name` is given, returns only the
     /// failures of that account, under any of its names. A name without a domain that the primary
     /// domain does not have selects the users of all other domains who have it.

@@ -94,6 +94,23 @@ async fn password_that_is_typed_as_the_name_is_masked_but_can_be_searched_for() 
 }
 
 #[tokio::test]
+async fn password_that_an_earlier_release_logged_as_the_name_is_masked() {
+    let (_fake, auth, _folder) = with_ada().await;
+    let reason = " reason=no such user";
+    for (mechanism, name, end, is_masked) in [
+        ("PLAIN", "correct horse", reason, true),
+        ("password", "ada reason=horse name=ada", reason, true),
+        ("Basic", "correct ho", "", true),
+        ("PLAIN", "ada", reason, false),
+        ("GSSAPI", "stranger@AD.EXAMPLE.TEST", reason, false),
+    ] {
+        let start = r#"login failed service="imap" address=192.0.2.1"#;
+        let line = |name: &str| format!("{start} mechanism={mechanism:?} name={name}{end}");
+        assert_eq!(auth.mask_log_line(&line(name)), is_masked.then(|| line("(unknown)")), "{name}");
+    }
+}
+
+#[tokio::test]
 async fn disabled_or_expired_state_is_hidden_from_client() {
     let (fake, auth, _folder) = with_ada().await;
     edit(&fake, |a| a.state = AccountState::Disabled("by administrator".into()));

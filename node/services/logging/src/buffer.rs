@@ -129,8 +129,9 @@ impl LogBuffer {
     }
 
     /// Returns the most recent matching lines, newest first. This function blocks if it has to read
-    /// the log files.
-    pub fn find(&self, search: &LogSearch) -> Vec<LogLine> {
+    /// the log files. An earlier release may have written those, so `mask` can replace the text of
+    /// their lines, which then match only by what remains.
+    pub fn find(&self, search: &LogSearch, mask: impl Fn(&str) -> Option<String>) -> Vec<LogLine> {
         let wanted = search.contains.to_lowercase();
         let range = search.since.unwrap_or(0)..search.until.unwrap_or(u64::MAX);
         let is_match = |line: &LogLine| {
@@ -147,7 +148,12 @@ impl LogBuffer {
         if let Some(writer) = self.writer.get().filter(|_| range.start <= oldest) {
             let older = stored::read(&writer.folder).filter(|line| precedes(line, &recent));
             let missing = search.limit - found.len();
-            found.extend(older.filter(is_match).take(missing));
+            let masked = |line: LogLine| match mask(&line.text) {
+                Some(text) => LogLine { text, ..line },
+                None => line,
+            };
+            // Masking can be slow, so only candidates are masked.
+            found.extend(older.filter(is_match).map(masked).filter(is_match).take(missing));
         }
         found
     }
@@ -186,7 +192,8 @@ pub(super) mod tests {
         }
         let find = |category: &str, contains: &str, limit: usize| {
             let (category, contains) = (category.to_owned(), contains.to_owned());
-            recent.find(&LogSearch { category, contains, limit, since: None, until: None })
+            recent
+                .find(&LogSearch { category, contains, limit, since: None, until: None }, |_| None)
         };
         let found = find("mail", "no 100", 3);
         assert_eq!(found[0].text, format!("No {}", MAX_BUFFERED_LINES + 4));
@@ -210,11 +217,18 @@ pub(super) mod tests {
         recent.add(at(4));
         recent.flush();
         let times = |since: Option<u64>, until: Option<u64>| -> Vec<u64> {
-            let found = recent.find(&LogSearch { since, until, ..LogSearch::default() });
+            let found = recent.find(&LogSearch { since, until, ..LogSearch::default() }, |_| None);
             found.iter().map(|line| line.at).collect()
         };
         assert_eq!(times(None, None), [4, 3, 2, 1]);
         assert_eq!(times(Some(2), Some(4)), [3, 2]);
+        let masked = |contains: &str| -> Vec<String> {
+            let search = LogSearch { contains: contains.to_owned(), ..LogSearch::default() };
+            let found = recent.find(&search, |text| (text == "at 1").then(|| "at ?".to_owned()));
+            found.into_iter().map(|line| line.text).collect()
+        };
+        assert_eq!(masked("at"), ["at 4", "at 3", "at 2", "at ?"]);
+        assert!(masked("at 1").is_empty());
         assert!(recent.retain(LogRetention { max_bytes: 1 << 20, expired_before: 4 }));
         recent.flush();
         assert_eq!(times(None, None), [4]);

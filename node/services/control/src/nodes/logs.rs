@@ -15,8 +15,9 @@ impl Query for Log {
     const NAME: &'static str = "Log";
 
     async fn answer(&self, node: &Nodes) -> Result<Vec<LogLine>> {
-        let search = self.0.clone();
-        let lines = tokio::task::spawn_blocking(move || LOG_BUFFER.find(&search)).await?;
+        let (search, auth) = (self.0.clone(), node.state.auth.clone());
+        let find = move || LOG_BUFFER.find(&search, |text| auth.mask_log_line(text));
+        let lines = tokio::task::spawn_blocking(find).await?;
         Ok(lines.into_iter().map(|line| LogLine { node: node.host.clone(), ..line }).collect())
     }
 }
