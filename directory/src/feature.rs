@@ -2,7 +2,7 @@
 
 use posthouse_cluster::LEVEL;
 
-use crate::{Account, Change, DocumentSpace, SourceTls, settings};
+use crate::{Account, Change, DocumentSpace, SourceTls, UpdateConfig, settings};
 
 /// Behaviour that must wait until all nodes run this release. [`crate::Directory::supports`] is the
 /// only way to ask for it.
@@ -45,10 +45,14 @@ pub enum Feature {
     SyncAddressRules,
     /// The [`crate::SyncOmissions`] of a source.
     SyncOmissions,
+    /// A syslog server that is reached over TLS.
+    SyslogTls,
     /// The setting `tls.trusted_cas`.
     TrustedCas,
     /// Mail that is held in the quarantine because no virus scanner has responded.
     UnscannedHold,
+    /// An [`UpdateConfig`] without a URL, which turns off the check of the publisher's index.
+    UpdateChecksOff,
     /// [`crate::SourceAttributes::without_mailbox`].
     UsersWithoutMailbox,
     /// Secrets that are encrypted with a later vault key.
@@ -81,6 +85,10 @@ impl Change {
             }
             Self::Set(setting) => settings::required_feature(setting),
             Self::IfDocument { .. } => Some(Feature::DocumentConditions),
+            Self::PutDocument { space: DocumentSpace::UpdateConfig, value: Some(json), .. } => {
+                let config: UpdateConfig = serde_json::from_str(json).ok()?;
+                config.index_url.is_empty().then_some(Feature::UpdateChecksOff)
+            }
             Self::PutDocument { space, .. } => space.required_feature(),
             _ => None,
         }
@@ -105,6 +113,25 @@ impl DocumentSpace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_that_the_previous_release_misreads_need_a_feature() {
+        let syslog = |server: &str| {
+            let (name, value) = (crate::key::SYSLOG.to_owned(), Some(format!("{server:?}")));
+            Change::Set(crate::SettingChange { name, value })
+        };
+        let index = |url: &str| {
+            Change::put(UpdateConfig::KEY, &UpdateConfig { index_url: url.into(), window: None })
+        };
+        for (change, expected) in [
+            (syslog(" tls://logs.test"), Some(Feature::SyslogTls)),
+            (syslog("tcp://logs.test"), None),
+            (index(""), Some(Feature::UpdateChecksOff)),
+            (index("https://updates.test/releases.index"), None),
+        ] {
+            assert_eq!(change.required_feature(), expected);
+        }
+    }
 
     #[test]
     fn spaces_that_the_previous_release_lacks_need_a_feature() {

@@ -155,11 +155,12 @@ pub fn spec(name: &str) -> Option<&'static SettingSpec> {
     SETTINGS.iter().find(|spec| spec.name == name)
 }
 
-/// Returns the feature that a change needs, if the previous release would refuse it.
+/// Returns the feature that a change needs, if the previous release would refuse or misread it.
 pub(crate) fn required_feature(change: &SettingChange) -> Option<Feature> {
     match change.name.as_str() {
         key::COUNTRY_CODE => Some(Feature::PersonDetails),
         key::NTLM_MAIL_REQUIRE_BINDING => Some(Feature::NtlmMailBinding),
+        key::SYSLOG if change.value.as_deref()?.contains("tls://") => Some(Feature::SyslogTls),
         key::TLS_TRUSTED_CAS => Some(Feature::TrustedCas),
         _ => None,
     }
