@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use super::{
     CliSession,
     output::{TableColumn, sanitized},
-    prompt::confirm_erasure,
     time::format_utc,
 };
 
@@ -54,9 +53,6 @@ pub enum QuarantineCommand {
         /// Ids of the messages.
         #[arg(required = true)]
         ids: Vec<String>,
-        /// Do not ask for confirmation.
-        #[arg(long)]
-        yes: bool,
     },
     /// Send the digests of newly held mail now, and the summary for `quarantine.summary_to`.
     SendDigests,
@@ -88,11 +84,7 @@ pub(super) async fn run(session: &CliSession, command: QuarantineCommand) -> Res
             }
             Ok(())
         }
-        QuarantineCommand::Remove { ids, yes } => {
-            if !yes {
-                let loss = format!("{} held messages would be permanently deleted.", ids.len());
-                confirm_erasure(&loss, session.json)?;
-            }
+        QuarantineCommand::Remove { ids } => {
             for id in &ids {
                 session.delete(&path(id)).await?;
                 session.print_success(&format!("{id} was deleted."), &Value::Null)?;

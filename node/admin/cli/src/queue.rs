@@ -8,10 +8,7 @@ use posthouse_api_types::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    CliSession, mail::percent_encode_all, output::TableColumn, prompt::confirm_erasure,
-    time::format_utc,
-};
+use super::{CliSession, mail::percent_encode_all, output::TableColumn, time::format_utc};
 
 const SENDING: &str = "queue/sending";
 
@@ -48,9 +45,6 @@ pub enum QueueCommand {
     Remove {
         /// Queue id of the message.
         id: u64,
-        /// Do not ask for confirmation.
-        #[arg(long)]
-        yes: bool,
     },
     /// List the messages that users have scheduled for later.
     Scheduled {
@@ -123,12 +117,7 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
             session.post(&path, &json!({})).await?;
             session.print_success("Delivery is being retried now.", &Value::Null)
         }
-        QueueCommand::Remove { id, yes } => {
-            if !yes {
-                let loss =
-                    format!("1 message ({id}) would be permanently deleted without delivery.");
-                confirm_erasure(&loss, session.json)?;
-            }
+        QueueCommand::Remove { id } => {
             session.delete(&format!("queue/{id}")).await?;
             session.print_success(&format!("{id} was removed from the queue."), &Value::Null)
         }

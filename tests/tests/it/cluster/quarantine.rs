@@ -156,7 +156,7 @@ fn held_mail_is_released_once_and_only_by_those_who_may() -> Result<()> {
         let path = format!("session/quarantine/{}/release", id_of(node, name)?);
         assert_eq!(call(user, "POST", &path, &Value::Null)?.0, status, "{name}");
     }
-    node.json(["quarantine", "remove", &id_of(node, "unwanted")?, "--yes"])?;
+    node.json(["quarantine", "remove", &id_of(node, "unwanted")?])?;
     node.json(["quarantine", "release", &id_of(node, "new-virus")?, "--skip-virus-scan"])?;
     cluster.wait_for_inbox(2, "anna", &["invoice", "new-virus"])?;
     let inbox = fetch(node, "anna", "INBOX")?.concat();

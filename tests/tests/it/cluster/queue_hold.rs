@@ -88,7 +88,7 @@ fn deletion_from_the_queue_appears_in_message_tracking() -> Result<()> {
     node.json(["setting", "set", "smtp.relay_networks", "127.0.0.1"])?;
     node.json(["queue", "hold"])?;
     Smtp::connect(node.port("smtp"))?.deliver("friend@partner.test", "Subject: stuck\r\n\r\nx")?;
-    node.json(["queue", "remove", &node.json(["queue", "list"])?[0]["id"].to_string(), "--yes"])?;
+    node.json(["queue", "remove", &node.json(["queue", "list"])?[0]["id"].to_string()])?;
     wait(TIMEOUT, || {
         let events = node.json(["message", "stuck"])?.to_string();
         ensure!(events.contains(r#""cause":"queue-deleted""#), "{events}");
