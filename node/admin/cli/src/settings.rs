@@ -6,7 +6,7 @@ use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, units::parse_value};
+use super::{CliSession, output::TableColumn, prompt::confirm_erasure, units::parse_value};
 
 const SETTINGS: &[TableColumn<SettingView>] = &[
     ("SETTING", |setting| json!(setting.name)),
@@ -14,6 +14,10 @@ const SETTINGS: &[TableColumn<SettingView>] = &[
     ("DEFAULT", |setting| json!(setting.default)),
     ("DESCRIPTION", |setting| json!(setting.description)),
 ];
+
+/// The settings that give the days after which something is deleted, with what that is.
+const RETENTION_PERIODS: &[(&str, &str)] =
+    &[("log.retention_days", "Log entries"), ("quarantine.retention_days", "Held messages")];
 
 #[derive(Debug, Subcommand)]
 pub enum SettingCommand {
@@ -25,12 +29,40 @@ pub enum SettingCommand {
         name: String,
         /// The new value. Sizes and durations accept units, such as 500MB or 2h; 1 MB is 1024 KB.
         value: String,
+        /// Do not ask before shortening a retention period.
+        #[arg(long)]
+        yes: bool,
     },
     /// Reset a setting to its default.
     Reset {
         /// Name of the setting.
         name: String,
+        /// Do not ask before shortening a retention period.
+        #[arg(long)]
+        yes: bool,
     },
+}
+
+/// Returns whether a period of `new` days is shorter than one of `old` days. 0 means no limit.
+fn is_shorter(new: u64, old: u64) -> bool {
+    new != 0 && (old == 0 || new < old)
+}
+
+/// Asks if `value` shortens a retention period. Null stands for the default.
+async fn confirm_retention(session: &CliSession, name: &str, value: &Value) -> Result<()> {
+    let Some((_, what)) = RETENTION_PERIODS.iter().find(|(setting, _)| *setting == name) else {
+        return Ok(());
+    };
+    let settings = session.get_as::<Vec<SettingView>>("settings").await?.body;
+    let Some(setting) = settings.iter().find(|setting| setting.name == name) else { return Ok(()) };
+    let value = if value.is_null() { &setting.default } else { value };
+    match value.as_u64().zip(setting.value.as_u64()) {
+        Some((new, old)) if is_shorter(new, old) => {
+            let loss = format!("{what} older than {new} days would be permanently deleted.");
+            confirm_erasure(&loss, session.json)
+        }
+        _ => Ok(()),
+    }
 }
 
 pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Result<()> {
@@ -40,15 +72,35 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
             let settings = session.get_as::<Vec<SettingView>>("settings").await?;
             session.print_rows(&settings.json, &settings.body, None, SETTINGS)
         }
-        SettingCommand::Set { name, value } => {
+        SettingCommand::Set { name, value, yes } => {
             let value = parse_value(&name, &value)?;
+            if !yes {
+                confirm_retention(session, &name, &value).await?;
+            }
             let input = SettingInput { value };
             session.put(&path(&name), &input).await?;
             session.print_success(&format!("{name} was set to {}.", input.value), &Value::Null)
         }
-        SettingCommand::Reset { name } => {
+        SettingCommand::Reset { name, yes } => {
+            if !yes {
+                confirm_retention(session, &name, &Value::Null).await?;
+            }
             session.put(&path(&name), &SettingInput { value: Value::Null }).await?;
             session.print_success(&format!("{name} was reset to its default."), &Value::Null)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_period_is_shorter_than_no_limit() {
+        for (new, old, expected) in
+            [(30, 90, true), (90, 0, true), (90, 90, false), (91, 90, false), (0, 90, false)]
+        {
+            assert_eq!(is_shorter(new, old), expected, "{new} {old}");
         }
     }
 }
