@@ -7,6 +7,20 @@ use crate::{BodyPart, Header, MessageStructure, tnef::Tnef};
 pub const PRIVATE_EVENT_FIELD: &str = "X-Posthouse-Private";
 /// The maximum number of events for which a message is a scheduling message.
 const MAX_EVENTS: usize = 8;
+/// The beginnings of common media types whose content cannot make a message private.
+const ORDINARY_TYPES: [&str; 8] = [
+    "text/plain",
+    "text/html",
+    "image/png",
+    "image/jpeg",
+    "image/gif",
+    "application/pdf",
+    "application/zip",
+    "application/vnd.openxmlformats",
+];
+/// The common multiparts. A part of these that has no Content-Type field is text.
+const ORDINARY_MULTIPARTS: [&str; 3] =
+    ["multipart/alternative", "multipart/mixed", "multipart/related"];
 
 /// Returns whether the header marks a message as private. As in Exchange, the sensitivities
 /// `Personal` and `Company-Confidential` (RFC 2156 §5.3.4) do not.
@@ -24,6 +38,37 @@ pub fn may_have_private_part(part: &BodyPart) -> bool {
         || is_returned_header(part)
         || part.message.is_some()
         || part.children.iter().any(may_have_private_part)
+}
+
+/// Returns whether [`is_private`] may depend on more than the header. This is a byte search, which is
+/// much faster than parsing the message, but also finds fields that are only quoted.
+pub fn may_have_private_body(message: &[u8]) -> bool {
+    let header = Header::parse(message);
+    if header.all("Content-Type").all(|field| begins_with_any(field.value, &ORDINARY_TYPES)) {
+        return false;
+    }
+    // Base64 has no colons, so attachments are skipped quickly.
+    memchr::memchr_iter(b':', message).any(|colon| {
+        let (before, value) = (&message[..colon], &message[colon + 1..]);
+        ends_with_content_type(before)
+            && !begins_with_any(value, &ORDINARY_TYPES)
+            && !begins_with_any(value, &ORDINARY_MULTIPARTS)
+    })
+}
+
+/// The name must begin a line, because DKIM signatures list it too.
+fn ends_with_content_type(text: &[u8]) -> bool {
+    text.trim_ascii_end().split_last_chunk::<12>().is_some_and(|(before, name)| {
+        name.eq_ignore_ascii_case(b"Content-Type")
+            && matches!(before.last(), None | Some(b'\r' | b'\n'))
+    })
+}
+
+fn begins_with_any(value: &[u8], types: &[&str]) -> bool {
+    let value = value.trim_ascii_start();
+    types.iter().any(|one| {
+        value.get(..one.len()).is_some_and(|start| start.eq_ignore_ascii_case(one.as_bytes()))
+    })
 }
 
 /// Returns whether a message is marked as private, or contains a private event or message. The
@@ -132,6 +177,23 @@ mod tests {
     }
 
     #[test]
+    fn only_an_unusual_part_requires_parsing() {
+        let signed = "DKIM-Signature: h=from:content-type:to;\n content-type:date\n";
+        for (message, expected) in [
+            ("Subject: x\n\nContent-Type: text/calendar".to_owned(), false),
+            (with_part("Text/HTML", "text/calendar"), false),
+            (signed.to_owned() + &with_part("\n application/pdf", "x"), false),
+            (with_part("text/plain\ncontent-TYPE : text/calendar", "x"), true),
+            (with_part("multipart/digest; boundary=c", "x"), true),
+            (with_part("unknown; name=a.ics", "x"), true),
+            ("Content-Type: application/ms-tnef\n\nx".to_owned(), true),
+        ] {
+            let bytes = message.replace('\n', "\r\n").into_bytes();
+            assert_eq!(may_have_private_body(&bytes), expected, "{message}");
+        }
+    }
+
+    #[test]
     fn winmail_dat_makes_a_message_private() {
         let header = b"Content-Type: application/ms-tnef\r\n\r\n";
         let sensitivity = |value: u8| vec![3, 0, 0x36, 0, value, 0, 0, 0];
@@ -190,7 +252,9 @@ mod tests {
         ] {
             let bytes = message.replace('\n', "\r\n").into_bytes();
             assert_eq!(is_private(&bytes), expected, "{message}");
-            if !may_have_private_part(&MessageStructure::parse(&bytes).root) {
+            if !may_have_private_part(&MessageStructure::parse(&bytes).root)
+                || !may_have_private_body(&bytes)
+            {
                 assert_eq!(has_private_header(&bytes), expected, "{message}");
             }
         }

@@ -72,7 +72,8 @@ fn cause(reply: Reply) -> String {
 
 impl Mta {
     /// Records the result of a transaction in the log, in message tracking and in the metrics.
-    pub(super) fn log_transaction(&self, mail: &InboundMail<'_>, outcome: &Rejection) {
+    pub(super) async fn log_transaction(&self, mail: &InboundMail<'_>, outcome: &Rejection) {
+        let subject = subject_of(&self.env, &mail.transaction.message).await;
         let InboundMail { peer, user, size, ref transaction, .. } = *mail;
         let (id, verdict, reply) = (&*log_id(mail.delivery), mail.verdict.as_ref(), outcome.reply);
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
@@ -104,7 +105,7 @@ impl Mta {
                 None => peer.address.to_string(),
             },
             user: name.cloned().unwrap_or_default(),
-            subject: subject_of(&transaction.message),
+            subject,
             size: size as u64,
             text: format!("{code} {text}{detail}"),
             ..TrackingEvent::default()

@@ -68,7 +68,7 @@ impl Mta {
         mail.delivery = delivery;
         let result = self.run_post_steps(&mut mail, user, groups).await;
         let posted = Rejection::new(Reply::Accepted, "posted over NNTP");
-        self.log_transaction(&mail, result.as_ref().err().unwrap_or(&posted));
+        self.log_transaction(&mail, result.as_ref().err().unwrap_or(&posted)).await;
         result
     }
 

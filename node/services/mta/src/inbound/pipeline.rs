@@ -55,9 +55,10 @@ impl Mta {
     pub(super) async fn process(&self, mut mail: InboundMail<'_>) -> Result<Accepted, Rejection> {
         let result = self.run_steps(&mut mail).await;
         self.record_if_filtered(&mail, result.is_err());
-        let reply = result.inspect_err(|rejection| self.log_transaction(&mail, rejection))?;
-        let detail = mail.tracking_detail();
-        self.log_transaction(&mail, &Rejection { reply, detail });
+        let outcome = result.map(|reply| Rejection { reply, detail: mail.tracking_detail() });
+        let (Ok(logged) | Err(logged)) = &outcome;
+        self.log_transaction(&mail, logged).await;
+        let reply = outcome?.reply;
         let id = log_id(mail.delivery);
         self.after_acceptance(mail);
         Ok(Accepted { reply, id })

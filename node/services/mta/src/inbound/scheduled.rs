@@ -34,7 +34,7 @@ impl ScheduledMail {
     pub async fn subject(&self, store: GroupId, held: &Submission) -> Option<String> {
         let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
         let message = stores.in_store(store).submission_body(held.id).await.ok()?;
-        self.0.env.blocking(move || subject_of(&message)).await.ok()
+        Some(subject_of(&self.0.env, &message).await)
     }
 
     /// Cancels a message and notifies its owner, in whose Sent folder it remains. Returns `false`

@@ -132,7 +132,10 @@ impl<'a> ActiveEntry<'a> {
         let id = self.entry.id;
         match self.context.stores.in_store(self.store).spool_body(id).await {
             Ok(bytes) => {
-                self.subject.get_or_init(|| subject_of(&bytes));
+                if self.subject.get().is_none() {
+                    let subject = subject_of(&self.context.env, &bytes).await;
+                    self.subject.get_or_init(|| subject);
+                }
                 let message = Arc::new(Message(bytes));
                 *self.message.lock() = Arc::downgrade(&message);
                 Ok(message)

@@ -44,8 +44,8 @@ pub(crate) struct QueueSearch {
     after: u64,
 }
 
-fn parse_subject(message: &[u8]) -> String {
-    subject_of(message).chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
+fn shorten(subject: &str) -> String {
+    subject.chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
 }
 
 async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<String, Problem> {
@@ -54,7 +54,7 @@ async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<Strin
         return Ok(subject);
     }
     let message = queue_stores(context).in_store(entry.id.store()).spool_body(entry.id).await?;
-    let subject = parse_subject(&message);
+    let subject = shorten(&subject_of(&context.env, &message).await);
     SUBJECTS.lock().insert(entry.body.0, subject.clone());
     Ok(subject)
 }
