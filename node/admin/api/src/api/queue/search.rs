@@ -12,7 +12,7 @@ use posthouse_api_types::{QueueMatch, QueueMatches};
 use posthouse_cache::Cache;
 use posthouse_mime::fold_case;
 use posthouse_mta::tracking::subject_of;
-use posthouse_store::{SpoolEntry, SpoolId};
+use posthouse_store::{DeliveryId, SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -26,10 +26,17 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 const MAX_SUBJECT_CHARS: usize = 300;
 const MAX_CACHED_SUBJECTS: usize = 50_000;
 
-/// Subjects by the hash of their message. A queue entry has no subject, and the store returns only
-/// whole messages, which are too expensive to load for every search.
-static SUBJECTS: LazyLock<Mutex<Cache<[u8; 32], String, MAX_CACHED_SUBJECTS>>> =
+/// Neither a queue entry nor a scheduled message has a subject, and the store returns only whole
+/// messages, which are too expensive to load for every search.
+pub(super) static SUBJECTS: LazyLock<Mutex<Cache<SubjectKey, String, MAX_CACHED_SUBJECTS>>> =
     LazyLock::new(Mutex::default);
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum SubjectKey {
+    /// The hash of a queued message.
+    Queued([u8; 32]),
+    Scheduled(DeliveryId),
+}
 
 /// The text to find and the part of the queue to examine.
 #[derive(Deserialize, IntoParams)]
@@ -44,18 +51,19 @@ pub(crate) struct QueueSearch {
     after: u64,
 }
 
-fn shorten(subject: &str) -> String {
+pub(super) fn shorten(subject: &str) -> String {
     subject.chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
 }
 
 async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<String, Problem> {
-    let cached = SUBJECTS.lock().get(&entry.body.0).cloned();
+    let key = SubjectKey::Queued(entry.body.0);
+    let cached = SUBJECTS.lock().get(&key).cloned();
     if let Some(subject) = cached {
         return Ok(subject);
     }
     let message = queue_stores(context).in_store(entry.id.store()).spool_body(entry.id).await?;
     let subject = shorten(&subject_of(&context.env, &message).await);
-    SUBJECTS.lock().insert(entry.body.0, subject.clone());
+    SUBJECTS.lock().insert(key, subject.clone());
     Ok(subject)
 }
 
