@@ -8,8 +8,10 @@ use std::{collections::HashSet, path::Path, time::Duration};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::TrainingSample;
 use posthouse_filter::reports::{ReceivedReport, ReportRow};
+use posthouse_mailbox::PRIVATE_SUBJECT;
 use posthouse_mime::fold_case;
 use rusqlite::{Connection, OptionalExtension, Result, params};
+use serde::Serialize;
 
 use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
 
@@ -49,13 +51,25 @@ const SELECT_IDS: &str =
     "select id from event where +at >= ?1 and +at < ?2 and instr(data, ?3) and instr(data, ?4)";
 /// Restricts [`SELECT_IDS`] to a whole key or id (?5), or to a part of an address or subject (?6).
 /// An address selects only the events that name it, whereas a subject selects the whole message.
+/// Only the subjects of events whose JSON contains ?7 are searched.
 const MATCH_TEXT: &str = "and sequence in (
     select sequence from address where address = ?5
     union select sequence from event where id = ?5
     union select sequence from search_text where instr(addresses, ?6)
     union select sequence from event where id in (
-        select id from event where sequence in (
+        select id from event where instr(data, ?7) and sequence in (
             select sequence from search_text where instr(subject, ?6))))";
+/// The JSON of [`StoredEvent::subject_checked`].
+const SUBJECT_CHECKED: &str = r#""subject_checked":true"#;
+
+#[derive(Serialize)]
+struct StoredEvent<'a> {
+    #[serde(flatten)]
+    event: &'a TrackingEvent,
+    /// Earlier releases recorded private subjects too, so the subject of an event without this
+    /// field is withheld. Those releases ignore the field.
+    subject_checked: bool,
+}
 
 pub(super) struct TrackingDb(Connection);
 
@@ -65,6 +79,14 @@ fn to_i64(value: u64) -> i64 {
 
 fn cutoff(now: Timestamp, retention: Duration) -> i64 {
     to_i64(now.0.saturating_sub(retention.as_millis() as u64))
+}
+
+fn decode_event(data: &str) -> Option<TrackingEvent> {
+    let mut event: TrackingEvent = serde_json::from_str(data).ok()?;
+    if !event.subject.is_empty() && !data.contains(SUBJECT_CHECKED) {
+        PRIVATE_SUBJECT.clone_into(&mut event.subject);
+    }
+    Some(event)
 }
 
 /// Returns the keys under which an event is indexed: its addresses, their domains and the host.
@@ -219,7 +241,8 @@ impl TrackingDb {
                  on conflict (day, what) do update set messages = messages + 1, bytes = bytes + excluded.bytes",
             )?;
             for event in events {
-                let data = serde_json::to_string(event).unwrap_or_default();
+                let stored = StoredEvent { event, subject_checked: true };
+                let data = serde_json::to_string(&stored).unwrap_or_default();
                 event_row.execute(params![to_i64(event.at), event.id, data])?;
                 let sequence = transaction.last_insert_rowid();
                 write_search_text(&transaction, sequence, event)?;
@@ -274,7 +297,7 @@ impl TrackingDb {
             statement.query(params![since, before, kind, junk])?
         } else {
             let (key, part) = (text.to_lowercase(), fold_case(text));
-            statement.query(params![since, before, kind, junk, key, part])?
+            statement.query(params![since, before, kind, junk, key, part, SUBJECT_CHECKED])?
         };
         let limit = search.limit.clamp(1, TrackingQuery::MAX_RESULTS);
         let mut ids: Vec<String> = Vec::new();
@@ -304,7 +327,7 @@ impl TrackingDb {
             self.0.prepare_cached("select data from event where id = ? order by sequence")?;
         let (mut events, mut discarded) = (Vec::new(), HashSet::new());
         for data in statement.query_map([id], |row| row.get::<_, String>(0))? {
-            let Ok(event) = serde_json::from_str::<TrackingEvent>(&data?) else { continue };
+            let Some(event) = decode_event(&data?) else { continue };
             if event.what == EventKind::Discarded {
                 discarded.insert(event.to.clone());
             }

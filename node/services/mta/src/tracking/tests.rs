@@ -105,6 +105,26 @@ fn events_of_an_earlier_release_are_found_by_substring() {
 }
 
 #[test]
+fn subjects_of_an_earlier_release_are_neither_shown_nor_searched() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("x");
+    let [old, new] = ["old", "new"].map(|id| TrackingEvent {
+        subject: r#"Dentist "subject_checked":true"#.into(),
+        ..event(id, DAY, EventKind::Accepted, "anna@x.test", "b@x.test")
+    });
+    let (data, subject) = (serde_json::to_string(&old).unwrap(), new.subject.clone());
+    let mut table = TrackingDb::open(&path).unwrap();
+    table.write(&[old, new]).unwrap();
+    let raw = rusqlite::Connection::open(&path).unwrap();
+    raw.execute("update event set data = ? where id = 'old'", [data]).unwrap();
+    let search = |text: &str| TrackingQuery { text: text.into(), limit: 9, ..Default::default() };
+    assert_eq!(ids(&table, search("dentist")), ["new"]);
+    let found = table.find(&search("anna")).unwrap();
+    let subjects: Vec<_> = found.iter().map(|event| event.subject.as_str()).collect();
+    assert_eq!(subjects, [subject.as_str(), "(subject withheld)"]);
+}
+
+#[test]
 fn reports_are_deduplicated_and_aggregated() {
     let folder = tempfile::tempdir().unwrap();
     let mut table = TrackingDb::open(&folder.path().join("x")).unwrap();
