@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use posthouse_directory::key;
 use posthouse_filter::rules::{Decision, MailScope, set_mail_rules};
+use posthouse_filter::rules::{SenderList, set_sender_list};
 use posthouse_mta::{Quarantine, QuarantineError};
 use posthouse_smtp::session::ListenerMode;
 use posthouse_store::HoldReason;
@@ -81,10 +82,18 @@ async fn private_address_is_external_and_reported_until_it_is_listed() {
     assert_eq!(site.counts().await, [1, 1, 0]);
     assert_eq!(site.server.mta.unlisted_devices(), [IpAddr::from(OFFICE)]);
 
-    site.server.set(key::SMTP_SENDING_NETWORKS, "\"10.0.0.7\"").await;
+    let list = SenderList { allow: vec!["10.0.0.7".into()], block: Vec::new() };
+    site.server.change(set_sender_list(uuid::Uuid::nil(), &list)).await;
     assert!(site.send(OFFICE, BEN, ANNA, &mail(BEN, TEXT)).await.starts_with("250"));
     assert_eq!(site.counts().await, [2, 1, 0]);
-    assert!(!site.server.inbox("anna").await[1].contains("X-Posthouse-External"));
+    assert!(site.server.mta.unlisted_devices().is_empty());
+    assert!(site.send(OFFICE, BEN, ANNA, &program).await.starts_with("550"));
+    assert_eq!(site.server.mta.unlisted_devices(), [IpAddr::from(OFFICE)]);
+
+    site.server.set(key::SMTP_SENDING_NETWORKS, "\"10.0.0.7\"").await;
+    assert!(site.send(OFFICE, BEN, ANNA, &mail(BEN, TEXT)).await.starts_with("250"));
+    assert_eq!(site.counts().await, [3, 1, 0]);
+    assert!(!site.server.inbox("anna").await[2].contains("X-Posthouse-External"));
     assert!(site.server.mta.unlisted_devices().is_empty());
 }
 

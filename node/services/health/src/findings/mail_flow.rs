@@ -107,8 +107,10 @@ pub(super) fn hidden_proxies(health: &Health) -> Vec<Finding> {
 /// Reports the private addresses whose mail the filter keeps from its recipients.
 pub(super) fn unlisted_devices(health: &Health) -> Vec<Finding> {
     let remedy = "If the address belongs to a scanner, printer or application, let it sign in, or \
-        add it to the relay networks under Mail flow › SMTP relay. Never add a firewall or proxy \
-        there. If it belongs to a mail server, add it to the trusted inbound gateways.";
+        add it to the allow list under Mail flow › Allow and block lists. Only if that is not \
+        enough, add it to the relay networks, from which it can also send to external recipients. \
+        Never list a firewall or proxy. If it belongs to a mail server, add it to the trusted \
+        inbound gateways.";
     let finding = |address: IpAddr| {
         let message = format!(
             "mail from the private address {address} counts as external, and was refused, held or \

@@ -4,7 +4,11 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_filter::verdict::{DecidedBy, FilterAction};
+use posthouse_filter::{
+    rules::{ListMatch, SenderIdentity, resolved_sender_list},
+    verdict::{DecidedBy, FilterAction},
+};
+use uuid::Uuid;
 
 use super::{
     Mta,
@@ -17,9 +21,17 @@ const WINDOW: Duration = Duration::from_hours(24);
 /// The maximum number of reported addresses.
 const MAX_ADDRESSES: usize = 32;
 
-/// For each address, the monotonic time of its last filtered message.
+/// The last filtered message of an address.
+#[derive(Clone, Copy, Debug)]
+struct Filtered {
+    /// The monotonic time.
+    at: Duration,
+    /// The allow list already had the address, and so is no remedy.
+    was_allowed: bool,
+}
+
 #[derive(Debug, Default)]
-pub(super) struct UnlistedDevices(Mutex<BTreeMap<IpAddr, Duration>>);
+pub(super) struct UnlistedDevices(Mutex<BTreeMap<IpAddr, Filtered>>);
 
 impl Mta {
     /// Records the client of a message that the filter has not let through. Listing a device would
@@ -39,12 +51,18 @@ impl Mta {
         if !is_internal(client) {
             return;
         }
-        let now = self.env.clock.monotonic();
+        let (now, was_allowed) = (self.env.clock.monotonic(), self.is_on_allow_list(client));
         let mut all = self.unlisted_devices.0.lock();
-        all.retain(|_, seen| now.saturating_sub(*seen) < WINDOW);
+        all.retain(|_, last| now.saturating_sub(last.at) < WINDOW);
         if all.len() < MAX_ADDRESSES || all.contains_key(&client) {
-            all.insert(client, now);
+            all.insert(client, Filtered { at: now, was_allowed });
         }
+    }
+
+    fn is_on_allow_list(&self, client: IpAddr) -> bool {
+        let sender = SenderIdentity { client, addresses: &[], authenticated_domain: None };
+        resolved_sender_list(&self.directory, Uuid::nil())
+            .is_ok_and(|list| list.check(&sender) == Some(ListMatch::Allowed))
     }
 
     /// Returns the private addresses whose mail this node has recently refused, held or filed as
@@ -53,8 +71,9 @@ impl Mta {
     pub fn unlisted_devices(&self) -> Vec<IpAddr> {
         let (now, proxies) = (self.env.clock.monotonic(), self.hidden_proxies());
         let mut all = self.unlisted_devices.0.lock().clone();
-        all.retain(|address, seen| {
-            now.saturating_sub(*seen) < WINDOW
+        all.retain(|address, last| {
+            now.saturating_sub(last.at) < WINDOW
+                && (last.was_allowed || !self.is_on_allow_list(*address))
                 && self.client_kind(*address) == ClientKind::External
                 && !proxies.contains(address)
         });
