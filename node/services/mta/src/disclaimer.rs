@@ -17,9 +17,11 @@ use posthouse_mime::{
     html::{escape_html, plain::to_html, to_text},
 };
 
-use crate::template;
+use crate::{inbound::mailing_lists::without_fields, message::may_be_resent, template};
 pub use exchange_attributes::reject_exchange_attributes;
 pub(crate) use quote::own_lines;
+
+const DKIM_SIGNATURE: &str = "DKIM-Signature";
 
 /// The reason why a message does not get its domain's disclaimer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -176,6 +178,15 @@ impl RenderedDisclaimer {
         }
         Self { text, html }
     }
+
+    /// Works like [`Self::add_to`], and removes the DKIM signatures that the change invalidates.
+    pub(crate) fn add_and_unsign(&self, message: &[u8]) -> Result<Vec<u8>, SkipReason> {
+        let changed = self.add_to(message)?;
+        if !has_dkim_signature(&Header::parse(&changed)) {
+            return Ok(changed);
+        }
+        Ok(without_fields(&changed, |field| field.is(DKIM_SIGNATURE)))
+    }
 }
 
 /// The enabled disclaimer that applies to a submitted message.
@@ -186,6 +197,25 @@ pub(crate) struct SelectedDisclaimer {
     pub(crate) is_personal: bool,
 }
 
+fn has_dkim_signature(header: &Header<'_>) -> bool {
+    header.all(DKIM_SIGNATURE).next().is_some()
+}
+
+/// Spares the message of an external author, because this server cannot sign it again. Any user can
+/// add these fields, so they count for nothing if an author is local.
+fn check_external_author(directory: &Directory, header: &Header<'_>) -> Result<(), SkipReason> {
+    let mut hosts = header.addresses("From").filter_map(|author| author.host);
+    if hosts.any(|host| directory.domain_by_name(&host).is_some()) {
+        Ok(())
+    } else if may_be_resent(header) {
+        Err(SkipReason::Resent)
+    } else if has_dkim_signature(header) {
+        Err(SkipReason::Protected)
+    } else {
+        Ok(())
+    }
+}
+
 /// Returns the disclaimer of the From domain, with the fields of the From address's owner. The
 /// submitting user stands in if the address has no owner or is not in a local domain. The message
 /// is exempt if either account is.
@@ -194,7 +224,8 @@ pub(crate) fn select(
     user: AccountId,
     message: &[u8],
 ) -> Result<Option<SelectedDisclaimer>, SkipReason> {
-    let from = Header::parse(message).addresses("From").find_map(|one| one.mailbox.zip(one.host));
+    let header = Header::parse(message);
+    let from = header.addresses("From").find_map(|one| one.mailbox.zip(one.host));
     let Some((local_part, host)) = from else { return Ok(None) };
     let user = directory.account(user);
     let domain = directory.domain_by_name(&host).map(|domain| domain.id);
@@ -207,6 +238,7 @@ pub(crate) fn select(
     if senders.any(|sender| directory.is_listed(sender.id, &disclaimer.exempt_senders)) {
         return Err(SkipReason::Exempt);
     }
+    check_external_author(directory, &header)?;
     let fields = match owner.or(user) {
         Some(author) => SenderFields::of(&author, &address),
         None => SenderFields::new("", &address, &Person::default()),

@@ -75,3 +75,26 @@ async fn repeated_submission_arrives_once_and_other_mail_is_unchanged() {
     let has_disclaimer: Vec<_> = inbox.iter().map(|message| message.ends_with(ENDING)).collect();
     assert_eq!(has_disclaimer, [true, false, false], "{inbox:#?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn header_field_removes_the_disclaimer_only_for_an_external_author() {
+    let site = TestServer::new().await;
+    enable(&site, false).await;
+    let mut anna = site.authenticated("anna").await;
+    let (resent, signed) = (format!("Resent-From: {ANNA}\r\n"), "DKIM-Signature: v=1\r\n");
+    let cases = [
+        (format!("{resent}From: {ANNA}"), true),
+        (format!("{resent}From: {BEN}"), true),
+        (format!("{resent}From: {PAL}, {ANNA}"), true),
+        (format!("{signed}From: {ANNA}"), true),
+        (format!("{resent}{signed}From: {PAL}"), false),
+    ];
+    for (index, (fields, is_added)) in cases.into_iter().enumerate() {
+        let message = format!("{fields}\r\nSubject: {index}\r\n\r\nHello\r\n");
+        let reply = anna.transaction(ANNA, &[BEN], &message).await;
+        assert!(reply.starts_with("250"), "{fields}: {reply}");
+        let stored = site.wait_for_inbox("ben", index + 1).await.remove(index);
+        assert_eq!(stored.ends_with(ENDING), is_added, "{stored}");
+        assert_eq!(stored.contains(signed), !is_added, "{stored}");
+    }
+}

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use memchr::memmem;
 use posthouse_mime::{
-    BodyPart, Fields, Header, MessageStructure,
+    BodyPart, Fields, MessageStructure,
     compose::{MimeWriter, TransferEncoding},
     html::{
         to_single_line, to_text,
@@ -37,7 +37,6 @@ impl RenderedDisclaimer {
         }
         let (structure, is_complete) = MessageStructure::parse_checked(message);
         let mut body = Body::default();
-        check_header(&Header::parse(message))?;
         body.visit(&structure.root, true)?;
         if !is_complete || !body.multiparts.iter().all(|part| has_blank_line(message, part)) {
             return Err(SkipReason::Malformed);
@@ -202,14 +201,6 @@ pub(super) fn declare_utf8(html: &str) -> String {
         start = tokens.position();
     }
     out + &html[start..]
-}
-
-fn check_header(header: &Header<'_>) -> Result<(), SkipReason> {
-    let has = |name| header.all(name).next().is_some();
-    if has("Resent-From") {
-        return Err(SkipReason::Resent);
-    }
-    if has("DKIM-Signature") { Err(SkipReason::Protected) } else { Ok(()) }
 }
 
 fn has_param(part: &BodyPart, name: &str, value: &str) -> bool {

@@ -289,8 +289,6 @@ fn signed_encrypted_and_machine_readable_mail_is_left_alone() {
         (multipart("encrypted", &[&typed("application/pgp-encrypted"), text]), Protected),
         (typed("application/pkcs7-mime; name=smime.p7m"), Protected),
         ("\r\n-----BEGIN PGP SIGNED MESSAGE-----\r\nHello".into(), Protected),
-        ("DKIM-Signature: v=1\r\n\r\nHello".into(), Protected),
-        ("Resent-From: a@x.test\r\n\r\nHello".into(), Resent),
         (multipart("mixed", &[text, &typed("application/ms-tnef")]), Tnef),
         (multipart("alternative", &[text, &typed("text/calendar; method=REQUEST")]), Meeting),
         (multipart("report", &[text, &typed("message/disposition-notification")]), Report),

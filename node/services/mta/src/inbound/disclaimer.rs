@@ -54,7 +54,7 @@ impl Mta {
         }
         // One command stores one message for all recipients, so two versions cannot be stored.
         let is_pending = is_anonymous || (external_only && mail.plan.len() > mail.external.len());
-        let add = move || match rendered.add_to(&message) {
+        let add = move || match rendered.add_and_unsign(&message) {
             Ok(_) if is_pending => (
                 Instruction::AddDisclaimer(user).prepend_to(&message),
                 Some(DisclaimerOutcome::Pending),

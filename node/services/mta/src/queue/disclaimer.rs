@@ -29,7 +29,7 @@ impl ActiveEntry<'_> {
         let selected =
             user.and_then(|user| disclaimer::select(directory, user, &message.0).ok()?);
         let Some(selected) = selected else { return Ok(message) };
-        let add = move || match selected.rendered.add_to(&message.0) {
+        let add = move || match selected.rendered.add_and_unsign(&message.0) {
             Ok(changed) => Arc::new(Message(changed.into())),
             Err(_) => message,
         };

@@ -53,9 +53,7 @@ pub(super) fn decorate(list: &List, message: &[u8]) -> Vec<u8> {
     let message = subject_tag::add(&message, &prefix).unwrap_or(message);
     let text = list.options.footer.lines().collect::<Vec<_>>().join("\r\n");
     let footer = RenderedDisclaimer { html: to_html(&text, None), text };
-    // The splice leaves a message with a DKIM signature alone, but a list may invalidate it.
-    let unsigned = without_fields(&message, |field| field.is("DKIM-Signature"));
-    footer.add_to(&unsigned).unwrap_or(message)
+    footer.add_and_unsign(&message).unwrap_or(message)
 }
 
 /// Returns the `decorated` message with the header of the list.
