@@ -127,6 +127,8 @@ pub(crate) struct Index {
     pub(crate) extra_addresses: HashMap<AccountId, Vec<String>>,
     /// The parsed documents of [`DocumentSpace::SourceAttributes`].
     source_attributes: HashMap<AccountId, SourceAttributes>,
+    /// The accounts whose source attributes restrict senders or are unreadable.
+    restricted_by_source: BTreeSet<AccountId>,
     /// The conditions of the dynamic groups. An unreadable one is `None`, and selects nobody.
     conditions: BTreeMap<AccountId, Option<DynamicGroup>>,
     /// The state from which the members of groups with a site condition were derived.
@@ -396,6 +398,13 @@ impl Index {
                 Some(attributes) => self.source_attributes.insert(id, attributes),
                 None => self.source_attributes.remove(&id),
             };
+            let attributes = self.source_attributes.get(&id);
+            let is_open = attributes.is_some_and(|one| one.sender_restrictions.is_unrestricted());
+            if text.is_none() || is_open {
+                self.restricted_by_source.remove(&id);
+            } else {
+                self.restricted_by_source.insert(id);
+            }
             if let Some(sid) = before.as_ref().and_then(|attributes| attributes.sid.as_ref()) {
                 self.sids.remove(sid, id);
             }

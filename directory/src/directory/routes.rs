@@ -9,6 +9,11 @@ use crate::{
 };
 
 impl Directory {
+    /// Returns `false` if no account can refuse a sender, so that [`Self::resolve_for`] is not needed.
+    pub fn has_sender_restrictions(&self) -> bool {
+        self.read(|index| index.has_sender_restrictions())
+    }
+
     /// Resolves `address` without the accounts that refuse `sender`, wherever they are on the way.
     pub fn resolve_for(
         &self,

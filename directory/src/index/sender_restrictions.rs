@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use super::Index;
 use crate::{
-    AccountId, SendAs, SenderIdentity, SenderRestrictions, SourceAttributes, UnreadableDocument,
+    AccountId, DocumentSpace, SendAs, SenderIdentity, SenderRestrictions, SourceAttributes,
+    UnreadableDocument,
 };
 
 impl Index {
@@ -21,6 +22,12 @@ impl Index {
 
     pub(crate) fn all_source_attributes(&self) -> &HashMap<AccountId, SourceAttributes> {
         &self.source_attributes
+    }
+
+    /// See [`crate::Directory::has_sender_restrictions`].
+    pub(crate) fn has_sender_restrictions(&self) -> bool {
+        let local = self.documents.get(&DocumentSpace::SenderRestrictions);
+        local.is_some_and(|all| !all.is_empty()) || !self.restricted_by_source.is_empty()
     }
 
     /// Returns the restrictions that an administrator set, if any.
@@ -149,6 +156,8 @@ mod tests {
             let got = [None, Some(10), Some(11)]
                 .map(|from| is_restricted(&fixture, "staff@example.test", from));
             assert_eq!(got, expected, "{restrictions:?}");
+            let has_any = fixture.shared.index.read().has_sender_restrictions();
+            assert_eq!(has_any, expected.contains(&true), "{restrictions:?}");
         }
         fixture.ok(SourceAttributes {
             sender_restrictions: authenticated_only,
@@ -232,6 +241,7 @@ mod tests {
                 value: Some(text.to_owned()),
             };
             fixture.ok(put(r#""a secret""#));
+            assert!(shared.index.read().has_sender_restrictions());
 
             let error = shared
                 .index

@@ -245,6 +245,10 @@ impl StoreLocator for DirectoryLocator {
         posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }
     }
 
+    fn may_have_holds(&self) -> bool {
+        !posthouse_archive::holds(&self.0).is_empty()
+    }
+
     fn preserves_items(&self) -> bool {
         self.0.supports(posthouse_directory::Feature::PreservedItems)
     }

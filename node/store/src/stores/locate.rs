@@ -31,6 +31,10 @@ pub trait StoreLocator: Send + Sync + 'static {
     fn deleted_item_retention(&self, _mailbox: MailboxId) -> DeletedItemRetention {
         DeletedItemRetention::default()
     }
+    /// Returns `false` if it is certain that no legal hold exists.
+    fn may_have_holds(&self) -> bool {
+        true
+    }
     /// Returns whether all nodes know preserved and restricted recoverable items.
     fn preserves_items(&self) -> bool {
         false

@@ -64,6 +64,11 @@ impl Stores {
         self.inner.locator.deleted_item_retention(mailbox)
     }
 
+    /// Returns `false` if it is certain that no legal hold exists.
+    pub fn may_have_holds(&self) -> bool {
+        self.inner.locator.may_have_holds()
+    }
+
     /// Returns whether a hold keeps what is replaced, discarded or sent in a mailbox.
     pub fn preserves(&self, mailbox: MailboxId) -> bool {
         self.inner.locator.preserves_items()

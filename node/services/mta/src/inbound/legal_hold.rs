@@ -49,6 +49,10 @@ impl Mta {
 
     /// Returns the users to whom the message is addressed, but whose mail goes only elsewhere.
     fn bypassed(&self, mail: &InboundMail<'_>) -> BTreeSet<AccountId> {
+        // Finding them expands every group again.
+        if !self.stores.may_have_holds() {
+            return BTreeSet::new();
+        }
         let mailbox = |target: &DeliveryTarget| match target {
             DeliveryTarget::Mailbox(user) => Some(*user),
             DeliveryTarget::Remote(_) => None,

@@ -23,6 +23,9 @@ impl Mta {
         let Some(envelope) = mail.transaction.sender().filter(|_| is_transfer) else {
             return Ok(());
         };
+        if !self.directory.has_sender_restrictions() {
+            return Ok(());
+        }
         let recipients = &mail.transaction.recipients;
         let restricted = self.groups_closed_to(SenderIdentity::Anonymous, recipients)?;
         if restricted.is_empty() {

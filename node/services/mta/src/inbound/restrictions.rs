@@ -124,6 +124,9 @@ impl Mta {
         address: &Address,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<bool, Reply> {
+        if !self.directory.has_sender_restrictions() {
+            return Ok(false);
+        }
         let SenderResolution { targets: mut permitted, refused_by, .. } =
             self.resolve_for(address, sender)?;
         if refused_by.is_empty() {
