@@ -90,6 +90,9 @@ replies! {
     ConfigurationError = 451, "4.3.5", "server configuration error, try again later";
     /// The disk is full.
     DiskFull = 452, "4.3.1", "insufficient system storage or disk error, try again later";
+    /// A legal hold on a sender or recipient cannot keep the message. The text must not reveal the
+    /// hold.
+    RecoverableItemsFull = 452, "4.2.2", "a mailbox has no room for recoverable items: ask an administrator to raise its quota";
     /// The user has reached the limit on messages that are held to be sent later.
     TooManyHeld = 452, "4.3.1", "too many scheduled messages for this account";
     /// The memory budget for incoming messages is exhausted.

@@ -45,7 +45,7 @@ fn cause(reply: Reply) -> String {
         NoSuchMailbox | EmptyGroup | RecipientHasLeft => "recipient",
         RelayDenied => "relaying",
         TooLarge | TooLargeForAccount | HeaderTooLarge => "size",
-        MailboxFull => "full",
+        MailboxFull | RecoverableItemsFull => "full",
         Greylisted => "greylist",
         ScannerUnavailable | FilterTimeout => "unchecked",
         OutboundLimitExceeded

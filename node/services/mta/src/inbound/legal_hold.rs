@@ -7,7 +7,7 @@ use bytes::Bytes;
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{FolderUse, MailboxId, Message};
+use posthouse_store::{CallError, FolderUse, MailboxId, Message, Refusal};
 
 use super::{Mta, mail::InboundMail, recipient::store_error_reply};
 use crate::{legal_hold::preserve, transaction::Transaction};
@@ -32,7 +32,7 @@ impl Mta {
                 _ => Bytes::copy_from_slice(message),
             });
             let kept = preserve(&self.stores, &self.directory, (held, origin), &copy).await;
-            kept.map_err(|error| store_error_reply(&error))?;
+            kept.map_err(|error| failure_reply(&error))?;
         }
         Ok(())
     }
@@ -75,6 +75,14 @@ impl Mta {
     }
 }
 
+/// Returns the reply for a message that a hold could not keep.
+fn failure_reply(error: &CallError) -> Reply {
+    match error {
+        CallError::Refused(Refusal::Limit(_)) => Reply::RecoverableItemsFull,
+        other => store_error_reply(other),
+    }
+}
+
 /// Adds a field for each envelope recipient that the header does not show. Most messages have none,
 /// and so share their body with the delivered copies.
 fn with_hidden_recipients(message: &[u8], transaction: &Transaction) -> Bytes {
@@ -92,4 +100,19 @@ fn with_hidden_recipients(message: &[u8], transaction: &Transaction) -> Bytes {
     }
     copy.extend_from_slice(message);
     copy.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_store::StoreError;
+
+    use super::*;
+
+    #[test]
+    fn full_hold_is_not_reported_as_an_outage() {
+        let full = CallError::Refused(Refusal::Limit("room for deleted items".into()));
+        assert_eq!(failure_reply(&full), Reply::RecoverableItemsFull);
+        let outage = CallError::Failed(StoreError::Unavailable("no quorum".into()));
+        assert_eq!(failure_reply(&outage), Reply::StoreUnavailable);
+    }
 }

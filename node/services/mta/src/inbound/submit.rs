@@ -260,7 +260,7 @@ fn to_submit_error(refused: &Rejection) -> SubmissionError {
             SubmissionError::Malformed
         }
         OutboundLimitExceeded | TooManyHeld => SubmissionError::Limit,
-        TooManyRecipients => SubmissionError::Forbidden,
+        TooManyRecipients | RecoverableItemsFull => SubmissionError::Forbidden,
         other if other.code() < 500 => SubmissionError::Unavailable,
         _ => SubmissionError::Forbidden,
     };
