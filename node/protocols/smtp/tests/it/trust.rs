@@ -169,8 +169,8 @@ async fn overdue_scan_holds_external_mail_until_a_scanner_responds() {
         let mut user = site.server.authenticated("ben").await;
         let copy = [rule(MailScope::Inbound, Decision::Copy, BEN)];
         // The scan is overdue from the third attempt, but a hold would bypass the copy rule.
-        for (code, rules) in [("451", &[][..]), ("451", &[]), ("451", &copy), ("250", &[])] {
-            site.server.change(set_mail_rules(rules)).await;
+        for (code, rules) in [("451", 0), ("451", 0), ("451", 1), ("250", 0)] {
+            site.server.change(set_mail_rules(&copy[..rules])).await;
             let reply = site.send(INTERNET, "a@good.test", ANNA, &message).await;
             assert!(reply.starts_with(code), "{reply}");
             assert!(user.transaction(BEN, &[ANNA], &own).await.starts_with("451"));
