@@ -1,16 +1,23 @@
-//! Decides which saved settings a restore writes. It only reports the saved shares and delegates,
-//! because nothing records whether they were revoked after the backup.
+//! Decides which saved settings a restore writes. It only reports the saved shares, delegates and
+//! forwards, because nothing records whether they were revoked after the backup.
 
 use posthouse_directory::{Account, AccountId, Change, Directory, DocumentSpace, Share};
 use posthouse_documents::{MailboxDocuments, is_mailbox_space};
-use posthouse_filter::rules::{StoredScript, policy_violation, user_scripts};
+use posthouse_filter::rules::{
+    StoredScript, UserRules, computes_forward, forwards, policy_violation, user_scripts,
+};
 use posthouse_store::{CallResult, FolderId};
+use serde_json::{Map, Value};
 use uuid::Uuid;
 
 use super::saved_directory::SavedDirectory;
 
 /// Why a right is only reported.
 const GRANT_AGAIN: &str = "it may have been revoked since: grant it again if it is needed";
+/// Why a setting that sends mail elsewhere is not put into effect.
+const SET_AGAIN: &str = "it may have been removed since: turn it on again if it is needed";
+/// The properties of a sender identity that name recipients (RFC 8621 §6), with their labels.
+const RECIPIENT_PROPERTIES: [(&str, &str); 2] = [("bcc", "automatic Bcc"), ("replyTo", "Reply-To")];
 
 /// A group of settings that is restored in one directory change.
 #[derive(Clone, Copy)]
@@ -96,7 +103,7 @@ impl SettingsPlanner<'_> {
                 self.report_shares(&mut plan, Share::ALL, Some(Share::ALL));
                 self.report_delegates(&mut plan);
                 self.add_scripts(&mut plan);
-                self.add_documents(&mut plan, DocumentSpace::Identity, "identities and signatures");
+                self.add_identities(&mut plan);
                 self.add_documents(&mut plan, DocumentSpace::Preferences, "webmail preferences");
                 self.add_documents(&mut plan, DocumentSpace::WorkingHours, "working hours");
                 self.add_documents(&mut plan, DocumentSpace::TeamSetting, "the team's settings");
@@ -173,6 +180,28 @@ impl SettingsPlanner<'_> {
         }
     }
 
+    fn add_identities(&self, plan: &mut SettingsPlan) {
+        let (space, what) = (DocumentSpace::Identity, "identities and signatures");
+        let saved = self.documents(space);
+        if saved.is_empty() {
+            return;
+        }
+        if let Err(reason) = self.check_has_none(space) {
+            return plan.add(what, Err(reason));
+        }
+        let mut copies = Vec::new();
+        for (key, text) in saved {
+            let Ok(mut identity) = serde_json::from_str::<Map<String, Value>>(text) else {
+                continue;
+            };
+            for removed in remove_recipients(&mut identity) {
+                plan.add(&removed, Err(SET_AGAIN.into()));
+            }
+            copies.push(self.copy(space, (key, &Value::Object(identity).to_string())));
+        }
+        plan.add(what, Ok(copies));
+    }
+
     fn add_records(&self, plan: &mut SettingsPlan, space: DocumentSpace, what: &str) {
         let saved = self.documents(space);
         if !saved.is_empty() {
@@ -190,13 +219,66 @@ impl SettingsPlanner<'_> {
             let authors = self.documents(DocumentSpace::RuleAuthor).into_iter();
             plan.changes.extend(authors.map(|author| self.copy(DocumentSpace::RuleAuthor, author)));
         }
-        for (key, text) in self.documents(space) {
-            let Ok(script) = serde_json::from_str::<StoredScript>(text) else { continue };
+        let saved = self.documents(space).into_iter();
+        let mut scripts: Vec<StoredScript> =
+            saved.filter_map(|(_, text)| serde_json::from_str(text).ok()).collect();
+        if has_none.is_ok() {
+            for stopped in stop_forwards(&mut scripts) {
+                plan.add(&stopped, Err(SET_AGAIN.into()));
+            }
+        }
+        for script in scripts {
             let violation =
                 policy_violation(self.directory, self.owner.id, &self.live.scripts, &script.text);
             let outcome = has_none.clone().and(violation.map_or(Ok(()), Err));
             let what = format!("the Sieve script \"{}\"", script.name);
-            plan.add(&what, outcome.map(|()| vec![self.copy(space, (key, text))]));
+            plan.add(&what, outcome.map(|()| vec![script.put(self.owner.id.0)]));
         }
     }
+}
+
+/// Removes the recipients that a sender identity adds to its mail, and describes them.
+fn remove_recipients(identity: &mut Map<String, Value>) -> Vec<String> {
+    let mut removed = Vec::new();
+    for (property, label) in RECIPIENT_PROPERTIES {
+        let Some(Value::Array(listed)) = identity.remove(property) else { continue };
+        let addresses = listed.iter().filter_map(|one| one["email"].as_str());
+        removed.extend(addresses.map(|to| format!("the {label} address {to:?}")));
+    }
+    removed
+}
+
+/// Turns off the rules that forward mail, and the active script if it still can. Returns their
+/// descriptions.
+fn stop_forwards(scripts: &mut [StoredScript]) -> Vec<String> {
+    let mut stopped: Vec<_> = scripts.iter_mut().flat_map(disable_forwarding_rules).collect();
+    let mut targets = forwards(scripts);
+    targets.extend(computes_forward(scripts).then(|| "computed addresses".to_owned()));
+    if !targets.is_empty() {
+        let to = targets.join(", ");
+        for script in scripts.iter_mut().filter(|script| script.active) {
+            script.active = false;
+            let name = &script.name;
+            stopped.push(format!("activating the Sieve script {name:?}, which forwards to {to}"));
+        }
+    }
+    stopped
+}
+
+/// Also handles an inactive script, which turning on the out-of-office reply would activate.
+fn disable_forwarding_rules(script: &mut StoredScript) -> Vec<String> {
+    let mut generated = UserRules::from_script(&script.text).unwrap_or_default();
+    let mut stopped = Vec::new();
+    for rule in generated.rules.iter_mut().filter(|rule| !rule.disabled) {
+        let to = rule.forwarding_addresses().join(", ");
+        if !to.is_empty() {
+            rule.disabled = true;
+            stopped.push(format!("enabling the rule {:?}, which forwards to {to}", rule.name));
+        }
+    }
+    match generated.to_script() {
+        Ok(text) if !stopped.is_empty() => script.text = text,
+        _ => stopped.clear(),
+    }
+    stopped
 }

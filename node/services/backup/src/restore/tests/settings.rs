@@ -5,7 +5,7 @@ use posthouse_directory::{
     ShareAccess::{self, Read, Write},
 };
 use posthouse_documents::MailboxDocuments;
-use posthouse_filter::rules::{StoredScript, user_scripts};
+use posthouse_filter::rules::{Action, StoredScript, UserRule, UserRules, forwards, user_scripts};
 
 use super::{RestoreMode::*, *};
 
@@ -115,6 +115,48 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     assert_eq!(stored.unwrap().unwrap().0, preferences("new").0);
     assert_eq!(directory.shared_with(bob), []);
     assert_eq!(directory.delegates_of(id(new)), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recreated_user_gets_no_forward_and_the_report_names_each() {
+    let rule = |name: &str, action| UserRule {
+        name: name.into(),
+        actions: vec![action],
+        ..UserRule::default()
+    };
+    let rules =
+        vec![rule("Out", Action::Forward("eva@remote.example".into())), rule("Mark", Action::Flag)];
+    let generated = UserRules { rules, ..UserRules::default() }.to_script().unwrap();
+    let by_hand = "redirect \"eva@remote.example\";".to_owned();
+    let identity =
+        r#"{"name":"Anna","bcc":[{"email":"b@x.test"}],"replyTo":[{"email":"r@x.test"}]}"#;
+    for (text, stays_active, note) in [
+        (generated, true, "skip enabling the rule \"Out\", which forwards to eva@remote.example"),
+        (by_hand, false, "skip activating the Sieve script \"Rules\", which forwards to eva@"),
+    ] {
+        let fixture = RestoreFixture::new().await;
+        let (old, restores, world) = (id(fixture.anna), &fixture.restores, &fixture.world);
+        let documents = |owner| MailboxDocuments::new(&restores.directory, &restores.stores, owner);
+        let (space, key) = (DocumentSpace::Identity, old.0.as_bytes().repeat(2));
+        let changes = vec![
+            StoredScript { name: "Rules".into(), text, active: true }.put(old.0),
+            Change::PutDocument { space, key, value: Some(identity.into()) },
+        ];
+        documents(old).change(actor(), Change::All(changes)).await.unwrap();
+        let point = world.back_up().await;
+        fixture.apply(Change::RemoveAccount(old)).await;
+        let new = world.user("anna").await;
+
+        let job = fixture.preview_all(point, Missing, Some(new.0)).await;
+        let notes = [note, "Bcc address \"b@x.test\"", "Reply-To address \"r@x.test\""];
+        fixture.finish_with_notes(job, &notes).await;
+        let scripts = user_scripts(documents(id(new))).await.unwrap();
+        assert!(forwards(&scripts).is_empty(), "{scripts:?}");
+        assert!(matches!(&scripts[..], [script] if script.active == stays_active), "{scripts:?}");
+        let identities = documents(id(new)).load(space).await.unwrap();
+        let texts: Vec<_> = identities.iter().map(|(_, one)| one.text.to_string()).collect();
+        assert_eq!(texts, [r#"{"name":"Anna"}"#]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
