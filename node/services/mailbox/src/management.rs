@@ -1,7 +1,7 @@
 //! Decides who manages a mailbox as a whole, and which rules such a user may store in it.
 //!
-//! A rule runs with the rights of the owner and on all incoming mail. Forwarding is therefore
-//! restricted for everybody but the owner.
+//! A rule runs with the rights of the owner. Forwarding is therefore restricted for everybody but
+//! the owner.
 
 use posthouse_directory::{DeliveryTarget, Directory};
 use posthouse_filter::rules::{

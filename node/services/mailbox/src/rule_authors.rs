@@ -1,5 +1,6 @@
 //! Records who has written the rules of a mailbox, so that a rule runs only while its author has
-//! full access. The rules of the owner and of administrators always run.
+//! full access, and only on mail that its author may see. The rules of the owner and of
+//! administrators always run.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -7,11 +8,11 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace, Feature};
 use posthouse_documents::{DocumentSet, MailboxDocuments};
 use posthouse_filter::rules::{StoredScript, UserRule, UserRules, forwards, user_scripts};
-use posthouse_store::{CallResult, Stores};
+use posthouse_store::{CallResult, MailboxId, Stores};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::MailboxView;
+use crate::{MailboxView, private_mail::hides_private_mail};
 
 /// The number of records above which those of removed rules are erased.
 const MAX_RECORDS: usize = 2000;
@@ -107,15 +108,31 @@ impl MailboxRules {
     /// Returns the scripts as they run. If an author has lost access, a rule is disabled, and a
     /// hand-written script is inactive and empty.
     pub fn in_force(&self) -> Vec<StoredScript> {
-        if self.authors.is_empty() && !self.implies_authors() {
+        if self.managers().next().is_none() && !self.implies_authors() {
             return self.stored.clone();
         }
-        self.stored.iter().map(|script| self.without_suspended(script)).collect()
+        self.stored.iter().map(|script| self.restrict(script, |one| self.has_access(one))).collect()
     }
 
-    fn without_suspended(&self, script: &StoredScript) -> StoredScript {
+    /// Like [`Self::in_force`], without the rules of authors who may not see private messages.
+    pub fn in_force_for_private_mail(&self) -> Vec<StoredScript> {
+        let may_act = |author| self.has_access(author) && self.sees_private(author);
+        self.stored.iter().map(|script| self.restrict(script, may_act)).collect()
+    }
+
+    /// Returns whether [`Self::in_force_for_private_mail`] can differ from [`Self::in_force`].
+    pub fn depends_on_privacy(&self) -> bool {
+        self.managers().any(|author| !self.sees_private(author))
+    }
+
+    fn managers(&self) -> impl Iterator<Item = AccountId> {
+        self.authors.values().flat_map(|author| author.managers.iter().copied())
+    }
+
+    /// Turns off what has an author for whom `may_act` is false.
+    fn restrict(&self, script: &StoredScript, may_act: impl Fn(AccountId) -> bool) -> StoredScript {
         let suspended = || StoredScript { name: script.name.clone(), ..StoredScript::default() };
-        let have_access = |authors: Vec<AccountId>| authors.iter().all(|one| self.has_access(*one));
+        let have_access = |authors: Vec<AccountId>| authors.iter().all(|one| may_act(*one));
         if !have_access(self.script_authors(script)) {
             return suspended();
         }
@@ -138,6 +155,10 @@ impl MailboxRules {
         directory.account(author).is_some_and(|account| !account.has_left(now))
             && MailboxView::shared(directory, author, self.owner)
                 .is_some_and(|view| view.has_full_access())
+    }
+
+    fn sees_private(&self, author: AccountId) -> bool {
+        !hides_private_mail(&self.directory, author, MailboxId(self.owner.0))
     }
 
     /// Returns the users on whose access a rule depends.

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use posthouse_auth::{Identity, Service};
-use posthouse_directory::{AccountId, AccountKind, AccountState, Actor, Delegate, User};
+use posthouse_directory::{
+    AccountId, AccountKind, AccountState, Actor, Delegate, Share, ShareAccess, User,
+};
 use posthouse_filter::rules::{Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT};
 use posthouse_mta::{RuleChange, RuleChangeError, RuleEditor};
 
@@ -70,6 +72,29 @@ async fn rule_and_script_run_only_while_their_author_has_access() {
         let edited = editor_script("For Ben", "ben@example.test");
         store(&site, member.owner, RuleEditor::Administrator, &edited).await.unwrap();
         assert!(is_forwarded(&site, "ben").await, "an administrator takes it over");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_of_a_delegate_skips_the_private_mail_that_the_delegate_may_not_see() {
+    let site = TestServer::new().await;
+    let owner = site.add_user("boss", User::default()).await;
+    let delegate = site.add_user("carl", User::default()).await;
+    site.change(Share::set(owner, Share::ALL, delegate, Some(ShareAccess::Own))).await;
+    let carl = site.sign_in("carl", Service::Imap).await;
+    let rule = UserRule { actions: vec![Action::Delete], ..UserRule::default() };
+    let script = UserRules { rules: vec![rule], ..UserRules::default() }.to_script().unwrap();
+    let editor = RuleEditor::of_session(&site.directory, &carl, owner);
+    store(&site, owner, editor, &script).await.unwrap();
+    for (sensitivity, sees_private, kept) in
+        [("Personal", false, 0), ("Private", true, 0), ("Private", false, 1)]
+    {
+        site.change(Delegate { owner, delegate }.grant(sees_private)).await;
+        let text = format!("Subject: x\r\nSensitivity: {sensitivity}\r\n\r\n{sees_private}\r\n");
+        let reply = site.transfer().await.mail("pal@far.test", &["boss@example.test"], &text).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert_eq!(site.inbox("boss").await.len(), kept, "{sensitivity} {sees_private}");
     }
 }
 

@@ -14,6 +14,7 @@ mod rejection;
 use std::sync::Arc;
 
 use posthouse_auth::Authenticator;
+use posthouse_calendar::Invitation;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DomainId, key};
 use posthouse_documents::MailboxDocuments;
@@ -22,7 +23,7 @@ use posthouse_filter::{
     verdict::is_junk,
 };
 use posthouse_mailbox::MailboxRules;
-use posthouse_mime::Header;
+use posthouse_mime::{Header, privacy};
 use posthouse_store::{
     DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message, SpoolEntry,
 };
@@ -65,6 +66,8 @@ pub(super) struct IncomingMessage<'a> {
     /// The address of the RCPT command, which may be an alias or have a subaddress.
     pub(super) rcpt: &'a str,
     pub(super) message: &'a Message,
+    /// The scheduling message that it contains.
+    pub(super) invitation: Option<&'a Invitation>,
 }
 
 impl QueueContext {
@@ -80,7 +83,11 @@ impl QueueContext {
             return Ok(incoming.default_placement(default_folder));
         };
         let rules = MailboxRules::load(&self.directory, self.documents(owner)).await;
-        let scripts = rules.map_err(|error| error.to_string())?.in_force();
+        let rules = rules.map_err(|error| error.to_string())?;
+        let scripts = match rules.depends_on_privacy() && self.is_private(incoming).await? {
+            true => rules.in_force_for_private_mail(),
+            false => rules.in_force(),
+        };
         let texts = active_scripts(&self.directory, account.domain, owner, &scripts);
         if texts.is_empty() {
             return Ok(incoming.default_placement(default_folder));
@@ -136,6 +143,17 @@ impl QueueContext {
                 Ok(incoming.default_placement(default_folder))
             }
         }
+    }
+
+    /// Returns whether the message is private, or concerns a private event of its recipient.
+    async fn is_private(&self, incoming: &IncomingMessage<'_>) -> Result<bool, String> {
+        let message = incoming.message.clone();
+        if self.env.blocking(move || privacy::is_private(&message.0)).await.unwrap_or(true) {
+            return Ok(true);
+        }
+        let Some(invitation) = incoming.invitation else { return Ok(false) };
+        let found = self.itip.is_private_only_in_calendar(incoming.mailbox, invitation).await;
+        found.map_err(|error| error.to_string())
     }
 
     pub(super) fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {

@@ -68,7 +68,7 @@ impl QueueContext {
             placements: HashMap::new(),
             outcomes: MailboxOutcomes::new(),
         };
-        delivery.choose_folders(rcpt).await;
+        delivery.choose_folders(rcpt, invitation.map(|targets| &**targets.invitation)).await;
         if let Some(invitation) = invitation {
             delivery.update_calendars(invitation).await;
             invitation.left_to_delegates.iter().for_each(|owner| delivery.file_in_trash(*owner));
@@ -96,7 +96,7 @@ impl QueueContext {
 
 impl StoreDelivery<'_> {
     /// Chooses the folders in each mailbox, by its Sieve scripts if it has any.
-    async fn choose_folders(&mut self, rcpt: Option<&str>) {
+    async fn choose_folders(&mut self, rcpt: Option<&str>, invitation: Option<&Invitation>) {
         let (context, store) = (self.context, self.target);
         let SpooledMessage { delivery, entry, message, .. } = self.spooled;
         let directory = &context.directory;
@@ -130,6 +130,7 @@ impl StoreDelivery<'_> {
                 address: &address,
                 rcpt,
                 message,
+                invitation,
             };
             match context.run_sieve(&incoming, folder).await {
                 Ok(placed) if placed.is_empty() => {
