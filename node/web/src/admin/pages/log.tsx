@@ -47,7 +47,7 @@ export function LogPage() {
     value: typed[name], onChange: (e: { currentTarget: { value: string } }) => setTyped({ ...typed, [name]: e.currentTarget.value }),
   });
   return (
-    <Page title={t("Log")} about={t("The log entries of all nodes, newest first. Each node keeps its most recent 64 MB, also across restarts.")}
+    <Page title={t("Log")} about={t("The log entries of all nodes, newest first. By default, each node keeps them for 90 days and up to 64 MB, also across restarts.")}
       actions={<><DebugLoggingButton /><Button variant="default" disabled={isReversed} loading={download.isPending} onClick={save}>{t("Download")}</Button></>}>
       <ProblemAlert error={download.error} />
       <DebugLoggingNotice />

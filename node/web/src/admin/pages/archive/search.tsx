@@ -40,7 +40,7 @@ export function ArchiveSearchPage() {
     setAsked({ form, at: Date.now() });
   };
   return (
-    <Page title={t("Archive search")} about={t("Every search, message view and export is recorded in the audit log under your name. Partial words and addresses also match.")}>
+    <Page title={t("Archive search")} about={t("Every search, message view and export is recorded in the audit log under your name. Partial words also match. In an address, each side of the @ that you enter must match exactly.")}>
       <form onSubmit={search}>
         <Stack>
           <SimpleGrid cols={{ base: 1, xs: 2, md: 4 }}>

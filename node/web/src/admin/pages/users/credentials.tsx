@@ -24,7 +24,7 @@ export function Credentials({ user }: { user: Schemas["UserView"] }) {
               <Text size="sm">{found.totp ? t("Enabled. Recovery codes left: {n}.", { n: found.recovery_codes }) : t("Not enabled. Only the user can enable it.")}</Text>
               {found.totp && (
                 <RemoveButton label={t("Turn off")} what={t("two-factor authentication for {name}", { name: user.name })} onRemoved={() => undefined}
-                  consequence={t("Do this if the user has lost the authenticator and has no recovery codes. The password alone will then be enough to sign in to webmail and the admin console.")}
+                  consequence={t("Do this if the user has lost the authenticator and has no recovery codes. The password will then be enough to sign in, unless the two-factor policy applies to the user. Administration still requires a second factor.")}
                   remove={() => api("delete", "/users/{id}/totp", { at })} />
               )}
             </Group>

@@ -123,7 +123,7 @@ function Sharing({ user }: { user: User }) {
       <MailFolders home={`/users/${user.id}`} kind={user.purpose} />
       <Calendars home={`/users/${user.id}`} />
       <MoveOut of={`/mailboxes/${user.id}`} title={t("Export|heading")} text={t("Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log.")} />
-      {user.on_hold && <Text size="sm">{t("Because of the legal hold, the export also contains the deleted items, in the folder “Recoverable items”.")}</Text>}
+      {user.on_hold && <Text size="sm">{t("Because of the legal hold, the export also contains the quarantine and everything that was deleted, replaced, discarded or sent, in the folder “Recoverable items”.")}</Text>}
     </Stack>
   );
 }
