@@ -1,7 +1,7 @@
 // Shows how much a change would erase for good, and asks before it is made.
 
 import { Stack, Text } from "@mantine/core";
-import { useMutation, useQuery } from "@tanstack/react-query";
+import { useIsFetching, useMutation, useQuery } from "@tanstack/react-query";
 import type { ReactElement, ReactNode } from "react";
 
 import type { Schemas } from "../../shared/api/client";
@@ -60,6 +60,9 @@ export function ErasureCount(props: { id: string; count: () => Promise<Erasure>;
     </Stack>
   );
 }
+
+/** Returns whether an `ErasureCount` is still waiting for its count. */
+export const useIsCounting = (): boolean => useIsFetching({ queryKey: ["erasure"] }) > 0;
 
 interface ErasureGuard {
   /** Counts, and saves at once or after a confirmation. */

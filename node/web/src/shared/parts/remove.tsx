@@ -14,6 +14,8 @@ export function RemoveButton(props: {
   label?: string;
   /** The question, if it is not the label followed by `what`. */
   title?: string;
+  /** Prevents the confirmation while `consequence` is still loading. */
+  isLoading?: boolean;
 }) {
   const [asking, setAsking] = useState(false);
   const queries = useQueryClient();
@@ -29,7 +31,7 @@ export function RemoveButton(props: {
   return (
     <>
       <Button color="red" variant="light" flex="none" onClick={() => { removal.reset(); setAsking(true); }}>{props.label ?? t("Remove")}</Button>
-      <Confirm opened={asking} title={props.title ?? question} action={props.label ?? t("Remove")} busy={removal.isPending}
+      <Confirm opened={asking} title={props.title ?? question} action={props.label ?? t("Remove")} busy={removal.isPending || props.isLoading}
         error={removal.error} onConfirm={() => removal.mutate()} onClose={() => setAsking(false)}>
         <Text component="div">{props.consequence}</Text>
       </Confirm>

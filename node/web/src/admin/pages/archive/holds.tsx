@@ -12,7 +12,7 @@ import { fieldError, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
-import { type Erasure, ErasureCount } from "../../parts/erasure";
+import { type Erasure, ErasureCount, useIsCounting } from "../../parts/erasure";
 import { midnight, Section, useDomainNames, useSave } from "./parts";
 
 type Hold = Schemas["HoldView"];
@@ -25,8 +25,9 @@ export function Holds() {
   const holds = useQuery({ queryKey: ["archive", "holds"], queryFn: () => api("get", "/archive/holds") });
   const { full } = useRights();
   const [adding, setAdding] = useState(false);
+  const isCounting = useIsCounting();
   const lift = (hold: Hold) => (
-    <RemoveButton label={t("Release hold")} what={t("on {address}|hold", { address: whose(hold) })} onRemoved={() => {}}
+    <RemoveButton label={t("Release hold")} what={t("on {address}|hold", { address: whose(hold) })} onRemoved={() => {}} isLoading={isCounting}
       consequence={<ErasureCount id={hold.id} count={() => request<Erasure>("post", `/archive/holds/${hold.id}/release/preview`, {})}>{t("Mail whose retention period has expired will be permanently deleted within hours.")}</ErasureCount>}
       remove={() => api("delete", "/archive/holds/{id}", { at: { id: hold.id } })} />
   );

@@ -10,7 +10,7 @@ import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
-import { type Erasure, ErasureCount, useErasureGuard } from "../../parts/erasure";
+import { type Erasure, ErasureCount, useErasureGuard, useIsCounting } from "../../parts/erasure";
 import { Holds, Searchers } from "./holds";
 import { DIRECTIONS, directionsInWords, Section, useDomainNames, useSave } from "./parts";
 
@@ -107,10 +107,11 @@ function RetentionEditor({ before, close }: { before?: Retention; close: () => v
   const rule = { domain: domain || null, address: address.trim() || null, direction: direction || null, days: days === "" ? null : Number(days) };
   const save = useSave(() => replace("retention", before, rule), close);
   const guard = useErasureGuard(() => countExpired(before, rule), () => save.mutate());
+  const isCounting = useIsCounting();
   const error = guard.error ?? save.error;
   return (
     <Editor title={t("Retention rule")} opened onClose={close} busy={guard.isPending || save.isPending} error={error} onSave={guard.start}
-      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} onRemoved={close} remove={() => replace("retention", before)}
+      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} onRemoved={close} remove={() => replace("retention", before)} isLoading={isCounting}
         consequence={<ErasureCount id="rule" count={() => countExpired(before)}>{t("If a rule with a shorter period matches the same mail, that rule will apply.")}</ErasureCount>} />}>
       {guard.dialog}
       <DomainChoice value={domain} set={setDomain} error={error} />

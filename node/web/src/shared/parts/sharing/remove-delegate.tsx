@@ -5,34 +5,45 @@ import { type ReactNode, useState } from "react";
 
 import { api, request, type Schemas } from "../../api/client";
 import { t } from "../../language";
+import { ProblemAlert } from "../feedback";
 import { RemoveButton } from "../remove";
 import { OWN, useMailFolders } from "./home";
 
 type SharedFolder = { id: string; name: string; shares: Schemas["ShareView"][] };
 
-/** Returns the folders whose shares do not end with the delegation. */
-function useOtherShares(who: string): SharedFolder[] {
-  const mail = useMailFolders(OWN).data;
+interface OtherShares {
+  others: SharedFolder[];
+  isLoading: boolean;
+  error: Error | null;
+}
+
+/** Finds the folders whose shares do not end with the delegation. */
+function useOtherShares(who: string): OtherShares {
+  const mail = useMailFolders(OWN);
   const calendars = useQuery({
     queryKey: ["calendars", OWN],
     queryFn: () => api("get", "/session/calendars"),
-  }).data?.items;
+    staleTime: 0,
+  });
   // The first folder of each kind is the default one.
-  const further = (calendars ?? []).filter(
+  const further = (calendars.data?.items ?? []).filter(
     (one, _, all) => all.find(({ kind }) => kind === one.kind) !== one,
   );
   const all: SharedFolder[] = [
     {
       id: "0",
       name: t("Access to all folders, calendars and address books"),
-      shares: mail?.all ?? [],
+      shares: mail.data?.all ?? [],
     },
-    ...(mail?.items ?? []).filter(({ name }) => name !== "INBOX"),
+    ...(mail.data?.items ?? []).filter(({ name }) => name !== "INBOX"),
     ...further,
   ];
-  return all.filter(({ shares }) =>
+  const others = all.filter(({ shares }) =>
     shares.some((share) => share.who.id === who && !share.inherited),
   );
+  // A cached list may lack a share that was made since.
+  const isLoading = [mail, calendars].some(({ fetchStatus }) => fetchStatus !== "idle");
+  return { others, isLoading, error: mail.error ?? calendars.error };
 }
 
 export function RemoveDelegate({
@@ -42,7 +53,7 @@ export function RemoveDelegate({
   who: Schemas["ColleagueView"];
   onRemoved: () => void;
 }): ReactNode {
-  const others = useOtherShares(who.id);
+  const { others, isLoading, error } = useOtherShares(who.id);
   const [endsOthers, setEndsOthers] = useState(true);
   const remove = async (): Promise<void> => {
     await api("delete", "/session/delegate-access/{who}", { at: { who: who.id } });
@@ -66,9 +77,16 @@ export function RemoveDelegate({
           onChange={(event) => setEndsOthers(event.currentTarget.checked)}
         />
       )}
+      <ProblemAlert error={error} />
     </Stack>
   );
   return (
-    <RemoveButton what={who.name} consequence={consequence} remove={remove} onRemoved={onRemoved} />
+    <RemoveButton
+      what={who.name}
+      consequence={consequence}
+      isLoading={isLoading}
+      remove={remove}
+      onRemoved={onRemoved}
+    />
   );
 }
