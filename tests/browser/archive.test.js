@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
-import { openConsole } from "./console.js";
+import { api, openConsole } from "./console.js";
 import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
@@ -27,6 +27,40 @@ async function deliver(to, message) {
   socket.destroy();
 }
 
+async function confirmErasures(page) {
+  const press = (name, within = page) => within.getByRole("button", { name, exact: true }).click();
+  const period = async () => (await api("GET", "/archive/rules")).retention[0].days;
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route("**/release/preview", (route) => released.then(() => route.fallback()));
+  await press("Release hold");
+  const hold = page.getByRole("dialog", { name: /^Release hold/ });
+  await hold.getByRole("status", { name: "Loading" }).waitFor();
+  await expect(hold.getByRole("button", { name: "Release hold" })).toBeDisabled();
+  release();
+  await expect(hold).toContainText("Nothing would be deleted now.");
+  await expect(hold.getByRole("button", { name: "Release hold" })).toBeEnabled();
+  await press("Cancel", hold);
+
+  // No message is old enough to expire, so the count is replaced.
+  await page.route("**/archive/rules/preview", async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), archived_messages: 3 } });
+  });
+  await page.getByRole("table", { name: "Retention rules" }).getByRole("row", { name: "2190 days" }).getByRole("button").click();
+  const editor = page.getByRole("dialog", { name: "Retention rule", exact: true });
+  const question = page.getByRole("dialog", { name: "Delete data permanently?" });
+  await editor.getByRole("textbox", { name: "Retention period (days)" }).fill("30");
+  await press("Save", editor);
+  await expect(question).toContainText("3 archived messages will be permanently deleted.");
+  await press("Cancel", question);
+  await question.waitFor({ state: "detached" });
+  assert.equal(await period(), 2190);
+  await press("Save", editor);
+  await press("Save and delete", question);
+  await editor.waitFor({ state: "detached" });
+  assert.equal(await period(), 30);
+}
+
 scenario("mail is archived, held, checked, and found by the one who may", async () => {
   const admin = await openConsole(browser);
   let { page } = admin;
@@ -46,6 +80,7 @@ scenario("mail is archived, held, checked, and found by the one who may", async 
   for (const text of ["Incoming, Outgoing, Internal, Relayed", "2190 days", "Archive and mailbox", "chen@example.test"]) await page.getByRole("cell", { name: text }).waitFor();
   await expect(page.getByRole("link", { name: "Archive search" })).toHaveCount(0);
   await shot(page, "archive-rules");
+  await confirmErasures(page);
   await deliver("info1@example.test", "From: sender@remote.example\r\nSubject: <b>Offer</b>\r\n\r\nA centrifugal pump.");
   await deliver("bob@example.test", "From: sender@remote.example\r\nSubject: Lunch\r\n\r\nAt noon?");
   await go(page, "Volumes");

@@ -23,7 +23,7 @@ async function account(name, viewport) {
   return tab;
 }
 
-const FILE = ["BEGIN:VCALENDAR", "VERSION:2.0", "BEGIN:VEVENT", "UID:1", "DTSTART:20260601T100000Z", "SUMMARY:Picnic", "END:VEVENT",
+const FILE = ["BEGIN:VCALENDAR", "VERSION:2.0", "BEGIN:VEVENT", "UID:1", "DTSTART:20260601T100000Z", "SUMMARY:Picnic", "DESCRIPTION:Lakeside", "END:VEVENT",
   "BEGIN:VTODO", "UID:2", "SUMMARY:Buy bread", "END:VTODO", "END:VCALENDAR", ""].join("\r\n");
 
 scenario("a calendar is made, filled from a file, shared with a colleague, and exported", async () => {
@@ -56,6 +56,11 @@ scenario("a calendar is made, filled from a file, shared with a colleague, and e
   const read = () => page.evaluate(async (path) => (await fetch(path, { cache: "no-store" })).text(), published.replace(/^https:\/\/[^/]*/, ""));
   await expect.poll(read).toMatch(/DTSTART:20260601T100000Z/);
   assert.doesNotMatch(await read(), /Picnic/);
+  await dialog.getByLabel("Free/busy only").click();
+  await expect.poll(read).toMatch(/Picnic/);
+  assert.doesNotMatch(await read(), /Lakeside/);
+  await dialog.getByLabel("Include descriptions").click();
+  await expect.poll(read).toMatch(/Lakeside/);
   await dialog.getByRole("button", { name: "Stop publishing" }).click();
   await dialog.getByRole("button", { name: "Publish" }).waitFor();
 

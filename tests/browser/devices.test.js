@@ -5,9 +5,10 @@ import { readFile } from "node:fs/promises";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, go, httpClient, launch, need, PHONE, shot } from "./browser.js";
+import { api } from "./console.js";
 import { newUser } from "./new-users.js";
 import { reader } from "./reading.js";
-import { scenario } from "./scenario.js";
+import { defer, scenario } from "./scenario.js";
 import { becomes } from "./waiting.js";
 
 const URL = need("POSTHOUSE_URL");
@@ -33,9 +34,19 @@ async function syncFolders(id = "Appl1234", type = "iPhone") {
   return /inbox/i.test(await response.text());
 }
 
+/** The devices of a deleted user stay in the list, where the next scenario would find them. */
+async function removeDevices(user) {
+  const path = `/users/${user}/devices`;
+  for (const { id, wipe } of (await api("GET", path)).items) {
+    if (wipe) await api("DELETE", `${path}/${id}/wipe`);
+    await api("DELETE", `${path}/${id}`);
+  }
+}
+
 /** Creates the user anna with an iPhone and an Android device. */
 async function addDevices() {
-  await newUser("anna");
+  const id = await newUser("anna");
+  defer(() => removeDevices(id));
   phone = await httpClient(browser);
   assert.deepEqual([await syncFolders(), await syncFolders("android5678", "Android")], [true, true]);
 }

@@ -134,6 +134,10 @@ scenario("a kept mailbox is read, named by aliases, and has a user again", async
 
   await go(page, "Retained mailboxes");
   await page.getByRole("row", { name: /anna@example.test.*4 items/ }).getByRole("button").click();
+  await button("Delete mailbox").click();
+  const question = page.getByRole("dialog", { name: /^Delete mailbox/ });
+  await question.getByText("4 items will be permanently deleted.").waitFor();
+  await question.getByRole("button", { name: "Cancel" }).click();
   await page.getByRole("tab", { name: "View messages" }).click();
   await button("Offer for paper").click();
   await page.getByText("Hello.").waitFor();

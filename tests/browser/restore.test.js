@@ -47,6 +47,18 @@ scenario("a plan is made, runs, and gives a message back", async () => {
   await plan.getByText(/passed\. 2 messages restored and verified/).waitFor();
   await shot(page, "backup-plans");
 
+  // No restore point is old enough to expire, so the count is replaced.
+  await page.route("**/retention/preview", async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), restore_points: 2 } });
+  });
+  await press("Edit", plan);
+  await dialog.getByLabel("Keep all (days)").fill("7");
+  await press("Save");
+  const question = page.getByRole("dialog", { name: "Delete data permanently?" });
+  await expect(question).toContainText("2 restore points will be permanently deleted.");
+  await press("Save and delete", question);
+  await expect(dialog).toHaveCount(0);
+
   await press("Restore items");
   await press("anna@example.test");
   await press("Restore INBOX");
@@ -78,5 +90,5 @@ scenario("a plan is made, runs, and gives a message back", async () => {
   await plan.getByRole("alert").first().waitFor();
   await assertFits(page);
   await page.goto(`${url}/admin/`);
-  await page.getByRole("region", { name: "Health", exact: true }).getByText(/Nightly/).first().waitFor();
+  await page.getByRole("region", { name: "Health", exact: true }).getByText(/Nightly/).filter({ hasNotText: "writes to the data disk" }).first().waitFor();
 });

@@ -104,7 +104,7 @@ scenario("an administrator sets forwarding and out of office, and the user's rul
   await expect.poll(async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name)).toEqual(["Added meanwhile"]);
 });
 
-/** Activates a forwarding script and schedules a message as the user. */
+/** Activates a forwarding script and schedules a message as the user, who then has it and the notice of the forward. */
 async function forwardAndSchedule(user) {
   const client = await httpClient(browser);
   await client.post(`${URL}/api/v1/session`, { headers: HEADERS, data: { name: user.mail, password: PASSWORD } });
@@ -137,7 +137,7 @@ scenario("an administrator stops a user's forwarding script and scheduled messag
   await button("Deactivate script").click();
   await expect(button("Deactivate script")).toBeHidden();
   await deliver(user.mail);
-  await receives(user, 2);
+  await receives(user, 3);
 
   await page.goto(`${URL}/admin/queue`);
   await page.getByRole("checkbox", { name: "Select Lottery" }).check();
@@ -154,7 +154,7 @@ scenario("a user deactivates their own custom script", async () => {
   await button("Deactivate script").click();
   await expect(button("Deactivate script")).toBeHidden();
   await deliver(user.mail);
-  await receives(user, 2);
+  await receives(user, 3);
 });
 
 scenario("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
@@ -234,6 +234,8 @@ scenario("the address of a deleted user can stay as an alias of the recipient", 
   await openUser(leaver, "account");
   await button("Delete user").click();
   const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Delete the mailbox and all its messages").check();
+  await expect(dialog).toContainText("1 item will be permanently deleted.");
   await dialog.getByLabel("Transfer the mailbox to another user").check();
   await dialog.getByLabel("Transfer to").fill(manager.name);
   await page.getByRole("option", { name: manager.name }).click();

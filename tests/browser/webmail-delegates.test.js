@@ -106,6 +106,19 @@ for (const kind of Object.keys(MAILBOXES)) {
   });
 }
 
+scenario("a private message is marked in the list and in the reading pane", async () => {
+  const anna = await openInbox("own", [
+    { subject: "Lunch" },
+    { subject: "Diagnosis", more: ["Sensitivity: Private"] },
+  ]);
+  const mark = (subject) => anna.row(subject).getByRole("img", { name: "Private" });
+  await expect(mark("Diagnosis")).toBeVisible();
+  await expect(anna.row("Diagnosis")).toHaveAccessibleName(/, Private/);
+  await expect(mark("Lunch")).toHaveCount(0);
+  await anna.row("Diagnosis").click();
+  await expect(anna.shown.getByText("Private", { exact: true })).toBeVisible();
+});
+
 scenario("a link to a file share shows its path, which can be copied", async () => {
   const html = String.raw`<p>See <a href="file:///\\files\Q1%20plan\&lt;b&gt;.xlsx">the plan</a>.</p>
     <p><a href="\\files\archive">\\files\archive</a></p>`;
@@ -234,10 +247,35 @@ scenario("a delegate is added, changed and removed in one step each", async () =
   await anna.button("Save").click();
   await expect(row).toHaveText(/can view.*can view.*The delegate and me/);
 
+  await page.goto(URL);
+  await anna.button("More actions for Inbox").click();
+  await page.getByRole("menuitem", { name: "New subfolder…" }).click();
+  await expect(dialog).toContainText("Like “Inbox”, the new folder is shared with Bob Example.");
+  await dialog.getByRole("textbox", { name: "Name" }).fill("Salaries");
+  await anna.button("Save").click();
+  await expect(dialog).toHaveCount(0);
+  await anna.put("Projects", { subject: "Bridge" });
+  const { accountId } = await bob.call("Mailbox/get", { ids: [] });
+  const shareWith = { [accountId]: { mayReadItems: true } };
+  await anna.call("Mailbox/set", {
+    update: { [(await anna.folder("Projects")).id]: { shareWith } },
+  });
+
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route("**/session/calendars", (route) => released.then(() => route.fallback()));
+  await page.goto(`${URL}/settings/sharing`);
   await row.getByRole("button").click();
+  await expect(dialog).toContainText("These subfolders inherit the permissions: INBOX/Salaries");
   await anna.button("Remove").click();
-  await anna.button("Remove", page.getByRole("dialog", { name: "Remove Bob Example?" })).click();
+  const question = page.getByRole("dialog", { name: "Remove Bob Example?" });
+  await expect(anna.button("Remove", question)).toBeDisabled();
+  release();
+  const others = question.getByLabel("Also end these shares: Projects", { exact: true });
+  await expect(others).toBeChecked();
+  await anna.button("Remove", question).click();
   await expect(row).toHaveCount(0);
+  await expect(dialog).toHaveCount(0);
   assert.deepEqual(await senders(), ["bob@example.test"]);
   const { accounts } = await (await bob.context.request.get(`${URL}/jmap/session`)).json();
   assert.ok(Object.values(accounts).every(({ name }) => name !== "anna@example.test"));

@@ -12,6 +12,7 @@ globalThis.BroadcastChannel = class extends EventTarget {};
 const { mayStoreDrafts } = await importSource("mail/compose/draft-location");
 const { idsOfNonDrafts } = await importSource("mail/compose/other-replies");
 const { hasHiddenReply, hasNewReply } = await importSource("mail/compose/second-reply");
+const { hasPendingReplyByColleague } = await importSource("mail/compose/pending-replies");
 const { orStoredAfter } = await importSource("mail/offline/stalled");
 
 test("a mailbox stores a draft only if its Drafts and Sent are writable", () => {
@@ -76,6 +77,28 @@ test("a reply that only the keyword reveals stops another once", () => {
   ]) {
     const actual = hasHiddenReply({ emails }, { emailId: "q", knowsAnswered });
     assert.equal(actual, expected, JSON.stringify([emails, knowsAnswered]));
+  }
+});
+
+test("an incomplete list of scheduled replies does not show that there is none", async (t) => {
+  const accountCapabilities = { "urn:posthouse:jmap": { mayManageScheduled: true } };
+  const session = { state: "1", accounts: { support: { accountCapabilities } } };
+  let response;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(globalThis, "fetch", async (path) =>
+    Response.json(
+      path === "/jmap/session" ? session : { methodResponses: [response], sessionState: "1" },
+    ),
+  );
+  for (const [list, isComplete, expected] of [
+    [[], true, false],
+    [[], false, undefined],
+    [[{}], true, true],
+    [[{}], false, true],
+  ]) {
+    response = ["ScheduledEmail/get", { list, isComplete }, "0"];
+    const actual = await hasPendingReplyByColleague("support", "q@x");
+    assert.equal(actual, expected, JSON.stringify(response));
   }
 });
 

@@ -53,7 +53,7 @@ async function savedDraft(subject) {
   await editor.waitFor({ state: "detached" });
   await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
   const { ids } = await anna.call("Email/query", { filter: { inMailbox: (await anna.folder("drafts")).id } });
-  const properties = "subject to inReplyTo attachments htmlBody bodyValues header:Importance:asText header:X-Priority:asText header:Disposition-Notification-To:asAddresses".split(" ");
+  const properties = "subject to inReplyTo attachments htmlBody bodyValues header:Sensitivity:asText header:Importance:asText header:X-Priority:asText header:Disposition-Notification-To:asAddresses".split(" ");
   const draft = (await anna.call("Email/get", { ids, properties, fetchHTMLBodyValues: true })).list.find((one) => one.subject === subject);
   return { ...draft, html: draft.bodyValues[draft.htmlBody[0].partId].value };
 }
@@ -198,15 +198,17 @@ scenario("a template is saved and inserted, and a draft keeps its importance and
   await button("Insert").click();
   await text.locator("img[data-cid]").waitFor();
   await choose("Message options", "High importance", "menuitemcheckbox");
+  await choose("Message options", "Private", "menuitemcheckbox");
   await choose("Message options", "Request a read receipt", "menuitemcheckbox");
   const draft = await savedDraft("Directions");
   assert.match(draft.html, /Take the tram.*src="cid:/s);
   assert.deepEqual([draft.html.match(/Purchasing/g).length, draft.attachments[0].size], [1, PNG.length]);
   const fields = [draft["header:Importance:asText"], draft["header:X-Priority:asText"], draft["header:Disposition-Notification-To:asAddresses"][0].email];
   assert.deepEqual(fields, ["high", "1", "anna@example.test"]);
+  assert.equal(draft["header:Sensitivity:asText"], "Private");
   await page.getByRole("link", { name: /^Drafts/ }).click();
   await anna.row(/Directions/).click();
-  await editor.getByText("High importance · Read receipt requested").waitFor();
+  await editor.getByText("High importance · Private · Read receipt requested").waitFor();
   await choose("Message options", "Plain text", "menuitemcheckbox");
   await button("Continue").click();
   await editor.locator("textarea").waitFor();

@@ -162,6 +162,32 @@ scenario("favourite folders come from any mailbox, and mailboxes stay collapsed"
   );
 });
 
+for (const [kind, revoke] of [
+  ["delegated", revokeAccess],
+  ["shared", (user, mailbox) => api("DELETE", `/users/${mailbox.id}/delegates/${user.id}`)],
+]) {
+  scenario(`an open ${kind} mailbox closes when the access ends`, async () => {
+    const anna = await signIn(["own", kind]);
+    const { page, own, [kind]: mailbox } = anna;
+    const section = page.locator("summary", { hasText: mailbox.name });
+    await own.put("inbox", { subject: "Personal" });
+    await mailbox.put("inbox", { subject: "Order", isRead: true });
+    await page.goto(`${URL}/mail/${mailbox.accountId}/inbox`);
+    await section.waitFor();
+    await anna.row(/Order/).click();
+    await anna.text().getByText("Hello.").waitFor();
+    // A pushed message shows that the page is listening.
+    await mailbox.put("inbox", { subject: "Later" });
+    await anna.row(/Later/).waitFor();
+
+    await revoke(anna, mailbox);
+    await anna.notice("The item is no longer shared with you.").first().waitFor();
+    await expect.poll(anna.subjects).toEqual(["Personal"]);
+    await expect(anna.heading("Order")).toHaveCount(0);
+    await expect(section).toHaveCount(0);
+  });
+}
+
 async function searchAll(anna, words) {
   await anna.page.getByRole("searchbox").fill(words);
   await anna.button("All mailboxes").press("Enter");

@@ -253,8 +253,8 @@ scenario("new mail is pushed, announced, and fetched as a change", async () => {
   await anna.row(/^unread, Carla Weiss, Fresh/).waitFor();
   page.off("request", note);
   assert.ok(asked.some((body) => body.includes("Email/changes")));
-  // what a neighbour of the cursor needs to be shown may be asked for at any time
-  const forRows = asked.filter((body) => body.includes('"Email/') && !body.includes('"trust"'));
+  // what a neighbour of the cursor needs to be shown, and whether a row is private, may be asked for at any time
+  const forRows = asked.filter((body) => body.includes('"Email/') && !body.includes('"isPrivate"'));
   assert.deepEqual(forRows.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
   // The counters and the changes are separate calls, so the counters can be one push behind.
   await becomes(() => page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);

@@ -183,13 +183,16 @@ scenario("a rule starts from a sender and picks its folder; out of office and th
   await page.getByRole("heading", { name: "Calendars and contacts" }).waitFor();
 });
 
-scenario("a task from a message links to it, and it repeats with its reminder", async () => {
+scenario("a task from a private message is private and links to it, and it repeats with its reminder", async () => {
   await start(null);
-  await anna.put("inbox", { subject: "Send the figures" });
+  await anna.put("inbox", { subject: "Send the figures", more: ["Sensitivity: Private"] });
   await anna.visit();
   await page.getByRole("row", { name: /Send the figures/ }).click({ button: "right" });
   await page.getByRole("menuitem", { name: "Create task" }).click();
   await button("Edit").click();
+  await expect(dialog.getByLabel("Private")).toBeChecked();
+  assert.equal((await first("Task", "figures")).privacy, "private");
+  await dialog.getByLabel("Private").uncheck();
   await dialog.getByLabel("Due").fill("31/01/2099");
   await dialog.getByLabel("Repeat").selectOption("Monthly");
   await dialog.getByLabel("Remind me").check();
@@ -199,7 +202,8 @@ scenario("a task from a message links to it, and it repeats with its reminder", 
   await page.getByRole("img", { name: "Repeats" }).waitFor();
   await anna.told("next date", () => page.getByRole("checkbox", { name: "Done: Send the figures" }).click());
   await eventually(async () => {
-    const { due, progress, alerts } = await first("Task", "figures");
+    const { due, progress, alerts, privacy } = await first("Task", "figures");
+    assert.equal(privacy ?? "public", "public");
     // February has no 31st, and the clocks change before the end of March.
     assert.deepEqual([due, progress, alerts[1].trigger.when], ["2099-03-31T00:00:00", "needs-action", "2099-03-31T06:00:00Z"]);
   });
