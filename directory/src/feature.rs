@@ -35,6 +35,8 @@ pub enum Feature {
     SealedCalendarUrls,
     /// The authors of mail rules are recorded, and a rule ends with its author's access.
     RuleAuthors,
+    /// The Message-IDs of the mail that restricted addresses send are recorded.
+    SentMessageIds,
     /// The defaults of settings are those of a new installation.
     SettingDefaults,
     /// The counts of the first Bayes model are deleted.

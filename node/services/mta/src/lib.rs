@@ -21,6 +21,7 @@ mod partner_tls;
 pub mod queue;
 mod rate_limit;
 mod rule_changes;
+mod sent_ids;
 mod srs_key;
 mod template;
 pub mod tracking;

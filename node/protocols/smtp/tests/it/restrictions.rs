@@ -1,16 +1,15 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits,
+    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits, SendAs,
     SenderRestrictions, User, key, new_id,
 };
+use posthouse_store::{Flags, Message, NewItem, Request};
 
 use crate::support;
 use crate::support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
-const REPORT: &str =
-    "Subject: failed\r\nContent-Type: multipart/report; boundary=x\r\n\r\n--x--\r\n";
 const EXTERNAL_RECIPIENT_DENIED: &str = "550 5.7.1 your account may send only within its own \
     domain, and this address delivers to another domain\r\n";
 const EXTERNAL_SENDER_DENIED: &str =
@@ -104,7 +103,7 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn restriction_spares_other_alias_targets_and_dsns() {
+async fn restriction_spares_other_alias_targets() {
     let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
@@ -127,9 +126,6 @@ async fn restriction_spares_other_alias_targets_and_dsns() {
 
     let reply = external.transaction("", &["ben@example.test"], MESSAGE).await;
     assert_eq!(reply, EXTERNAL_SENDER_DENIED, "anybody can leave the sender out");
-    let reply = external.transaction("", &["ben@example.test"], REPORT).await;
-    assert!(reply.starts_with("250"), "{reply}");
-    assert_eq!(site.inbox("ben").await.len(), 1);
 
     // The local recipient gets the message, but no copy is forwarded externally.
     alias(&site, "anna", &["anna", "anna@partner.test"]).await;
@@ -141,6 +137,47 @@ async fn restriction_spares_other_alias_targets_and_dsns() {
     site.wait_for_inbox("anna", 4).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(hop.seen.lock().unwrap().messages.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn report_passes_a_restriction_only_if_it_quotes_the_mail_of_its_recipient() {
+    let (anna, ben, team) = ("anna@example.test", "ben@example.test", "team@example.test");
+    let site = TestServer::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    let closed = SenderRestrictions { authenticated_only: true, ..SenderRestrictions::default() };
+    for name in ["anna", "team"] {
+        site.change(SenderRestrictions::set(id(&site, name), Some(&closed))).await;
+    }
+    site.change(SendAs { members: true }.set(id(&site, "team"))).await;
+    site.change(OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    let message =
+        |from: &str, id: &str| format!("From: {from}\r\nMessage-ID: <{id}@x>\r\n{MESSAGE}");
+
+    let mut user = site.authenticated("anna").await;
+    for (from, id) in [(anna, "own"), (team, "as-team")] {
+        user.transaction(from, &["pal@partner.test"], &message(from, id)).await;
+    }
+    // An alias sends on what a stranger has written in Anna's name.
+    site.transfer().await.mail(anna, &["out@example.test"], &message(anna, "forged")).await;
+    hop.wait(3).await;
+    site.create_mailbox(id(&site, "ben"), None).await;
+    let (filed, received) = (Message(message(ben, "filed").into()), site.env.clock.now());
+    let messages = vec![NewItem { message: filed, flags: Flags::default(), received }];
+    let append = Request::Append { mailbox: site.mailbox("ben"), folder: "Sent".into(), messages };
+    site.stores.request(append).await.unwrap();
+
+    for (to, genuine) in [(anna, "own"), (team, "as-team"), (ben, "filed")] {
+        for quoted in ["own", "as-team", "filed", "forged"] {
+            let report = format!(
+                "Content-Type: multipart/report; boundary=b\r\n\r\n--b\r\n\
+                 Content-Type: text/rfc822-headers\r\n\r\nMessage-ID: <{quoted}@x>\r\n\r\n--b--\r\n"
+            );
+            let reply = site.transfer().await.mail("", &[to], &report).await;
+            let expected = if quoted == genuine { "250" } else { EXTERNAL_SENDER_DENIED };
+            assert!(reply.starts_with(expected), "{quoted} to {to}: {reply}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -34,7 +34,7 @@ impl Mta {
 
     /// The steps of the pipeline. The first one that fails determines the reply.
     async fn run_steps(&self, mail: &mut InboundMail<'_>) -> Result<Reply, Rejection> {
-        self.resolve_recipients(mail)?;
+        self.resolve_recipients(mail).await?;
         self.verify_named_sender(mail).await?;
         self.pin_collected(mail);
         self.untag_submission(mail);

@@ -152,7 +152,7 @@ impl Mta {
     }
 
     /// Returns the original sender for a bounce that is addressed to an SRS address.
-    fn decode_srs(&self, address: &Address) -> Option<String> {
+    pub(super) fn decode_srs(&self, address: &Address) -> Option<String> {
         if !srs::is_srs(address.local()) || !is_local(&self.directory, address.domain()) {
             return None;
         }

@@ -6,13 +6,13 @@ use std::collections::HashSet;
 use posthouse_directory::{
     AccountId, DeliveryTarget, MailLimitViolations, SenderIdentity, SenderResolution, name,
 };
-use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
-use posthouse_store::NOTIFY_SUCCESS;
+use posthouse_store::{CallError, MailboxId, NOTIFY_SUCCESS, Refusal};
 
-use super::Mta;
+use super::{Mta, recipient::store_error_reply};
 use crate::{
     mailboxes::is_deliverable,
+    sent_ids,
     transaction::{AuthenticatedUser, Recipient, Transaction},
 };
 
@@ -27,7 +27,7 @@ pub enum SenderKind<'a> {
     /// An unauthenticated client whose address cannot be verified.
     Unauthenticated,
     /// An unauthenticated client with the null sender, as used by DSNs.
-    /// [`Mta::restrict_unless_report`] checks whether the message is a report once it has
+    /// [`Mta::restrict_unless_report`] checks whether the message is a genuine report once it has
     /// arrived.
     Null,
 }
@@ -145,48 +145,54 @@ impl Mta {
         }
     }
 
-    /// Applies the restrictions for unauthenticated senders to a null-sender message that is not a
-    /// report, because any client can use the null sender.
-    pub(super) fn restrict_unless_report(
+    /// Applies the restrictions for unauthenticated senders to a null-sender message, unless it is a
+    /// report about the recipient's own mail. Any client can use the null sender and write a report.
+    pub(super) async fn restrict_unless_report(
         &self,
         user: Option<&AuthenticatedUser>,
         transaction: &mut Transaction,
     ) -> Result<(), Reply> {
-        if user.is_some() || transaction.sender().is_some() || is_report(&transaction.message) {
+        if user.is_some() || transaction.sender().is_some() {
             return Ok(());
         }
+        let mut quoted = None;
         for recipient in &mut transaction.recipients {
-            self.restrict_recipient(SenderKind::Unauthenticated, recipient)?;
+            let mut restricted = recipient.clone();
+            let allowed = self.restrict_recipient(SenderKind::Unauthenticated, &mut restricted);
+            let is_open = allowed.is_ok() && restricted == *recipient;
+            // The signature in an SRS address is proof enough.
+            if is_open || self.decode_srs(&recipient.address).is_some() {
+                continue;
+            }
+            if quoted.is_none() {
+                let message = transaction.message.clone();
+                let ids = self.env.blocking(move || sent_ids::quoted_by_report(&message)).await;
+                quoted = Some(ids.map_err(|_| Reply::StoreUnavailable)?);
+            }
+            let address = recipient.address.to_string();
+            if !self.has_sent(&address, quoted.as_deref().unwrap_or_default()).await? {
+                allowed?;
+                *recipient = restricted;
+            }
         }
         Ok(())
     }
-}
 
-/// Returns whether the message is a multipart/report (RFC 6522), such as a DSN.
-fn is_report(message: &[u8]) -> bool {
-    let header = Header::parse(message);
-    let kinds: Vec<String> = header.all("Content-Type").map(|field| header.text(&field)).collect();
-    matches!(kinds.as_slice(), [kind] if kind.to_ascii_lowercase().starts_with("multipart/report"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reports_are_recognised_by_content_type() {
-        for (header, report) in [
-            (
-                "Content-Type: multipart/report; report-type=delivery-status;\r\n boundary=x\r\n",
-                true,
-            ),
-            ("content-type: Multipart/Report; boundary=x\r\n", true),
-            ("Content-Type: text/plain\r\n", false),
-            ("Subject: multipart/report\r\n", false),
-            ("Content-Type: text/html\r\nContent-Type: multipart/report\r\n", false),
-            ("", false),
-        ] {
-            assert_eq!(is_report(format!("{header}\r\ntext\r\n").as_bytes()), report, "{header}");
+    /// Returns whether a message with one of these ids was sent in the name of `address`. The Sent
+    /// folder vouches for mail that was not recorded, such as that from before the restriction.
+    async fn has_sent(&self, address: &str, ids: &[String]) -> Result<bool, Reply> {
+        if ids.iter().any(|id| sent_ids::contains(&self.directory, address, id)) {
+            return Ok(true);
         }
+        let owner = self.directory.address_owner(address).filter(|owner| owner.user().is_some());
+        let Some(mailbox) = owner.map(|owner| MailboxId(owner.id.0)) else { return Ok(false) };
+        for id in ids {
+            match self.headers_in_sent(mailbox, id).await {
+                Ok(headers) if !headers.is_empty() => return Ok(true),
+                Ok(_) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
+                Err(error) => return Err(store_error_reply(&error)),
+            }
+        }
+        Ok(false)
     }
 }

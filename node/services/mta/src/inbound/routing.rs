@@ -24,10 +24,13 @@ const MAX_RETURNS: usize = 2;
 
 impl Mta {
     /// Applies the recipients' restrictions to the transaction and plans its delivery.
-    pub(super) fn resolve_recipients(&self, mail: &mut InboundMail<'_>) -> Result<(), Rejection> {
+    pub(super) async fn resolve_recipients(
+        &self,
+        mail: &mut InboundMail<'_>,
+    ) -> Result<(), Rejection> {
         let transaction = &mut mail.transaction;
         // A rejected message is planned too, because the log needs its id.
-        let allowed = self.restrict_unless_report(mail.user, transaction);
+        let allowed = self.restrict_unless_report(mail.user, transaction).await;
         if mail.user.is_some() {
             self.route_to_rooms(transaction);
         }

@@ -16,7 +16,7 @@ use super::{
     tls_policy::TlsPolicy,
     transaction::{DomainDelivery, run_transactions},
 };
-use crate::{message::strip_delivery_fields, partner_tls::PartnerPolicy};
+use crate::{message::strip_delivery_fields, partner_tls::PartnerPolicy, sent_ids};
 
 /// Maximum number of addresses tried in one attempt. Addresses without a route do not count.
 pub const MAX_ADDRESSES: usize = 16;
@@ -207,6 +207,7 @@ impl QueueContext {
         match job.active.message_for(job.domain).await {
             Ok(message) => {
                 let message = strip_delivery_fields(&message.0);
+                sent_ids::record(&self.directory, sender, message, self.env.clock.now()).await;
                 let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
                 let post = match self.list_post(sender, message, dkim).await {
                     Ok(post) => post,

@@ -8,7 +8,7 @@ use posthouse_mime::Header;
 use posthouse_store::{CallResult, FolderUse, ItemParts, MailboxId, Query, UidSet};
 
 use super::reputation::format_address;
-use crate::inbound::Mta;
+use crate::{inbound::Mta, sent_ids::message_id};
 
 /// The longest time that a post may have waited for a moderator.
 const MAX_AGE: Duration = Duration::from_hours(7 * 24);
@@ -16,17 +16,18 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of sent messages whose headers are read.
 const MAX_COPIES: usize = 3;
 
-fn message_id(header: &Header<'_>) -> Option<String> {
-    let id = header.text(&header.all("Message-ID").next()?);
-    Some(id.trim().to_owned()).filter(|id| !id.is_empty())
-}
-
 impl Mta {
     /// Returns the domains to which the local author of a list message has recently sent its
     /// Message-ID, according to the author's Sent folder. An unreadable folder vouches for nothing.
     pub(super) async fn posted_to(&self, message: &[u8]) -> Vec<String> {
         let Some((author, id)) = self.claimed_post(message) else { return Vec::new() };
-        self.recipient_domains_in_sent(author, &id).await.unwrap_or_default()
+        let mut domains = Vec::new();
+        for bytes in self.headers_in_sent(author, &id).await.unwrap_or_default() {
+            let header = Header::parse(&bytes);
+            let recipients = header.addresses("To").chain(header.addresses("Cc"));
+            domains.extend(recipients.filter_map(|to| to.host));
+        }
+        domains
     }
 
     /// Returns the author's mailbox and the Message-ID of a list message with a local From address.
@@ -39,11 +40,12 @@ impl Mta {
         Some((MailboxId(author.id.0), message_id(&header)?))
     }
 
-    async fn recipient_domains_in_sent(
+    /// Returns the headers of the recent messages with this id in the author's Sent folder.
+    pub(in crate::inbound) async fn headers_in_sent(
         &self,
         author: MailboxId,
         id: &str,
-    ) -> CallResult<Vec<String>> {
+    ) -> CallResult<Vec<Vec<u8>>> {
         let stores = self.stores.with_timeout(STORE_TIMEOUT);
         let folders = stores.mailbox(author).folders().await?;
         let sent = folders.iter().find(|folder| folder.purpose == FolderUse::Sent);
@@ -53,16 +55,14 @@ impl Mta {
         let query = Query::And(vec![Query::ReceivedSince(since), has_id]);
         let found = stores.mailbox(author).search(sent, query).await?;
         let uids = UidSet::from_uids(found.uids.iter().take(MAX_COPIES));
-        let mut domains = Vec::new();
+        let mut headers = Vec::new();
         for item in stores.mailbox(author).items(sent, uids, ItemParts::default()).await? {
             let bytes = stores.mailbox(author).header(item.body).await?;
-            let header = Header::parse(&bytes);
             // The search also finds longer ids.
-            if message_id(&header).as_deref() == Some(id) {
-                let recipients = header.addresses("To").chain(header.addresses("Cc"));
-                domains.extend(recipients.filter_map(|to| to.host));
+            if message_id(&Header::parse(&bytes)).as_deref() == Some(id) {
+                headers.push(bytes.to_vec());
             }
         }
-        Ok(domains)
+        Ok(headers)
     }
 }
