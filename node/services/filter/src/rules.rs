@@ -30,8 +30,8 @@ pub use attachment_rules::AttachmentRules;
 pub use condition::{Condition, MatchType, RuleInput};
 pub use folders::{FileIntoTarget, find_folder, follow_folder_rename, parse_special_use};
 pub use mail_rules::{
-    ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, MailScope, mail_rules,
-    set_mail_rules,
+    ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, MailScope, MemberRule,
+    mail_rules, set_mail_rules,
 };
 pub use out_of_office::{OutOfOfficeError, out_of_office, set_out_of_office};
 pub use policy::{

@@ -20,6 +20,7 @@ mod journaling;
 mod legal_hold;
 mod mail;
 pub(crate) mod mailing_lists;
+mod member_rules;
 mod named_senders;
 mod networks;
 mod news_post;

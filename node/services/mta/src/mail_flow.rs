@@ -4,7 +4,7 @@
 use posthouse_directory::{
     AccountId, DeliveryTarget, Directory, SenderIdentity, UnreadableDocument,
 };
-use posthouse_filter::rules::{MailScope, is_external, reaches_external};
+use posthouse_filter::rules::{ActiveMailRules, MailScope, is_external, reaches_external};
 use posthouse_store::{
     QueuedMailbox, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind},
@@ -13,6 +13,7 @@ use posthouse_store::{
 use crate::{
     journal::Journaling,
     mailboxes::{is_deliverable, postmaster_account},
+    transaction::Recipient,
 };
 
 /// Returns the spool recipients of a message that the server sends on somebody's behalf. Every such
@@ -149,12 +150,29 @@ pub(crate) fn tested_addresses(
     (address, targets): (String, &[DeliveryTarget]),
     scope: MailScope,
 ) -> Vec<String> {
-    // An inbound rule for one member must not reject or redirect all the mail of a group.
+    // An inbound rule tests the members of a group separately, as `member_addresses`.
     let tests_targets = scope != MailScope::Inbound || targets.len() == 1;
     let mut targets = targets.iter().filter(|one| is_in_scope(directory, one, scope)).peekable();
     let given = targets.peek().map(|_| address);
     let targets = targets.filter(|_| tests_targets);
     given.into_iter().chain(targets.filter_map(|one| target_address(directory, one))).collect()
+}
+
+/// Returns the addresses behind the recipients that have several targets, if the rules test them.
+pub(crate) fn member_addresses(
+    directory: &Directory,
+    rules: &ActiveMailRules,
+    recipients: &[Recipient],
+) -> Vec<String> {
+    if !rules.tests_members() {
+        return Vec::new();
+    }
+    let targets = recipients.iter().filter(|to| to.targets.len() > 1).flat_map(|to| &to.targets);
+    targets.filter_map(|target| member_address(directory, target)).collect()
+}
+
+pub(crate) fn member_address(directory: &Directory, target: &DeliveryTarget) -> Option<String> {
+    target_address(directory, target).map(|address| address.to_lowercase())
 }
 
 /// Returns whether the account has this address, or is a member of the group that has it.

@@ -229,14 +229,26 @@ async fn alias_into_another_domain_obeys_the_block_lists_of_both() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn inbound_rule_for_a_recipient_holds_through_aliases_but_spares_groups() {
+async fn inbound_rule_for_a_recipient_holds_through_aliases_and_groups() {
     let condition = Condition { field: "recipient".into(), how: MatchType::Is, text: ANNA.into() };
     let reject = rule(MailScope::Inbound, Decision::Reject, "");
-    let (site, _partner) =
-        start(&[MailRule { conditions: vec![condition], ..reject }], WELL_BEHAVED).await;
+    let reject = MailRule { conditions: vec![condition.clone()], ..reject };
+    let (site, partner) = start(std::slice::from_ref(&reject), WELL_BEHAVED).await;
     add_group(&site, "staff", vec![id(&site, "anna"), id(&site, "ben")]).await;
     for to in [ANNA, "anna+x@example.test", "anna@example.org", "info@example.test"] {
         assert!(Route::External.send(&site, &[to], "").await.is_err(), "{to}");
     }
-    Route::External.send(&site, &[STAFF], "").await.unwrap();
+    let redirect = MailRule { decision: Decision::Redirect, address: PAL.into(), ..reject.clone() };
+    for (index, rule) in [reject.clone(), redirect].into_iter().enumerate() {
+        site.change(set_mail_rules(&[rule])).await;
+        Route::External.send(&site, &[STAFF], &format!("X-Attempt: {index}\r\n")).await.unwrap();
+        site.wait_for_inbox("ben", index + 1).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert!(site.inbox("anna").await.is_empty());
+        assert_eq!(recipients(&partner), [PAL][..index]);
+    }
+    let for_ben = vec![Condition { text: BEN.into(), ..condition }];
+    let rules = [MailRule { conditions: for_ben, ..reject.clone() }, reject];
+    site.change(set_mail_rules(&rules)).await;
+    assert!(Route::External.send(&site, &[STAFF], "").await.unwrap_err().contains("Offers"));
 }

@@ -1,7 +1,7 @@
 //! Rule conditions, as the web UI presents them. Conditions of administrator rules are evaluated
 //! here, and those of user rules are translated to Sieve.
 
-use std::{borrow::Cow, cell::OnceCell, net::IpAddr};
+use std::{borrow::Cow, cell::OnceCell, collections::HashSet, net::IpAddr};
 
 use posthouse_directory::{network_group_names, parse_networks};
 use posthouse_mime::{Header, decode_words, html::to_visible_text};
@@ -67,6 +67,7 @@ pub struct RuleInput<'a> {
     client: IpAddr,
     sender: &'a str,
     recipients: &'a [String],
+    members: &'a [String],
     text: OnceCell<String>,
 }
 
@@ -78,7 +79,22 @@ impl<'a> RuleInput<'a> {
         recipients: &'a [String],
     ) -> Self {
         let header = Header::parse(message);
-        Self { message, header, client, sender, recipients, text: OnceCell::new() }
+        Self { message, header, client, sender, recipients, members: &[], text: OnceCell::new() }
+    }
+
+    /// Adds the addresses, in lower case, behind the recipients of inbound mail that have several
+    /// targets.
+    pub fn with_members(self, members: &'a [String]) -> Self {
+        Self { members, ..self }
+    }
+
+    /// Returns the members who meet the condition.
+    pub(super) fn members_meeting(&self, condition: &Condition) -> HashSet<&'a String> {
+        if self.members.is_empty() || !condition.tests_members() {
+            return HashSet::new();
+        }
+        let matcher = Matcher::new(condition);
+        self.members.iter().filter(|one| matcher.matches(std::slice::from_ref(*one))).collect()
     }
 
     /// Replaces the recipients, and keeps what has been parsed of the message.
@@ -216,6 +232,12 @@ fn wildcard_match(text: &str, pattern: &str) -> bool {
 impl Condition {
     pub fn tests_field(&self, field: &str) -> bool {
         self.field.eq_ignore_ascii_case(field)
+    }
+
+    /// Returns whether one member of a group can meet the condition. A negation would hold for the
+    /// members of the very group that it exempts.
+    pub(super) fn tests_members(&self) -> bool {
+        self.tests_field("recipient") && !matches!(self.how, MatchType::Lacks | MatchType::Missing)
     }
 
     /// Returns whether the condition tests the name or the media type of an attachment.

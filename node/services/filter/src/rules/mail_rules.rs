@@ -5,7 +5,7 @@
 //! the class, name or media type of an attachment, it applies only to the matching files. All other
 //! rules are routing rules, which the MTA applies to the whole message.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{Change, Directory, Document, DocumentSpace, UnreadableDocument};
 use serde::{Deserialize, Serialize};
@@ -87,6 +87,14 @@ pub struct MailRule {
     /// The address for the actions `copy` and `redirect`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub address: String,
+}
+
+/// A rule that rejects or redirects inbound mail only for some members of a group or an alias.
+#[derive(Clone, Debug)]
+pub struct MemberRule {
+    pub rule: MailRule,
+    /// The addresses of these members, in lower case.
+    pub members: HashSet<String>,
 }
 
 /// Maximum number of rules.
@@ -183,6 +191,35 @@ impl MailRule {
         self.conditions.iter().any(Condition::tests_file)
     }
 
+    /// Returns whether the action spares the other members of a group. All other actions concern
+    /// the one message that they share.
+    fn can_single_out_members(&self) -> bool {
+        let is_per_member = match self.decision {
+            Decision::Reject => !self.is_attachment_rule(),
+            decision => decision == Decision::Redirect,
+        };
+        is_per_member && self.is_inbound() && self.conditions.iter().any(Condition::tests_members)
+    }
+
+    /// Returns the members who meet the `recipient` conditions that the envelope does not meet.
+    fn singled_out(&self, input: &RuleInput<'_>) -> HashSet<String> {
+        let unmet =
+            self.conditions.iter().filter(|one| one.tests_members() && !input.satisfies(one));
+        let members = unmet
+            .map(|condition| input.members_meeting(condition))
+            .reduce(|all, next| if self.any { &all | &next } else { &all & &next });
+        members.into_iter().flatten().cloned().collect()
+    }
+
+    /// Returns whether the rule has no condition on files, or one of these files meets them.
+    fn matches_files(&self, files: &[Attachment]) -> bool {
+        if !self.is_attachment_rule() {
+            return true;
+        }
+        let tests = AttachmentRules::new(std::iter::once(self));
+        files.iter().any(|file| tests.for_name_or_type(file).or(tests.for_kind(file)).is_some())
+    }
+
     pub(super) fn covers_kind(&self, kind: AttachmentKind) -> bool {
         let mut all = self.conditions.iter();
         all.any(|one| {
@@ -190,9 +227,19 @@ impl MailRule {
         })
     }
 
+    /// Returns whether the rule applies to the message for all its recipients.
+    fn matches(&self, input: &RuleInput<'_>, groups: &GroupMatches) -> bool {
+        self.meets_conditions(input, groups, !self.can_single_out_members())
+    }
+
     /// Evaluates the conditions on the message. Conditions on files count as met, because
     /// [`AttachmentRules`] evaluates them for each file.
-    fn matches(&self, input: &RuleInput<'_>, groups: &GroupMatches) -> bool {
+    fn meets_conditions(
+        &self,
+        input: &RuleInput<'_>,
+        groups: &GroupMatches,
+        counts_members: bool,
+    ) -> bool {
         let mut all = self.conditions.iter();
         // A lenient rule favours the message, and its `group` condition matches only if all users
         // concerned are in the group. For any other rule, one member is enough. Adding a recipient
@@ -208,7 +255,8 @@ impl MailRule {
             _ if condition.tests_field("group") => {
                 groups.get(&condition.text).is_some_and(|all| *all || !is_lenient)
             }
-            _ => input.satisfies(condition),
+            _ if input.satisfies(condition) => true,
+            _ => counts_members && !is_lenient && !input.members_meeting(condition).is_empty(),
         };
         !self.disabled
             && !self.conditions.is_empty()
@@ -242,7 +290,8 @@ impl ActiveMailRules {
         Self::resolve(directory, rules, membership)
     }
 
-    /// Loads the routing rules of a scope, and the filter's rules that can end their evaluation.
+    /// Loads the rules of a scope that route mail or single out members, and the filter's rules that
+    /// can end their evaluation.
     pub fn load_routing(
         directory: &Directory,
         scope: MailScope,
@@ -255,8 +304,9 @@ impl ActiveMailRules {
                 && !rule.disabled
                 && (rule.is_routing_rule() || is_final)
         });
-        rules
-            .truncate(rules.iter().rposition(MailRule::is_routing_rule).map_or(0, |last| last + 1));
+        let last =
+            rules.iter().rposition(|one| one.is_routing_rule() || one.can_single_out_members());
+        rules.truncate(last.map_or(0, |last| last + 1));
         Self::resolve(directory, rules, membership)
     }
 
@@ -311,13 +361,9 @@ impl ActiveMailRules {
         input: &RuleInput<'_>,
         files: &[Attachment],
     ) -> Vec<MailRule> {
-        let matches_a_file = |rule| {
-            let tests = AttachmentRules::new(std::iter::once(rule));
-            files.iter().any(|file| tests.for_name_or_type(file).or(tests.for_kind(file)).is_some())
-        };
         let mut matching = Vec::new();
         for rule in self.rules.iter().filter(|rule| rule.matches(input, &self.groups)) {
-            if rule.is_attachment_rule() && !matches_a_file(rule) {
+            if !rule.matches_files(files) {
                 continue;
             }
             matching.extend(rule.is_routing_rule().then(|| rule.clone()));
@@ -326,6 +372,29 @@ impl ActiveMailRules {
             }
         }
         matching
+    }
+
+    /// Returns the rules that apply only to some of the input's members, in order.
+    pub fn member_rules(&self, input: &RuleInput<'_>, files: &[Attachment]) -> Vec<MemberRule> {
+        let mut matching = Vec::new();
+        for rule in self.rules.iter().filter(|rule| rule.matches_files(files)) {
+            if rule.matches(input, &self.groups) {
+                if !rule.decision.has_address() {
+                    break;
+                }
+            } else if rule.can_single_out_members()
+                && rule.meets_conditions(input, &self.groups, true)
+            {
+                matching.push(MemberRule { rule: rule.clone(), members: rule.singled_out(input) });
+            }
+        }
+        matching.retain(|one| !one.members.is_empty());
+        matching
+    }
+
+    /// Returns whether a rule needs [`RuleInput::with_members`].
+    pub fn tests_members(&self) -> bool {
+        self.rules.iter().flat_map(|rule| &rule.conditions).any(Condition::tests_members)
     }
 
     /// Returns whether a rule has a condition on attachments.
@@ -390,6 +459,33 @@ mod tests {
         assert!(rules.for_kind(&file(AttachmentKind::Macros)).is_some());
         assert!(rules.for_kind(&file(AttachmentKind::Executable)).is_none());
         assert!(rules.for_name_or_type(&file(AttachmentKind::Executable)).is_none());
+    }
+
+    #[test]
+    fn member_of_a_group_meets_a_restriction_but_gains_no_exemption() {
+        use {Decision::*, MatchType::*};
+        let (group, members) =
+            (["all@x.test".to_owned()], ["a@x.test", "b@x.test"].map(String::from));
+        let input =
+            RuleInput::new(b"\r\n", [192, 0, 2, 1].into(), "", &group).with_members(&members);
+        // The last columns say whether the rule decides for all, and for how many members it does.
+        for (how, text, decision, decides, singled_out) in [
+            (Is, "a@x.test", Reject, false, 1),
+            (Matches, "?@x.test", Redirect, false, 2),
+            (Is, "all@x.test", Reject, true, 0),
+            (Is, "c@x.test", Reject, false, 0),
+            (Lacks, "all@", Reject, false, 0),
+            (Is, "a@x.test", Hold, true, 0),
+            (Is, "a@x.test", Accept, false, 0),
+        ] {
+            let conditions = vec![Condition { field: "recipient".into(), how, text: text.into() }];
+            let rule = MailRule { conditions, decision, ..MailRule::default() };
+            let rules = ActiveMailRules { rules: vec![rule], ..ActiveMailRules::default() };
+            let count: usize =
+                rules.member_rules(&input, &[]).iter().map(|one| one.members.len()).sum();
+            let found = (rules.evaluate(&input).decided.is_some(), count);
+            assert_eq!(found, (decides, singled_out), "{how:?} {text} {decision:?}");
+        }
     }
 
     #[test]

@@ -40,7 +40,7 @@ use uuid::Uuid;
 use super::{Mta, collected::CollectedMail, mail::InboundMail, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
-    mail_flow::{belongs_to, tested_addresses},
+    mail_flow::{belongs_to, member_addresses, tested_addresses},
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
     unpack::unpack,
@@ -313,6 +313,7 @@ impl Mta {
             domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes, is_indirect });
         }
         let has = |group: &str| self.recipients_in_group(transaction, group);
+        let rules = ActiveMailRules::load(&self.directory, false, has)?;
         let tested = |to: &Recipient| {
             let given = to.address.to_string();
             match to.targets.is_empty() {
@@ -335,6 +336,7 @@ impl Mta {
             sender,
             recipients: transaction.recipients.iter().map(|to| to.address.to_string()).collect(),
             tested_recipients: transaction.recipients.iter().flat_map(tested).collect(),
+            members: member_addresses(&self.directory, &rules, &transaction.recipients),
             authors,
             reputation,
             thresholds: self.spam_thresholds(),
@@ -343,7 +345,7 @@ impl Mta {
             scoring,
             senders: resolved_sender_list(&self.directory, Uuid::nil())?,
             domains,
-            rules: ActiveMailRules::load(&self.directory, false, has)?,
+            rules,
             attachment_policy: self.attachment_policy(transaction),
             scanner_config: self.scanner_config(),
             options: self.inbound_options(),

@@ -57,7 +57,7 @@ impl Mta {
             DeliveryTarget::Mailbox(user) => Some(*user),
             DeliveryTarget::Remote(_) => None,
         };
-        let mut users = BTreeSet::new();
+        let mut users: BTreeSet<_> = mail.rules.replaced.iter().filter_map(mailbox).collect();
         for recipient in &mail.transaction.recipients {
             let resolution = self.directory.resolve(&recipient.address.to_string());
             users.extend(resolution.diverted);

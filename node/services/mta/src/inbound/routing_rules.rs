@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use posthouse_directory::DeliveryTarget;
 use posthouse_filter::{
-    rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput, is_external},
+    rules::{ActiveMailRules, Decision, MailRule, MailScope, MemberRule, RuleInput, is_external},
     verdict::{DecidedBy, FilterAction},
 };
 use posthouse_smtp_proto::{Rejection, Reply};
@@ -19,7 +19,9 @@ use super::{
     Mta, delivery_plan::DeliveryPlan, filter::attachment_policy::unpack, mail::InboundMail,
 };
 use crate::{
-    mail_flow::{is_in_scope, rule_recipient, screened, targets_of, tested_addresses},
+    mail_flow::{
+        is_in_scope, member_addresses, rule_recipient, screened, targets_of, tested_addresses,
+    },
     mailboxes::postmaster_account,
     transaction::Recipient,
 };
@@ -35,6 +37,12 @@ pub(super) struct RuleEffects {
     pub(super) copies: Vec<String>,
     /// Whether a rule has replaced recipients.
     pub(super) is_redirected: bool,
+    /// The rules that apply only to some members of a group or an alias.
+    pub(super) for_members: Vec<MemberRule>,
+    /// The members whose mail these rules have redirected.
+    pub(super) replaced: Vec<DeliveryTarget>,
+    /// The targets that get it instead.
+    pub(super) substitutes: Vec<DeliveryTarget>,
     /// The explanations for message tracking.
     pub(super) notes: Vec<String>,
 }
@@ -47,12 +55,15 @@ impl Mta {
         mail: &mut InboundMail<'_>,
     ) -> Result<Vec<MailRule>, Reply> {
         mail.rules.scopes = self.scopes(mail);
-        let mut matching = Vec::new();
-        for scope in &mail.rules.scopes {
-            matching.extend(self.match_in_scope(mail, *scope).await?);
+        let mut matching: Vec<MailRule> = Vec::new();
+        for scope in mail.rules.scopes.clone() {
+            let (for_all, for_members) = self.match_in_scope(mail, scope).await?;
+            matching.extend(for_all);
+            mail.rules.for_members.extend(for_members);
         }
         if let Some(tracker) = &self.tracker {
-            tracker.record_rule_use(matching.iter().map(|rule| &rule.name), self.env.clock.now());
+            let used = matching.iter().chain(mail.rules.for_members.iter().map(|one| &one.rule));
+            tracker.record_rule_use(used.map(|rule| &rule.name), self.env.clock.now());
         }
         Ok(matching)
     }
@@ -81,7 +92,7 @@ impl Mta {
         &self,
         mail: &InboundMail<'_>,
         scope: MailScope,
-    ) -> Result<Vec<MailRule>, Reply> {
+    ) -> Result<(Vec<MailRule>, Vec<MemberRule>), Reply> {
         let transaction = &mail.transaction;
         let membership = |group: &str| match scope {
             MailScope::Inbound => self.recipients_in_group(transaction, group),
@@ -93,7 +104,7 @@ impl Mta {
         let rules = ActiveMailRules::load_routing(&self.directory, scope, membership);
         let rules = rules.map_err(|_| Reply::ConfigurationError)?;
         if rules.is_empty() {
-            return Ok(Vec::new());
+            return Ok((Vec::new(), Vec::new()));
         }
         let message = Arc::new(transaction.message.clone());
         let files = match rules.tests_files() {
@@ -108,9 +119,18 @@ impl Mta {
             tested_addresses(&self.directory, (to.address.to_string(), &to.targets), scope)
         };
         let recipients: Vec<_> = transaction.recipients.iter().flat_map(tested).collect();
+        let members = match scope {
+            MailScope::Inbound => {
+                member_addresses(&self.directory, &rules, &transaction.recipients)
+            }
+            MailScope::Outbound | MailScope::Internal => Vec::new(),
+        };
         let evaluate = move || {
-            let input = RuleInput::new(&message, client, &sender, &recipients);
-            rules.matching_routing_rules(&input, &files)
+            let input =
+                RuleInput::new(&message, client, &sender, &recipients).with_members(&members);
+            let for_members =
+                if members.is_empty() { Vec::new() } else { rules.member_rules(&input, &files) };
+            (rules.matching_routing_rules(&input, &files), for_members)
         };
         self.env.blocking(evaluate).await.map_err(|_| Reply::FilterTimeout)
     }
@@ -123,6 +143,7 @@ impl Mta {
     ) -> Result<(), Rejection> {
         // Message tracking must not attribute the rejection to the filter.
         self.check_rejection(mail, rules).inspect_err(|_| mail.verdict = None)?;
+        self.apply_member_rules(mail).inspect_err(|_| mail.verdict = None)?;
         let is_spam = mail.verdict.as_ref().is_some_and(|one| one.action != FilterAction::Accept);
         let effects = &mut mail.rules;
         for MailRule { name, decision, address, .. } in rules {
@@ -160,8 +181,11 @@ impl Mta {
             return;
         }
         let directory = &self.directory;
-        let forwards =
-            plan.relay.extract_if(.., |to| is_external(directory, &to.address)).collect();
+        let is_forward = |address: &String| {
+            is_external(directory, address)
+                && !mail.rules.substitutes.contains(&DeliveryTarget::Remote(address.clone()))
+        };
+        let forwards = plan.relay.extract_if(.., |to| is_forward(&to.address)).collect();
         let origin = MailOrigin { kind: MailOriginKind::InboundForward, author: None, via: None };
         plan.relay.extend(screened(directory, origin, forwards));
     }
@@ -208,7 +232,7 @@ impl Mta {
         }
     }
 
-    fn redirect_targets(&self, address: &str) -> Vec<DeliveryTarget> {
+    pub(super) fn redirect_targets(&self, address: &str) -> Vec<DeliveryTarget> {
         targets_of(&self.directory, &rule_recipient(&self.directory, address))
     }
 }

@@ -115,6 +115,8 @@ pub(super) struct InboundCheck {
     pub(super) recipients: Vec<String>,
     /// The values that the `recipient` condition of a rule tests.
     pub(super) tested_recipients: Vec<String>,
+    /// See [`RuleInput::with_members`].
+    pub(super) members: Vec<String>,
     /// The `From` addresses and the envelope sender.
     pub(super) authors: Vec<String>,
     pub(super) reputation: ScoreInputs,
@@ -187,7 +189,8 @@ impl InboundCheck {
         };
         let scanned = if disinfection.is_some() { ScanResult::Clean } else { scanned };
         let (infected, virus_removed) = disinfection.map(|one| (one.removals, one.reason)).unzip();
-        let seen = RuleInput::new(&message, client, sender, &self.tested_recipients);
+        let seen = RuleInput::new(&message, client, sender, &self.tested_recipients)
+            .with_members(&self.members);
         let (sender, reputation) = dns_results;
         let attachments =
             self.check_attachments(&found, &sender, &seen, infected.unwrap_or_default());
