@@ -82,6 +82,16 @@ impl ScanResult {
             Self::Infected(_) => 4,
         })
     }
+
+    /// Combines the results for two forms of a message. Neither form vouches for the other, so the
+    /// message is overdue if one of them is, unless the other is infected or can still be deferred.
+    pub fn combine_forms(self, other: Self) -> Self {
+        match (self, other) {
+            (overdue @ Self::Overdue(_), Self::Clean | Self::Unchecked(_))
+            | (Self::Clean | Self::Unchecked(_), overdue @ Self::Overdue(_)) => overdue,
+            (first, second) => first.combine(second),
+        }
+    }
 }
 
 struct CachedScan {

@@ -164,6 +164,15 @@ fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner(
         assert_eq!(winner.clone().combine(loser.clone()), winner);
         assert_eq!(loser.combine(winner.clone()), winner);
     }
+    for (winner, loser) in [
+        (Overdue(text()), Clean),
+        (Overdue(text()), Unchecked(text())),
+        (Infected(text()), Overdue(text())),
+        (Deferred(text()), Overdue(text())),
+    ] {
+        assert_eq!(winner.clone().combine_forms(loser.clone()), winner);
+        assert_eq!(loser.combine_forms(winner.clone()), winner);
+    }
 }
 
 #[tokio::test]

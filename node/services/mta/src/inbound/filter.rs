@@ -98,7 +98,7 @@ impl ScannerConfig {
         // A scanner may not decode everything that local delivery unpacks.
         let Some(unpacked) = unpack(directory, &message).await else { return result };
         let request = ScanRequest { message: &unpacked.message, ..request };
-        result.combine(
+        result.combine_forms(
             filter.scanners.scan(addresses, *uses_builtin, &request, *max_outage, deadline).await,
         )
     }
