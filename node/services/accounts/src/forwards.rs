@@ -23,7 +23,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of mailboxes that are read one by one. For more, whole stores are read.
 const MAX_SINGLE_READS: usize = 50;
 /// Stands for the addresses that a script computes.
-const ANY_ADDRESS: &str = "*";
+pub(crate) const ANY_ADDRESS: &str = "*";
 
 /// The forwards that were found, and whether a store did not respond.
 #[derive(Default)]

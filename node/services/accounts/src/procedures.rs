@@ -10,6 +10,7 @@ mod forwarding;
 mod mail_settings;
 mod outgoing_mail;
 mod remedy;
+mod reset_notice;
 mod rights;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -29,6 +30,7 @@ use posthouse_mta::Mta;
 use posthouse_store::Stores;
 use uuid::Uuid;
 
+pub(crate) use self::reset_notice::report_lasting_access;
 use self::{entry::Found, remedy::Remedy};
 use crate::{AccountError, AdminContext, account, removal, restrictions, user_state};
 

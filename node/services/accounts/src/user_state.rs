@@ -7,10 +7,13 @@ use posthouse_directory::{
     Rights,
 };
 use posthouse_filter::rules::sending_lock;
-use posthouse_mta::Mta;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Conflict, account, directory_state, removal};
+use crate::{
+    AccountError, AdminContext, Conflict, account, directory_state,
+    procedures::{ProcedureContext, report_lasting_access},
+    removal,
+};
 
 /// Where a change has taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,11 +67,11 @@ pub(crate) fn state(
 /// Resets the password of a local user. The help desk may not read mail, so it sets only a one-time
 /// password, and never unnoticed.
 pub async fn set_password(
-    context: &AdminContext,
-    mta: &Mta,
+    services: &ProcedureContext<'_>,
     id: Uuid,
     input: &NewPassword,
 ) -> Result<(), AccountError> {
+    let (context, mta) = (&services.admin, services.mta);
     let account = account::find_modifiable(context, "user", id)?;
     if account.origin != AccountOrigin::Local {
         return Err(external_password_error());
@@ -86,7 +89,10 @@ pub async fn set_password(
         mta.notify_help_desk_reset(&account, &account::actor_name(&context.directory, actor)).await;
         password = password.one_time();
     }
-    Ok(auth.reset_password(actor.clone(), &account, &password).await?)
+    auth.reset_password(actor.clone(), &account, &password).await?;
+    // Only now can the old password add nothing more.
+    report_lasting_access(services, id).await;
+    Ok(())
 }
 
 /// Sets or clears the requirement that a local user change the password at the next sign-in.

@@ -30,7 +30,7 @@ pub(crate) struct ReviewParams {
     procedure: Option<Procedure>,
 }
 
-fn services<'a>(context: &'a HttpContext, caller: &Caller) -> ProcedureContext<'a> {
+pub(super) fn services<'a>(context: &'a HttpContext, caller: &Caller) -> ProcedureContext<'a> {
     ProcedureContext {
         admin: context.admin(caller),
         calendar: &context.calendar,

@@ -13,6 +13,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{AccountStateInput, MustChange, NewPassword, PendingAccessChange};
 use uuid::Uuid;
 
+use super::procedures::services;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// Resets the password of a local user, which also revokes the user's app passwords, API tokens and
@@ -25,7 +26,7 @@ async fn set_password(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<NewPassword>,
 ) -> Result<StatusCode, Problem> {
-    user_state::set_password(&context.admin(&caller), &context.mta, id, &input).await?;
+    user_state::set_password(&services(&context, &caller), id, &input).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -1,7 +1,7 @@
 //! Tests the reset of a password by administrators and by the help desk.
 
-use posthouse_directory::{AccountId, Rights};
-use posthouse_store::MailboxId;
+use posthouse_directory::{AccountId, Delegate, Rights, Share, ShareAccess};
+use posthouse_store::{ItemParts, MailboxId, UidSet};
 use serde_json::json;
 
 use crate::{
@@ -39,6 +39,34 @@ async fn every_reset_revokes_app_passwords_and_that_of_the_help_desk_is_one_time
         assert_eq!(session["code"] == "password_expired", is_help_desk, "{session}");
         for (reader, is_told) in [(user, is_help_desk), (admin, is_help_desk), (desk, false)] {
             assert_eq!(message_count(&node, reader).await, u64::from(is_told), "{name}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reset_names_the_forwards_and_rights_that_it_leaves() {
+    let node = TestNode::start().await;
+    let admin = node.user("admin", Rights::Full, node.domain).await;
+    let owner = node.user("anna", Rights::None, node.domain).await;
+    let delegate = node.user("ben", Rights::None, node.domain).await;
+    node.change(Delegate { owner, delegate }.set(true)).await;
+    node.change(Share::set(owner, Share::ALL, Share::EVERYBODY, Some(ShareAccess::Read))).await;
+    let mut client = node.command_line();
+    let rules = json!({"rules": [{"actions": [{"do": "forward", "with": "x@remote.example"}]}]});
+    send(&mut client, "PUT", "users/anna/rules", rules, 200).await;
+    let reset = json!({"password": GIVEN, "must_change": false});
+    send(&mut client, "PUT", "users/anna/password", reset, 204).await;
+
+    for reader in [owner, admin] {
+        assert_eq!(message_count(&node, reader).await, 1);
+        let store = node.context.stores.mailbox(MailboxId(reader.0));
+        let inbox = store.folder("INBOX").await.unwrap().id;
+        let all = UidSet(vec![(1, u32::MAX)]);
+        let items = store.items(inbox, all, ItemParts::default()).await.unwrap();
+        let notice = store.body(items[0].body).await.unwrap();
+        let notice = String::from_utf8_lossy(&notice);
+        for part in [": x@remote.example", "Delegates: ben@example.test", "Shares: anyone"] {
+            assert!(notice.contains(part), "{part}: {notice}");
         }
     }
 }

@@ -7,6 +7,7 @@ use posthouse_store::CallResult;
 use serde_json::{Map, Value};
 
 use super::{Case, Found, Remedy, remedy::RemedyError};
+use crate::forwards::ANY_ADDRESS;
 
 /// The properties of a sender identity that name recipients (RFC 8621 §6).
 const IDENTITY_PROPERTIES: [(&str, AccessKind); 2] =
@@ -106,7 +107,9 @@ impl Case<'_> {
             // The active script can include the others.
             let found =
                 Found::new(AccessKind::SieveScript, scripts, Remedy::SieveScript(self.user.id));
-            return vec![found.named(&active.name).sending_to(directory, rules::forwards(scripts))];
+            let mut to = rules::forwards(scripts);
+            to.extend(rules::computes_forward(scripts).then(|| ANY_ADDRESS.to_owned()));
+            return vec![found.named(&active.name).sending_to(directory, to)];
         };
         let mut all = Vec::new();
         for rule in generated.rules.iter().filter(|rule| is_affected(rule, self.procedure)) {

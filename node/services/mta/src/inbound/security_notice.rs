@@ -19,6 +19,32 @@ impl Mta {
         self.send_security_notice(readers, texts, &[("name", &name), ("by", by)]).await;
     }
 
+    /// Tells a user and the full administrators what a reset of the user's password has not ended.
+    pub async fn notify_lasting_access(
+        &self,
+        user: &Account,
+        forwards: &[String],
+        delegates: &[String],
+        shares: &[String],
+        calendars: &[String],
+    ) {
+        let others = administrators(&self.directory).filter(|id| *id != user.id);
+        let readers: Vec<_> = others.chain([user.id]).collect();
+        let list = |all: &[String]| if all.is_empty() { "-".to_owned() } else { all.join(", ") };
+        let [forwards, delegates, shares, calendars] =
+            [forwards, delegates, shares, calendars].map(list);
+        let name = self.name_in_notice(user);
+        let values = [
+            ("name", name.as_str()),
+            ("forwards", forwards.as_str()),
+            ("delegates", delegates.as_str()),
+            ("shares", shares.as_str()),
+            ("calendars", calendars.as_str()),
+        ];
+        let texts = (Text::LastingAccessSubject, Text::LastingAccess);
+        self.send_security_notice(readers, texts, &values).await;
+    }
+
     /// Tells an administrator who had only a password, and the full administrators, that a second
     /// factor was set up from `address`.
     pub async fn notify_first_second_factor(&self, user: &Account, address: &str) {

@@ -266,6 +266,25 @@ texts! {
         "{by} hat für {name} ein Einmalpasswort vergeben. Wer es kennt, kann ein neues Passwort \
          wählen und das Postfach öffnen.\n\n\
          Falls der Benutzer nicht darum gebeten hat, sollte ein Administrator das Konto absichern.";
+    LastingAccessSubject "security.lasting_access.subject":
+        "Check who still has access to the mail of {name}",
+        "Prüfen Sie, wer noch Zugriff auf die E-Mails von {name} hat";
+    LastingAccess "security.lasting_access.text":
+        "The password of {name} has been reset. These settings remain in effect:\n\n\
+         External forwards, Bcc and Reply-To addresses: {forwards}\n\
+         Delegates: {delegates}\n\
+         Shares: {shares}\n\
+         Published calendars: {calendars}\n\n\
+         An asterisk stands for addresses that a script computes, or that could not be checked. If \
+         the user does not recognise an entry, an administrator should secure the account.",
+        "Das Passwort von {name} wurde zurückgesetzt. Diese Einstellungen gelten weiterhin:\n\n\
+         Externe Weiterleitungen, Bcc- und Antwortadressen: {forwards}\n\
+         Stellvertreter: {delegates}\n\
+         Freigaben: {shares}\n\
+         Veröffentlichte Kalender: {calendars}\n\n\
+         Ein Sternchen steht für Adressen, die ein Skript berechnet oder die nicht geprüft werden \
+         konnten. Falls der Benutzer einen Eintrag nicht kennt, sollte ein Administrator das Konto \
+         absichern.";
     FirstFactorSubject "security.first_factor.subject":
         "{name} has set up two-factor authentication",
         "{name} hat die Zwei-Faktor-Authentifizierung eingerichtet";
