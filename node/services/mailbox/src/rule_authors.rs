@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace, Feature};
-use posthouse_documents::{DocumentSet, MailboxDocuments};
-use posthouse_filter::rules::{StoredScript, UserRule, UserRules, forwards, user_scripts};
+use posthouse_documents::{ConditionalWrite, DocumentSet, MailboxDocuments};
+use posthouse_filter::rules::{
+    StoredScript, UserRule, UserRules, active_script, forwards, user_scripts,
+};
 use posthouse_store::{CallResult, MailboxId, Stores};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -191,11 +193,58 @@ impl MailboxRules {
             && self.directory.account(self.owner).is_some_and(|owner| owner.is_shared_mailbox())
     }
 
+    /// Returns the keys and targets of the active forwards that have no recorded author.
+    fn unrecorded(&self) -> Vec<(Uuid, Vec<String>)> {
+        let Some(script) = active_script(&self.stored) else { return Vec::new() };
+        let of_rule = |rule: &UserRule| (rule_key(rule), rule.forwarding_addresses());
+        let mut all: Vec<_> = enabled_rules(script).iter().map(of_rule).collect();
+        if UserRules::from_script(&script.text).is_none() {
+            all.push((script_key(script), forwards(std::slice::from_ref(script))));
+        }
+        all.retain(|(key, targets)| !targets.is_empty() && !self.authors.contains_key(key));
+        all
+    }
+
+    /// Returns the addresses to which the rules of an earlier release forward mail.
+    pub fn old_forwards(&self) -> BTreeSet<String> {
+        self.unrecorded().into_iter().flat_map(|(_, targets)| targets).collect()
+    }
+
+    /// Returns whether a forward of an earlier release is suspended for its presumed author.
+    pub fn has_suspended_old_forward(&self) -> bool {
+        let all = self.unrecorded().into_iter();
+        let mut authors = all.flat_map(|(key, targets)| self.authors_of(key, || targets));
+        authors.any(|author| !self.has_access(author))
+    }
+
+    /// Records the [`Self::old_forwards`] as the owner's, unless they have got an author meanwhile.
+    pub async fn adopt_old_forwards(&self, documents: MailboxDocuments<'_>) -> CallResult<()> {
+        for (key, _) in self.unrecorded() {
+            let write = ConditionalWrite {
+                space: RuleAuthor::SPACE,
+                key: [self.owner.0.into_bytes(), key.into_bytes()].concat(),
+                version: 0,
+                value: serde_json::to_string(&RuleAuthor::default()).ok(),
+                expires: None,
+            };
+            documents.write_if(write).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether storing a script neither edits it nor turns on what is suspended in it.
+    fn is_unchanged(&self, script: &StoredScript) -> bool {
+        let is_same = |old: &&StoredScript| old.name == script.name && old.text == script.text;
+        // Suspension is not stored, so turning a rule on again results in the stored text.
+        self.stored.iter().find(is_same).is_some_and(|old| {
+            !(old.active && script.active) || self.restrict(old, |one| self.has_access(one)) == *old
+        })
+    }
+
     /// Returns the changes that make `manager`, or else the owner, the author of all that is new or
     /// edited in a script which is about to be stored.
     pub fn attribute(&self, script: &StoredScript, manager: Option<AccountId>) -> Vec<Change> {
-        let is_same = |old: &StoredScript| old.name == script.name && old.text == script.text;
-        if !self.directory.supports(Feature::RuleAuthors) || self.stored.iter().any(is_same) {
+        if !self.directory.supports(Feature::RuleAuthors) || self.is_unchanged(script) {
             return Vec::new();
         }
         let running: Vec<UserRule> = self.in_force().iter().flat_map(enabled_rules).collect();
@@ -213,10 +262,9 @@ impl MailboxRules {
         let is_by_hand = generated.is_none_or(|text| text != script.text);
         authors.insert(script_key(script), manager.filter(|_| is_by_hand).into_iter().collect());
         let mut changes = self.unused_records();
+        // The owner is recorded too, so that only the rules of earlier releases have no record.
         for (key, managers) in authors {
-            if !managers.is_empty() || self.authors.contains_key(&key) || self.implies_authors() {
-                changes.insert(key, Some(RuleAuthor { managers }));
-            }
+            changes.insert(key, Some(RuleAuthor { managers }));
         }
         let change = |(key, author): (Uuid, Option<RuleAuthor>)| {
             Change::put_or_remove((self.owner.0, key), author.as_ref())

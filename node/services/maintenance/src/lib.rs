@@ -8,6 +8,7 @@ mod etrn;
 mod folder_cache;
 mod inherited_shares;
 mod machine_accounts;
+mod old_forwards;
 mod private_meetings;
 mod quota_warnings;
 mod scrubber;
@@ -52,6 +53,7 @@ pub fn start(
     tasks.spawn_job("team-notes", parts, team_inboxes::erase_notes);
     tasks.spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
     tasks.spawn_job("inherited-shares", &context, |it| inherited_shares::run(it.parts, it.mta));
+    tasks.spawn_job("old-forwards", &context, |it| old_forwards::run(it.parts, it.mta));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
         dkim_keys::run(it.parts, it.queue, stop)

@@ -69,8 +69,7 @@ async fn rule_and_script_run_only_while_their_author_has_access() {
         site.disable(site.mailbox("carl")).await;
         assert!(!is_forwarded(&site, "ben").await, "{text}");
 
-        let edited = editor_script("For Ben", "ben@example.test");
-        store(&site, member.owner, RuleEditor::Administrator, &edited).await.unwrap();
+        store(&site, member.owner, RuleEditor::Administrator, &text).await.unwrap();
         assert!(is_forwarded(&site, "ben").await, "an administrator takes it over");
     }
 }

@@ -237,6 +237,17 @@ texts! {
         "Eine neue Regel von {name} kann E-Mails weiterleiten an:\n\n{addresses}\n\n\
          Falls der Inhaber des Postfachs sie nicht angelegt hat, verwendet jemand anderes das \
          Konto. Ein Administrator sollte das Konto dann sofort absichern.";
+    OldForwardsSubject "forward.old.subject":
+        "Check where your mail is forwarded", "Prüfen Sie, wohin Ihre E-Mails weitergeleitet werden";
+    OldForwards "forward.old.text":
+        "Your mail rules can forward mail to:\n\n{addresses}\n\n\
+         Until now, the server did not record who wrote a rule. If a delegate added one of these \
+         forwards, it continues after that delegate has lost access. Remove any that you do not \
+         want.",
+        "Ihre Regeln können E-Mails weiterleiten an:\n\n{addresses}\n\n\
+         Bisher hat der Server nicht festgehalten, wer eine Regel angelegt hat. Falls ein \
+         Stellvertreter eine dieser Weiterleitungen eingerichtet hat, bleibt sie auch nach dem Ende \
+         seines Zugriffs bestehen. Entfernen Sie alle, die Sie nicht wünschen.";
     ComputedAddresses "forward.new.computed":
         "addresses that a Sieve script computes", "Adressen, die ein Sieve-Skript berechnet";
     LockedSubject "limit.locked.subject":
