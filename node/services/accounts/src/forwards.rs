@@ -13,7 +13,7 @@ use posthouse_directory::{
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{self, MailScope, UserRules};
 use posthouse_mailbox::MailboxRules;
-use posthouse_store::Stores;
+use posthouse_store::{CallResult, Stores};
 use uuid::Uuid;
 
 use crate::{AdminContext, account, aliases, removal::address_or_name};
@@ -115,6 +115,23 @@ pub async fn reached_from(context: &AdminContext, targets: &[DeliveryTarget]) ->
         found.items.extend(of_mail_flow_rules(context, &[MailScope::Inbound, MailScope::Internal]));
     }
     found
+}
+
+/// Returns the shared mailboxes among `owners` with a suspended forward of an earlier release.
+pub async fn with_suspended_old_forwards(
+    directory: &Directory,
+    stores: &Stores,
+    owners: BTreeSet<AccountId>,
+) -> CallResult<Vec<AccountId>> {
+    let mut found = Vec::new();
+    for owner in owners {
+        if directory.account(owner).is_some_and(|account| account.is_shared_mailbox()) {
+            let documents = MailboxDocuments::new(directory, stores, owner);
+            let own = MailboxRules::load(directory, documents).await?;
+            found.extend(own.has_suspended_old_forward().then_some(owner));
+        }
+    }
+    Ok(found)
 }
 
 fn mailbox_of(target: DeliveryTarget) -> Option<AccountId> {

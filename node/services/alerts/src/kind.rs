@@ -231,6 +231,10 @@ kinds! {
         Warning, Local, AT_ONCE, &[];
     MAILBOX_RULES_UNREADABLE: "mailbox_rules_unreadable", "Rules of a mailbox unreadable", "/users",
         Warning, Shared, QUARTER_HOUR, &[];
+    FORWARD_SUSPENDED: "forward_suspended", "Forward of a shared mailbox suspended", "/shared-mailboxes",
+        Warning, Shared, QUARTER_HOUR, &[];
+    SHARE_CROSSES_DOMAINS: "share_crosses_domains", "Folders are shared with other organisations", "/users",
+        Warning, Shared, QUARTER_HOUR, &[];
     INTERNET_CALENDAR_FAILING: "internet_calendar_failing", "Internet calendar not refreshed", "/users",
         Warning, Shared, HOUR, &[];
     ALERTS_LOCAL_ONLY: "alerts_local_only", "Alerts reach only local mailboxes", "/alerts",

@@ -1,15 +1,16 @@
 //! Tests the findings and the go-live checklist of the status.
 
 use posthouse_alerts::Channel;
-use posthouse_directory::{Change, DocumentSpace, Rights};
+use posthouse_directory::{AccountId, Actor, Change, DocumentSpace, Rights, Share, ShareAccess};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
+use posthouse_filter::rules::{StoredScript, UserRules, WEB_UI_SCRIPT};
 use posthouse_health::findings::scan_mailboxes;
 use posthouse_store::{
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
 };
 use serde_json::{Value, json};
 
-use crate::support::TestNode;
+use crate::{calendars::send, support::TestNode};
 
 async fn status(node: &TestNode) -> Value {
     node.command_line().get("/api/v1/status").await.json()
@@ -159,5 +160,42 @@ async fn scan_reports_unreadable_rules_and_failing_calendars() {
         assert!(documents.write_if(write).await.unwrap());
         scan_mailboxes(&node.context.health).await;
         assert!(has_finding(&node, kind).await, "{kind}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_forward_to_a_non_member_is_reported_until_it_is_turned_on_again() {
+    let node = TestNode::start().await;
+    node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    let desk = send(&mut admin, "POST", "shared-mailboxes", json!({"name": "desk"}), 201).await;
+    let desk = AccountId(desk["id"].as_str().unwrap().parse().unwrap());
+    let rules = json!({"rules": [{"actions": [{"do": "forward", "with": "ben@example.test"}]}]});
+    let text = serde_json::from_value::<UserRules>(rules.clone()).unwrap().to_script().unwrap();
+    let script = StoredScript { name: WEB_UI_SCRIPT.into(), text, active: true };
+    let documents = MailboxDocuments::new(&node.context.directory, &node.context.stores, desk);
+    documents.change(Actor::Account(desk), script.put(desk.0)).await.unwrap();
+    scan_mailboxes(&node.context.health).await;
+    assert!(has_finding(&node, "forward_suspended").await);
+
+    let shown = send(&mut admin, "PUT", "users/desk/rules", rules, 200).await;
+    assert_eq!(shown["rules"]["rules"][0]["disabled"], false);
+    scan_mailboxes(&node.context.health).await;
+    assert!(!has_finding(&node, "forward_suspended").await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn share_with_anyone_is_reported_where_the_domains_are_separate() {
+    let node = TestNode::start().await;
+    node.domain("other.test").await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    for (are_separate, grantee, is_reported) in [
+        ("true", Share::domain(node.domain), false),
+        ("false", Share::EVERYBODY, false),
+        ("true", Share::EVERYBODY, true),
+    ] {
+        assert_eq!(set(&node, "ldap.own_domain_only", are_separate).await, 200);
+        node.change(Share::set(anna, Share::ALL, grantee, Some(ShareAccess::Read))).await;
+        assert_eq!(has_finding(&node, "share_crosses_domains").await, is_reported);
     }
 }

@@ -1,11 +1,12 @@
-//! The findings about the rules, Internet calendars, held mail and search indexes of mailboxes.
+//! The findings about the rules, shares, Internet calendars, held mail and search indexes of
+//! mailboxes.
 
 use std::time::Duration;
 
-use posthouse_accounts::account::qualified_name;
+use posthouse_accounts::{account::qualified_name, forwards::with_suspended_old_forwards};
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::GroupId;
-use posthouse_directory::{AccountId, Document, DocumentKey};
+use posthouse_directory::{AccountId, Document, DocumentKey, DocumentSpace, Share};
 use posthouse_documents::DocumentSet;
 use posthouse_filter::rules::{SenderList, StoredScript};
 use posthouse_internet_calendars::{Subscription, is_refreshed};
@@ -31,7 +32,26 @@ pub(super) fn findings(health: &Health) -> Vec<Finding> {
             node's data disk.";
         all.push(own(health, kind::SEARCH_INDEX_DAMAGED, "", message, remedy));
     }
+    all.extend(shares_across_organisations(health));
     all
+}
+
+/// Reports the shares with `anyone` where the domains are separate organisations. None can be added
+/// there, so they are left from before the separation, for example by a migration.
+fn shares_across_organisations(health: &Health) -> Option<Finding> {
+    let directory = &health.directory;
+    let are_separate = directory.flag(posthouse_directory::key::LDAP_OWN_DOMAIN_ONLY);
+    if !are_separate || directory.domains().len() < 2 {
+        return None;
+    }
+    // The key of a share begins with the owner and ends with the grantee.
+    let keys = directory.documents(DocumentSpace::Share, &[]).into_iter().map(|(key, _)| key);
+    let open = keys.filter(|key| key.ends_with(Share::EVERYBODY.0.as_bytes()));
+    let names = names(health, open.filter_map(|key| AccountId::decode(key.get(..16)?)).collect())?;
+    let message = format!("the users of all domains can open folders of {names}");
+    let remedy = "Replace the shares with anyone by shares with the owner's domain. The command \
+        posthouse folder list shows them.";
+    Some(Finding::new(kind::SHARE_CROSSES_DOMAINS, "", message, remedy))
 }
 
 /// Examines the mailboxes of all stores. A store that does not respond keeps its findings, and fails
@@ -51,7 +71,8 @@ pub async fn scan_mailboxes(health: &Health) {
 
 async fn scan_store(health: &Health, store: GroupId) -> CallResult<Vec<Finding>> {
     let load = |space| DocumentSet::of_store(&health.directory, &health.stores, store, space);
-    let mut unreadable = owners_of_unreadable::<StoredScript>(&load(StoredScript::SPACE).await?);
+    let scripts = load(StoredScript::SPACE).await?;
+    let mut unreadable = owners_of_unreadable::<StoredScript>(&scripts);
     unreadable.extend(owners_of_unreadable::<SenderList>(&load(SenderList::SPACE).await?));
     let rules = names(health, unreadable).map(|names| {
         let message = format!("mail rules or sender lists are unreadable and skipped for {names}");
@@ -69,7 +90,17 @@ async fn scan_store(health: &Health, store: GroupId) -> CallResult<Vec<Finding>>
         Finding::new(kind::INTERNET_CALENDAR_FAILING, "", message, remedy)
     });
     let unscanned = unscanned_mail(health, store).await?;
-    Ok(rules.into_iter().chain(calendars).chain(unscanned).collect())
+    let scripted =
+        scripts.iter().filter_map(|(key, _)| AccountId::decode(key.get(..16)?)).collect();
+    let suspended =
+        with_suspended_old_forwards(&health.directory, &health.stores, scripted).await?;
+    let forwards = names(health, suspended).map(|names| {
+        let message = format!("forwards to users without full access are suspended for {names}");
+        let remedy = "Their authors are unknown. In the rules of the shared mailbox, turn on those \
+            that are intended, and save. The command posthouse forwards lists them.";
+        Finding::new(kind::FORWARD_SUSPENDED, "", message, remedy)
+    });
+    Ok(rules.into_iter().chain(calendars).chain(unscanned).chain(forwards).collect())
 }
 
 /// A message whose scan always times out stays in the quarantine although the scanners work.
