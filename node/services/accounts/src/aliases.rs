@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use posthouse_api_types::{AccountInput, AliasInput, InvalidField};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountState, AliasInfo, Change, DeliveryTarget, Directory,
-    DomainId, name,
+    Account, AccountId, AccountKind, AliasInfo, Change, Directory, DomainId, name,
 };
 use posthouse_filter::rules::reaches_external;
 use uuid::Uuid;
@@ -84,38 +83,13 @@ pub(crate) fn check_addresses_not_taken(
     before: Option<&Account>,
     account: &Account,
 ) -> Result<(), AccountError> {
-    if matches!(account.kind, AccountKind::Alias(_)) {
-        return Ok(());
-    }
-    let former = before.map(|before| local_addresses(directory, before)).unwrap_or_default();
-    for (domain, local) in local_addresses(directory, account) {
-        let named = directory.entries_by_name(domain, &local);
-        let is_taken = named.iter().filter_map(|entry| entry.account()).any(|one| {
-            matches!(one.kind, AccountKind::Alias(_)) && one.state == AccountState::Enabled
-        });
-        if !is_taken || former.contains(&(domain, local.clone())) {
-            continue;
-        }
-        let address = format!("{local}@{}", account::domain_name(directory, domain));
-        if directory.resolve(&address).targets != [DeliveryTarget::Mailbox(account.id)] {
-            let is_name = account.user().is_some() && local == name::fold(&account.name);
-            let text = format!("the alias {address} receives the mail for this address");
-            return Err(InvalidField::new(if is_name { "name" } else { "addresses" }, text)
-                .remedy("Remove or rename the alias under Accounts › Aliases first.")
-                .into());
-        }
-    }
-    Ok(())
-}
-
-/// Returns the addresses of an account that are in the local domains.
-fn local_addresses(directory: &Directory, account: &Account) -> Vec<(DomainId, String)> {
-    let own_name = account.user().map(|_| &account.name);
-    let locate = |address: &String| match name::split(address) {
-        Some((local, host)) => Some((directory.domain_by_name(&host)?.id, local)),
-        None => Some((account.domain, name::fold(address))),
-    };
-    account.addresses.iter().chain(own_name).filter_map(locate).collect()
+    let Some(address) = directory.address_taken_by_alias(before, account) else { return Ok(()) };
+    let is_name = account.user().is_some()
+        && name::split(&address).is_some_and(|(local, _)| local == name::fold(&account.name));
+    let text = format!("the alias {address} receives the mail for this address");
+    Err(InvalidField::new(if is_name { "name" } else { "addresses" }, text)
+        .remedy("Remove or rename the alias under Accounts › Aliases first.")
+        .into())
 }
 
 fn targets_of(alias: &Account) -> &[String] {

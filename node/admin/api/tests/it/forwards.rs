@@ -169,18 +169,28 @@ async fn account_that_is_newer_than_the_alias_of_its_address_raises_a_finding() 
     let ben = node.user("ben", Rights::None, node.domain).await;
     let mut admin = node.command_line();
     add_alias(&mut admin, "ben", &["ben", "x@y.example"]).await;
-    let is_raised = async || {
+    let count = async || {
         let findings = posthouse_health::findings::findings(&node.context.health).await;
-        findings.iter().any(|one| one.message.contains("takes the mail of the newer account"))
+        findings.iter().filter(|one| one.message.contains("got this address later")).count()
     };
-    assert!(!is_raised().await);
+    assert_eq!(count().await, 0);
     // A synchronisation cannot refuse the account.
     let mut anna = Account::clone(&node.context.directory.account(ben).unwrap());
     add_alias(&mut admin, "anna", &["ben"]).await;
     let created = node.context.env.clock.now().after(Duration::from_secs(1));
     (anna.id, anna.name, anna.created) = (AccountId(new_id()), "anna".into(), created);
     node.change(Change::PutAccount(Box::new(anna))).await;
-    assert!(is_raised().await);
+    assert_eq!(count().await, 1);
+
+    // An older account gains the address of a deleted user.
+    let chen = node.user("chen", Rights::None, node.domain).await;
+    let dora = node.user("dora", Rights::None, node.domain).await;
+    node.change(Change::RemoveAccount(dora)).await;
+    add_alias(&mut admin, "dora", &["x@y.example"]).await;
+    let mut chen = Account::clone(&node.context.directory.account(chen).unwrap());
+    chen.addresses.push("dora".into());
+    node.change(Change::PutAccount(Box::new(chen))).await;
+    assert_eq!(count().await, 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

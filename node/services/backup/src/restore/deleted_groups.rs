@@ -119,6 +119,10 @@ impl DeletedGroups {
                 format!("{} has been created again: rename or delete that one first", view.name),
             ));
         }
+        if let Some(address) = self.directory.address_taken_by_alias(None, &account) {
+            let text = format!("the alias {address} takes its mail: rename or delete that first");
+            return Err(invalid("id", text));
+        }
         let mut changes = vec![Change::PutAccount(Box::new(account))];
         changes.extend(self.directory.revoke_grants(saved.id));
         changes.extend(self.directory.revoke_named_sender(saved.id));

@@ -68,18 +68,22 @@ pub(super) fn dead_rule_targets(directory: &Directory) -> Vec<Finding> {
     addresses.iter().filter(|address| is_dead_address(directory, address)).map(finding).collect()
 }
 
-/// Reports the aliases that already had an address when its account was created, for example by a
-/// synchronisation. An alias that was saved later is a deliberate forward.
+/// Reports the aliases that already had an address when its account was created or took it over, for
+/// example by a synchronisation. An alias that was changed later is a deliberate forward.
 pub(super) fn taken_addresses(directory: &Directory) -> Vec<Finding> {
-    let remedy =
-        "Remove the alias under Accounts › Aliases. To keep it as a forward, save it again.";
+    let remedy = "Remove the alias under Accounts › Aliases. To keep it as a forward, change its \
+        description.";
     let mut all = Vec::new();
     for (alias, owner) in directory.aliases_with_owners() {
-        let Some(owner) = owner.filter(|owner| alias.changed < owner.created) else { continue };
+        let Some(owner) = owner else { continue };
+        let reused = directory.address_reused_at(alias.domain, &alias.name);
+        if alias.changed >= owner.created && reused.is_none_or(|at| at < alias.changed) {
+            continue;
+        }
         let address = qualified_name(directory, &alias);
         if directory.resolve(&address).targets != [DeliveryTarget::Mailbox(owner.id)] {
             let message = format!(
-                "The alias {address} takes the mail of the newer account {}.",
+                "The alias {address} takes the mail of {}, which got this address later.",
                 qualified_name(directory, &owner)
             );
             all.push(Finding::new(kind::ADDRESS_TAKEN, &address, message, remedy));

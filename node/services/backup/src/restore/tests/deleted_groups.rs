@@ -57,6 +57,8 @@ async fn group_gets_its_remaining_members_and_documents_but_no_rights() {
     let gone = fixture.world.user("gone").await.0;
     let group = |members, rights| AccountKind::Group(GroupInfo { members, rights });
     let sales = fixture.create("sales", group(vec![anna, AccountId(gone)], Rights::ReadOnly)).await;
+    let addressed = Account { addresses: vec!["orders".into()], ..fixture.account(sales) };
+    fixture.commit(Change::PutAccount(Box::new(addressed))).await;
     fixture.create("staff", group(vec![AccountId(sales)], Rights::None)).await;
     fixture.commit(Change::put(AccountId(sales), &SendAs { members: true })).await;
     fixture.commit(MailLimits::OWN_DOMAIN_ONLY.set(AccountId(sales))).await;
@@ -73,6 +75,10 @@ async fn group_gets_its_remaining_members_and_documents_but_no_rights() {
     fixture.delete(&[sales, gone]).await;
 
     let deleted = fixture.deleted_since(point).await;
+    let taker = fixture.create("orders", alias(&["anna"])).await;
+    let refusal = deleted.restore(sales).unwrap_err().to_string();
+    assert!(refusal.contains("the alias orders@example.test"), "{refusal}");
+    fixture.delete(&[taker]).await;
     let [preview] = deleted.list().items.try_into().unwrap();
     assert_eq!(
         [preview.members, preview.deleted_members, preview.former_groups],
