@@ -63,7 +63,7 @@ impl CopySearch<'_> {
             let Some(invitation) = self.invitation(mailbox, body).await? else { continue };
             let organizer = std::iter::once(invitation.organizer.clone());
             let own = self.directory.own_addresses_among(AccountId(mailbox.0), organizer);
-            if own.is_empty() && !found.contains(&invitation) {
+            if !own.contains(&invitation.organizer) && !found.contains(&invitation) {
                 found.push(invitation);
             }
         }
