@@ -61,7 +61,10 @@ fn find_replacements(message: &[u8], part: &BodyPart, depth: usize, found: &mut 
         let kept = message.get(header.clone()).and_then(strip_internal);
         found.extend(kept.map(|kept| (header, kept)));
         find_replacements(message, &attached.root, depth, found);
-    } else if part.children.is_empty() && depth < MAX_ENCODED_DEPTH && is_message_file(part) {
+    } else if part.children.is_empty()
+        && depth < MAX_ENCODED_DEPTH
+        && is_message_file(part, &header)
+    {
         let body = part.body as usize..part.end as usize;
         let kept = message.get(body.clone()).and_then(|raw| strip_file(raw, &part.encoding, depth));
         found.extend(kept.map(|kept| (body, kept)));
@@ -72,8 +75,13 @@ fn find_replacements(message: &[u8], part: &BodyPart, depth: usize, found: &mut 
 }
 
 /// Clients attach a saved message like any other file: encoded, and often without its media type.
-fn is_message_file(part: &BodyPart) -> bool {
-    (part.kind == "message" && matches!(part.subtype.as_str(), "rfc822" | "global"))
+fn is_message_file(part: &BodyPart, header: &Header<'_>) -> bool {
+    // The structure reports an encoded message as opaque data, so only the header has its type.
+    let is_message_type = |text: String| {
+        let text = text.trim_start().to_ascii_lowercase();
+        text.starts_with("message/rfc822") || text.starts_with("message/global")
+    };
+    header.all("Content-Type").any(|field| is_message_type(header.text(&field)))
         || part.file_name().is_some_and(|name| name.to_ascii_lowercase().ends_with(".eml"))
 }
 
