@@ -86,7 +86,7 @@ function AuthorityDialog({ authority, close }: { authority: Authority; close: ()
     <Editor title={authority.subject || t("(no name)")} opened onClose={close}
       extra={rights.full && (
         <RemoveButton what={authority.subject || t("the CA")} onRemoved={close}
-          consequence={t("Certificates from this CA will no longer be accepted unless they are registered for a user. Open connections are not closed.")}
+          consequence={t("Certificates from this CA will no longer be accepted unless they are registered for a user. Open connections end within an hour.")}
           remove={() => api("delete", "/client-certificates/cas", { query: { fingerprint: authority.fingerprint } })} />
       )}>
       <Text>{t("Valid until")} <GoodUntil ends={authority.ends} /></Text>
