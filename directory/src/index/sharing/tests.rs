@@ -128,7 +128,7 @@ fn room_is_visible_to_subscribers_who_may_book_it() {
     for owner in [ROOM, ANNA] {
         fixture.ok(Share::subscribe(id(BOB), id(owner), Share::ALL, Some(true)));
     }
-    assert_eq!(access(&fixture, BOB, ROOM, 1), Some(ShareAccess::Read));
+    assert_eq!(access(&fixture, BOB, ROOM, 1), Some(ShareAccess::Busy));
     assert_eq!(access(&fixture, BOB, ANNA, 1), None, "wanting gives no right");
     fixture
         .ok(BookingPolicy { bookers: Some(vec![id(CARL)]), ..BookingPolicy::default() }

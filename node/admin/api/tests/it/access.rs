@@ -200,7 +200,7 @@ async fn help_desk_changes_only_users_without_privileges() {
         (searcher, 403),
     ] {
         for (method, action, body) in [
-            ("PUT", "password", Some(json!({"password": "another horse 8 staple"}))),
+            ("PUT", "password", Some(json!({"password": "purple horse 8 staple"}))),
             ("PUT", "must-change-password", Some(json!({"must_change": true}))),
             ("POST", "unlock", None),
             ("POST", "sign-out", None),

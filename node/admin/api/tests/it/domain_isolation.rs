@@ -284,6 +284,8 @@ async fn domain_admin_cannot_intercept_mail_of_higher_admins() {
     let heads =
         json!({"name": "heads", "domain": branch, "rights": "full", "addresses": ["heads"]});
     id(&mut full, "groups", heads).await;
+    let copies = json!({"name": "copies", "domain": branch, "addresses": ["boss"]});
+    let copies = id(&mut full, "groups", copies).await;
     let office = json!({"name": "boss", "domain": branch, "targets": ["boss", "office"]});
     let office = id(&mut full, "aliases", office).await;
     id(&mut clerk, "users", json!({"name": "colleague", "addresses": ["c.smith"]})).await;
@@ -309,8 +311,6 @@ async fn domain_admin_cannot_intercept_mail_of_higher_admins() {
     let office = format!("/api/v1/aliases/{office}");
     let response = clerk.send("PUT", &office, Some(alias("boss"))).await;
     assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
-    let copies = json!({"name": "copies", "domain": branch, "addresses": ["boss"]});
-    let copies = id(&mut full, "groups", copies).await;
     let template = json!({"name": "assistant", "domain": branch, "groups": [copies]});
     let template = id(&mut full, "templates", template).await;
     let response = create(&mut clerk, "users", json!({"name": "z", "template": template})).await;

@@ -155,12 +155,12 @@ async fn no_recipient_gains_an_address_that_an_alias_takes() {
         ("POST", "groups", json!({"name": "sales", "addresses": ["anna"]})),
         ("POST", "shared-mailboxes", json!({"name": "anna"})),
         ("POST", "resources", json!({"name": "room", "room": true, "addresses": ["anna"]})),
-        ("PATCH", "users/chen", json!({"addresses": ["anna"]})),
+        ("PUT", "users/chen", json!({"name": "chen", "addresses": ["anna"]})),
     ] {
         let refusal = send(&mut admin, method, path, body, 422).await;
         assert!(refusal.to_string().contains("the alias anna@example.test"), "{path}: {refusal}");
     }
-    send(&mut admin, "PATCH", "users/ben", json!({"addresses": ["anna"]}), 200).await;
+    send(&mut admin, "PUT", "users/ben", json!({"name": "ben", "addresses": ["anna"]}), 200).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

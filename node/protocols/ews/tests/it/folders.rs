@@ -337,8 +337,10 @@ async fn shared_folders_are_limited_to_the_granted_rights() {
     assert_eq!(changes(&sync(ben, ALL, top, state).await), ["Update", "Create"]);
     // The folder has a subfolder that Ben cannot see.
     assert_eq!(ben.call(&remove("Delete", &folder, "HardDelete")).await.codes(), [DENIED]);
+    // The subfolder that Ben has created goes with the share of its parent.
+    share(&server, "INBOX", Some(Read)).await;
     share(&server, "Projects/Open", None).await;
-    assert_eq!(changes(&sync(ben, ALL, top, state).await), ["Update", "Delete"]);
+    assert_eq!(changes(&sync(ben, ALL, top, state).await), ["Create", "Delete", "Delete"]);
 }
 
 #[tokio::test]

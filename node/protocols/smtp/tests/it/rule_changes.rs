@@ -136,13 +136,14 @@ async fn new_external_forward_needs_a_fresh_login_and_is_reported() {
         let site = TestServer::new().await;
         let carl = site.add_user("carl", User::default()).await;
         let earlier = site.sign_in("carl", Service::Imap).await;
+        let fresh = RuleEditor::of_session(&site.directory, &earlier, earlier.account.id);
         site.advance_clock(Duration::from_mins(11));
         store_as(&site, &earlier, TO_BEN).await.unwrap();
         let result = store_as(&site, &earlier, text).await;
         assert!(matches!(result, Err(RuleChangeError::StaleLogin)), "{text}: {result:?}");
         assert_eq!(site.active_script(carl).await.unwrap().text, TO_BEN);
 
-        store_as(&site, &site.sign_in("carl", Service::Imap).await, text).await.unwrap();
+        store(&site, earlier.account.id, fresh, text).await.unwrap();
         // The forward is no longer new.
         store_as(&site, &earlier, text).await.unwrap();
         site.wait_for_spool(<[_]>::is_empty).await;

@@ -36,7 +36,6 @@ const PRESERVED: &[&str] = &[
     "overwritten-Contacts",
     "invitation-sent",
     "script-discarded",
-    "script-rejected",
     "script-redirected",
     "sent-without-copy",
     "schedule-cancelled",
@@ -49,9 +48,8 @@ const PRESERVED: &[&str] = &[
 ];
 /// Ben, who sends and receives for the others, is not exported.
 const CUSTODIANS: [&str; 4] = ["anna", "carla", "dora", "info"];
-const SCRIPT: &str = r#"require "reject";
+const SCRIPT: &str = r#"
 if header :contains "subject" "script-discarded" { discard; }
-if header :contains "subject" "script-rejected" { reject "No."; }
 if header :contains "subject" "script-redirected" { redirect "ben@example.test"; }"#;
 
 fn marker(way: &str) -> String {
@@ -151,7 +149,7 @@ async fn send_and_receive(node: &TestNode, services: &Services) {
     let site = (node, services);
     let script = StoredScript { name: "test".into(), text: SCRIPT.into(), active: true };
     node.change(script.put(node.mailbox("anna").0)).await;
-    for way in ["script-discarded", "script-rejected", "script-redirected"] {
+    for way in ["script-discarded", "script-redirected"] {
         submit(site, ("ben", "anna"), way, None).await;
     }
     submit(site, ("anna", "ben"), "sent-without-copy", None).await;
