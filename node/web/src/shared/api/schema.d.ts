@@ -47,7 +47,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the findings that this node observes, critical ones first. */
+        /** Lists the findings of all reachable nodes, critical ones first. */
         get: operations["list_alerts"];
         put?: never;
         post?: never;
@@ -349,8 +349,8 @@ export interface paths {
         get: operations["list_holds"];
         put?: never;
         /**
-         * Places a hold on mail. Mail under a hold is not erased when its archive retention ends, when a
-         *     retention policy expires it, or when it expires from recoverable items.
+         * Places a hold on mail. Nothing that it covers is erased from the archive or the mailbox, which
+         *     also keeps what is replaced, discarded or sent.
          */
         post: operations["place_hold"];
         delete?: never;
@@ -371,6 +371,23 @@ export interface paths {
         post?: never;
         /** Lifts a hold. Mail whose retention period has expired is erased within hours. */
         delete: operations["lift_hold"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/holds/{id}/release/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Counts the expired messages and items that would be erased within hours without a hold. */
+        post: operations["preview_hold_release"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -442,6 +459,23 @@ export interface paths {
         /** Replaces all archive rules. Retention rules also apply to mail that is already archived. */
         put: operations["put_archive_rules"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/rules/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Counts the archived messages that would be erased within hours under these rules. */
+        post: operations["preview_archive_rules"];
         delete?: never;
         options?: never;
         head?: never;
@@ -739,6 +773,23 @@ export interface paths {
          *     finished when the plan's `asked` field stops listing it.
          */
         post: operations["run_restore_test"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/retention/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Counts the restore points that the next backup would delete if the plan had this retention. */
+        post: operations["preview_backup_retention"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1193,7 +1244,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists the ActiveSync devices of all users.
+         * Lists the ActiveSync devices of all users, including deleted ones.
          * @description Domain administrators see only those of their domain's users.
          */
         get: operations["list_devices"];
@@ -2400,11 +2451,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the removals, newest first. The newest 200 finished ones are kept. */
+        /** Lists the removals, newest first. */
         get: operations["list_message_removals"];
         put?: never;
         /**
-         * Moves messages from all mailboxes to their recoverable items, and optionally blocks senders.
+         * Moves messages and their events from all mailboxes to recoverable items that only
+         *     administrators see, and optionally blocks senders.
          * @description The removal runs in the background, and waits for stores that are unreachable.
          */
         post: operations["create_message_removal"];
@@ -2423,7 +2475,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lists the copies of messages in all mailboxes, with their folders and whether they were read. */
+        /**
+         * Lists the copies of messages and their events in all mailboxes, with their folders and whether
+         *     they were read.
+         */
         post: operations["preview_message_removal"];
         delete?: never;
         options?: never;
@@ -4661,7 +4716,7 @@ export interface paths {
         get: operations["managed_rules"];
         /**
          * Sets the mail rules and the out-of-office reply of a mailbox that the caller manages. The rules
-         *     cannot forward mail to a new external address.
+         *     cannot forward mail to a new external address, and run only while their author has full access.
          */
         put: operations["put_managed_rules"];
         post?: never;
@@ -5154,7 +5209,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists all settings. */
+        /** Lists all settings. Only full administrators see the access keys and credentials in values. */
         get: operations["list_settings"];
         put?: never;
         post?: never;
@@ -6746,7 +6801,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Sets the password of a local user. */
+        /**
+         * Resets the password of a local user, which also revokes the user's app passwords, API tokens and
+         *     own certificates. A password that the help desk sets must be changed within three days.
+         */
         put: operations["set_password"];
         post?: never;
         delete?: never;
@@ -6781,7 +6839,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the recoverable items in a mailbox. The access is recorded in the audit log. */
+        /**
+         * Lists the recoverable items in a mailbox, including removed messages. The access is recorded in
+         *     the audit log.
+         */
         get: operations["user_recoverable_items"];
         put?: never;
         post?: never;
@@ -6828,6 +6889,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/recoverable-items/purge/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Counts the recoverable items that a purge would erase. Returns 409 `held` while a hold covers
+         *     the mailbox.
+         */
+        post: operations["preview_purge_of_user_items"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/recoverable-items/recover": {
         parameters: {
             query?: never;
@@ -6838,8 +6919,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
-         *     request can safely be repeated.
+         * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit, and 409
+         *     `removed` for the ID of a removed message. The request can safely be repeated.
          */
         post: operations["recover_user_items"];
         delete?: never;
@@ -9394,8 +9475,8 @@ export interface components {
          */
         DevicePolicyState: "not_required" | "applied" | "partial" | "not_applied";
         /**
-         * @description Who acts on a device: an administrator, the device's user, or the setting
-         *     `activesync.wipe_leavers`.
+         * @description Who acts on a device: an administrator, the device's user, or the server, because the user has
+         *     left.
          * @enum {string}
          */
         DeviceRequester: "administrator" | "owner" | "offboarding";
@@ -9819,6 +9900,26 @@ export interface components {
             /** @description The number of users, including disabled users and shared mailboxes. */
             users?: number;
         };
+        /** @description What would be erased for good soon after a change. */
+        ErasurePreview: {
+            /**
+             * Format: int64
+             * @description The number of messages in the archive.
+             */
+            archived_messages: number;
+            /** @description Whether there may be more, because something could not be read in time. */
+            incomplete: boolean;
+            /**
+             * Format: int64
+             * @description The number of recoverable items, including those that only a legal hold has kept.
+             */
+            recoverable_items: number;
+            /**
+             * Format: int64
+             * @description The number of restore points.
+             */
+            restore_points: number;
+        };
         /** @description A server to poll with ETRN. */
         EtrnServerInput: {
             /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
@@ -9864,15 +9965,8 @@ export interface components {
             /** @description The server. */
             server: components["schemas"]["RelayView"];
         };
-        ErasurePreview: {
-            archived_messages: number;
-            incomplete: boolean;
-            recoverable_items: number;
-            restore_points: number;
-        };
         /** @description The messages that a retention policy would delete now. */
         ExpiryPreview: {
-            recoverable_items?: number;
             /** @description The 20 folders that would lose the most messages. */
             folders: components["schemas"]["ExpiryPreviewFolder"][];
             /**
@@ -9896,6 +9990,11 @@ export interface components {
              *     preview timed out.
              */
             not_seen: number;
+            /**
+             * Format: int64
+             * @description The number of recoverable items that a shorter period for them would purge.
+             */
+            recoverable_items?: number;
         };
         /** @description A folder that would lose messages. */
         ExpiryPreviewFolder: {
@@ -10135,12 +10234,17 @@ export interface components {
              */
             from: string;
             source: components["schemas"]["ForwardSource"];
-            /** @description Whether a policy of the domain currently prevents the forward. */
+            /**
+             * @description Whether the forward is stopped by a policy of the domain, or because the author of its rule
+             *     has lost access to the mailbox.
+             */
             suspended: boolean;
+            /** @description The recipient, or `*` for the addresses that a user's script computes. */
             to: string;
             /**
              * Format: uuid
-             * @description The user or shared mailbox. It is null for an administrator's script or rule.
+             * @description The user or shared mailbox. It is null for an administrator's script or rule, and for an
+             *     alias that has no user's address.
              */
             user?: string | null;
         };
@@ -12333,10 +12437,10 @@ export interface components {
             user: string;
             /** @description The user agent of the client. */
             user_agent: string;
-            /** @description The address or the name of the user. */
-            user_name: string;
             /** @description Whether the user has been deleted. The device then stays for a year to receive its wipe. */
             user_deleted?: boolean;
+            /** @description The address or the name of the user. */
+            user_name: string;
             wipe?: components["schemas"]["DeviceWipeView"] | null;
         };
         /** @description A moderator's decision. */
@@ -13037,6 +13141,14 @@ export interface components {
              */
             rules: string[];
         };
+        /** @description The caller's mail rules and out-of-office reply. */
+        OwnRulesInput: {
+            /** @description The out-of-office reply. */
+            away?: components["schemas"]["OutOfOffice"];
+            confirmation?: components["schemas"]["ReauthenticationInput"] | null;
+            /** @description The rules, in evaluation order. */
+            rules?: components["schemas"]["UserRule"][];
+        };
         /** @description The parameters for `navigator.credentials.get`. */
         PasskeyChallenge: {
             /** @description The challenge, which is valid once and for ten minutes. */
@@ -13070,8 +13182,8 @@ export interface components {
         /** @description A sign-in with a passkey. */
         PasskeyLoginInput: {
             /**
-             * @description The account password. It is required after it has changed in an external directory, and while
-             *     the account's state cannot be read there. The sign-in then fails with `password_required`.
+             * @description The account password. It is required after a reset or a change in an external directory, and
+             *     while the account's state cannot be read there. The sign-in then fails with `password_required`.
              */
             password?: string;
             /** @description Whether this is a public computer, as for a sign-in with a password. */
@@ -17290,6 +17402,36 @@ export interface operations {
             };
         };
     };
+    preview_hold_release: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ErasurePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     search_archive: {
         parameters: {
             query?: {
@@ -17463,6 +17605,38 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ArchiveRules"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_archive_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ArchiveRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ErasurePreview"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18120,6 +18294,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_backup_retention: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupRetention"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ErasurePreview"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27821,7 +28029,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["UserRules"];
+                "application/json": components["schemas"]["OwnRulesInput"];
             };
         };
         responses: {
@@ -32116,6 +32324,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RecoveryResultView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_purge_of_user_items: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ItemSelectionInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ErasurePreview"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
