@@ -69,8 +69,8 @@ async fn setting_that_would_have_no_effect_is_refused() {
     }
 }
 
-async fn set(node: &TestNode, name: &str, value: &str) -> u16 {
-    let (path, body) = (format!("/api/v1/settings/{name}"), json!({ "value": value }));
+async fn set(node: &TestNode, name: &str, value: impl Into<Value>) -> u16 {
+    let (path, body) = (format!("/api/v1/settings/{name}"), json!({ "value": value.into() }));
     node.command_line().send("PUT", &path, Some(body)).await.status.as_u16()
 }
 
@@ -190,9 +190,9 @@ async fn share_with_anyone_is_reported_where_the_domains_are_separate() {
     node.domain("other.test").await;
     let anna = node.user("anna", Rights::None, node.domain).await;
     for (are_separate, grantee, is_reported) in [
-        ("true", Share::domain(node.domain), false),
-        ("false", Share::EVERYBODY, false),
-        ("true", Share::EVERYBODY, true),
+        (true, Share::domain(node.domain), false),
+        (false, Share::EVERYBODY, false),
+        (true, Share::EVERYBODY, true),
     ] {
         assert_eq!(set(&node, "ldap.own_domain_only", are_separate).await, 200);
         node.change(Share::set(anna, Share::ALL, grantee, Some(ShareAccess::Read))).await;
