@@ -63,18 +63,19 @@ struct LoginEvent {
     account: AccountId,
     at: Timestamp,
     service: Service,
-    /// Whether the user's overall record is due, and not only that of the service.
     is_overall_due: bool,
+    is_service_due: bool,
     /// The client's address, if its record is due.
     address: Option<IpAddr>,
 }
 
 impl LoginEvent {
-    /// Returns the changes that record this login. The record of the service is always renewed,
-    /// because that costs no further write.
+    /// Returns the changes that record this login. The record of the service is renewed with the
+    /// overall one, because that costs no further write.
     fn changes(&self, directory: &dyn DirectoryAccess, now: Timestamp) -> Vec<Change> {
         let overall = self.is_overall_due.then(|| (SPACE, self.account.0.as_bytes().to_vec()));
-        let own = (SERVICE_SPACE, service_key(self.account, self.service));
+        let own = (self.is_overall_due || self.is_service_due)
+            .then(|| (SERVICE_SPACE, service_key(self.account, self.service)));
         // Another node may have recorded a later login while this one had no quorum.
         let is_newer = |(space, key): &(&str, Vec<u8>)| {
             read(directory, space, key).is_none_or(|last| last.at < self.at || last.at > now)
@@ -86,7 +87,7 @@ impl LoginEvent {
             expires: self.at.after(RETENTION),
             only_new: false,
         };
-        overall.into_iter().chain([own]).filter(is_newer).map(put).collect()
+        overall.into_iter().chain(own).filter(is_newer).map(put).collect()
     }
 }
 
@@ -165,7 +166,8 @@ impl LastLoginRecorder {
         let address =
             self.address_throttle.is_due_daily((account, address), now, known).then_some(address);
         if is_overall_due || is_service_due || address.is_some() {
-            let event = LoginEvent { account, at: now, service, is_overall_due, address };
+            let event =
+                LoginEvent { account, at: now, service, is_overall_due, is_service_due, address };
             let _ = self.queue.try_send(event);
         }
     }
