@@ -244,13 +244,20 @@ pub(crate) const KINDS: &[Kind] = &[
         exists: |user| has_record(user, "SieveScript", &["Spare"]),
     },
     Kind {
-        name: "Name, signature and Reply-To of the primary address",
+        name: "Name and signature of the primary address",
         since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| set_signature(user, user.name),
         exists: |user| {
-            Ok(contains_all(user.identity(user.name)?, &["A. Berg", "Regards from anna", "desk@"]))
+            Ok(contains_all(user.identity(user.name)?, &["A. Berg", "Regards from anna"]))
         },
+    },
+    Kind {
+        name: "Reply-To of the primary address",
+        since_level: 12,
+        lost_by: NEW_ACCOUNT,
+        create: |user| set_signature(user, user.name),
+        exists: |user| Ok(contains_all(user.identity(user.name)?, &["desk@"])),
     },
     Kind {
         name: "Membership and signature of a shared mailbox",
