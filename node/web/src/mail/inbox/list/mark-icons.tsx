@@ -5,7 +5,11 @@ import { Icon, type IconName } from "../../shell/icon";
 import type { Marks, MeetingMark } from "./marks";
 
 /** Returns the icon and the accessible name of each mark. */
-export function describeMarks({ isImportant, isPrivate, meeting }: Partial<Marks>): [IconName, string][] {
+export function describeMarks({
+  isImportant,
+  isPrivate,
+  meeting,
+}: Partial<Marks>): [IconName, string][] {
   const meetings: Record<MeetingMark, [IconName, string]> = {
     invitation: ["calendar", t("Invitation")],
     cancellation: ["cancelled", t("Meeting cancellation")],
