@@ -12,8 +12,8 @@ use std::{
 const WEB_DIR: &str = "web";
 /// The manual, which is built into the admin console.
 const DOCS_DIR: &str = "../docs";
-/// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
-const MIN_NODE_VERSION: (u32, u32) = (20, 19);
+/// The oldest major version of Node.js that builds the web UI, as in `node/web/package.json`.
+const MIN_NODE_VERSION: u32 = 26;
 
 fn main() -> Result<()> {
     println!("cargo::rustc-check-cfg=cfg(pages, values(\"checkout\", \"made\", \"missing\"))");
@@ -39,9 +39,8 @@ fn main() -> Result<()> {
                  {reason}."
             );
             println!(
-                "cargo::warning=Everything else works. To include them, install Node.js {}.{} or \
-                 later with npm, and build again.",
-                MIN_NODE_VERSION.0, MIN_NODE_VERSION.1
+                "cargo::warning=Everything else works. To include them, install Node.js \
+                 {MIN_NODE_VERSION} or later with npm, and build again."
             );
             let _ = fs::remove_dir_all(&pages);
             fs::create_dir_all(&pages)?;
@@ -76,9 +75,8 @@ fn build_web_ui(source: &Path, pages: &Path) -> Result<()> {
 
 fn check_node_version() -> Result<()> {
     let version = run(Command::new("node").arg("--version"))?;
-    let mut numbers = version.trim().trim_start_matches('v').split('.').map(str::parse::<u32>);
-    match (numbers.next(), numbers.next()) {
-        (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= MIN_NODE_VERSION => Ok(()),
+    match version.trim().trim_start_matches('v').split('.').next().map(str::parse::<u32>) {
+        Some(Ok(major)) if major >= MIN_NODE_VERSION => Ok(()),
         _ => Err(Error::other(format!("Node.js {} is too old", version.trim()))),
     }
 }

@@ -312,7 +312,7 @@ fn warn_if_web_ui_missing() {
     if !crate::web_ui::HAS_WEB_UI {
         tracing::warn!(
             target: "warning",
-            "Posthouse was built without the admin console and webmail: install Node.js 20.19 or \
+            "Posthouse was built without the admin console and webmail: install Node.js 26 or \
              later with npm, and reinstall Posthouse"
         );
     }

@@ -4,8 +4,6 @@ import { test } from "node:test";
 
 import { importSource } from "./web-source.js";
 
-// Node.js has no navigator before version 21.
-globalThis.navigator ??= { language: "en" };
 const { describeSite, moveUp, ruleKinds, select, siteChoices } = await importSource("admin/pages/sites/model");
 
 test("a site without a store stays selectable and is marked", () => {

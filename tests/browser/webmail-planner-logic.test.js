@@ -4,7 +4,6 @@ import { test } from "node:test";
 
 import { importSource } from "./web-source.js";
 
-globalThis.navigator ??= { language: "en" };
 const load = (name) => importSource(`mail/calendar/${name}`);
 
 test("each person has one column, whose first editable calendar takes new events", async () => {
