@@ -1,6 +1,6 @@
 //! Generates random passwords.
 
-use rand::Rng;
+use rand::RngExt;
 
 /// The alphabet, which omits easily confused characters.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";

@@ -161,7 +161,7 @@ fn build(
     certificates: &Arc<ServerCertificates>,
     auth: &ClientAuth,
 ) -> Result<ServerConfig, TlsError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(posthouse_net::tls::provider());
     let builder = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .map_err(|e| TlsError::Unusable(e.to_string()))?;

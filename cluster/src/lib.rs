@@ -25,6 +25,7 @@ extern crate self as posthouse_cluster;
 mod common;
 
 mod backoff;
+pub mod binary;
 pub mod ca;
 mod copy_rate;
 pub mod env;

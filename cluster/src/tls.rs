@@ -15,6 +15,7 @@ pub(crate) const ALPN_NODE: &[u8] = b"posthouse-node/1";
 /// The ALPN protocol of joining.
 pub(crate) const ALPN_JOIN: &[u8] = b"posthouse-join/1";
 
+#[expect(deprecated, reason = "ring, which lacks post-quantum algorithms, is the only provider")]
 pub(crate) fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

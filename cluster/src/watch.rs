@@ -13,11 +13,11 @@ use openraft::{
     OptionalSend, OptionalSync,
     async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender},
 };
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::{RecursiveRwLock, RecursiveRwLockReadGuard};
 use tokio::sync::Notify;
 
 struct Shared<T> {
-    value: RwLock<T>,
+    value: RecursiveRwLock<T>,
     /// Changes only while `value` is locked for writing.
     version: AtomicU64,
     senders: AtomicUsize,
@@ -63,7 +63,7 @@ impl<T> Sender<T> {
     /// Creates a channel without receivers.
     pub fn new(value: T) -> Self {
         Self(Arc::new(Shared {
-            value: RwLock::new(value),
+            value: RecursiveRwLock::new(value),
             version: AtomicU64::new(0),
             senders: AtomicUsize::new(1),
             receivers: AtomicUsize::new(0),
@@ -85,8 +85,8 @@ impl<T> Sender<T> {
     }
 
     /// Locks and returns the value. The guard must not be held across an await.
-    pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
-        self.0.value.read_recursive()
+    pub fn borrow(&self) -> RecursiveRwLockReadGuard<'_, T> {
+        self.0.value.read()
     }
 
     /// Replaces the value, even if there are no receivers.
@@ -97,13 +97,13 @@ impl<T> Sender<T> {
 
 impl<T> Receiver<T> {
     /// Locks and returns the value. The guard must not be held across an await.
-    pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
-        self.shared.value.read_recursive()
+    pub fn borrow(&self) -> RecursiveRwLockReadGuard<'_, T> {
+        self.shared.value.read()
     }
 
     /// Like [`Self::borrow`], but also marks the value as seen.
-    pub fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
-        let value = self.shared.value.read_recursive();
+    pub fn borrow_and_update(&mut self) -> RecursiveRwLockReadGuard<'_, T> {
+        let value = self.shared.value.read();
         self.seen = self.shared.version.load(Ordering::SeqCst);
         value
     }
@@ -195,7 +195,7 @@ pub(crate) struct FairWatch;
 impl Watch for FairWatch {
     type Sender<T: OptionalSend + OptionalSync> = Sender<T>;
     type Receiver<T: OptionalSend + OptionalSync> = Receiver<T>;
-    type Ref<'a, T: OptionalSend + 'a> = RwLockReadGuard<'a, T>;
+    type Ref<'a, T: OptionalSend + 'a> = RecursiveRwLockReadGuard<'a, T>;
 
     fn channel<T: OptionalSend + OptionalSync>(init: T) -> (Sender<T>, Receiver<T>) {
         let sender = Sender::new(init);
@@ -220,7 +220,7 @@ impl<T: OptionalSend + OptionalSync> WatchSender<FairWatch, T> for Sender<T> {
         Self::send_if_modified(self, modify)
     }
 
-    fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
+    fn borrow_watched(&self) -> RecursiveRwLockReadGuard<'_, T> {
         self.borrow()
     }
 
@@ -234,11 +234,11 @@ impl<T: OptionalSend + OptionalSync> WatchReceiver<FairWatch, T> for Receiver<T>
         Self::changed(self).await.map_err(|ClosedError| RecvError(()))
     }
 
-    fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
+    fn borrow_watched(&self) -> RecursiveRwLockReadGuard<'_, T> {
         self.borrow()
     }
 
-    fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
+    fn borrow_and_update(&mut self) -> RecursiveRwLockReadGuard<'_, T> {
         Self::borrow_and_update(self)
     }
 }

@@ -208,7 +208,7 @@ impl Directory {
         let environment = &self.inner.environment;
         let proposal =
             Proposal { id: environment.random.u128(), at: environment.clock.now(), actor, change };
-        let command = postcard::to_allocvec(&proposal)
+        let command = postcard::to_vec(&proposal)
             .map(Bytes::from)
             .map_err(|error| ChangeRefusedError::Invalid(error.to_string()))?;
         let response = self.propose(command).await?;

@@ -53,10 +53,10 @@ impl AccountEntry {
         let nickname = nickname.to_owned();
         let details = account.person_mut().map(|person| &mut *person.details);
         let details = details.filter(|details| !details.is_empty()).map(std::mem::take);
-        let details = details.and_then(|one| postcard::to_allocvec(&one).ok()).unwrap_or_default();
+        let details = details.and_then(|one| postcard::to_vec(&one).ok()).unwrap_or_default();
         let packed = PackedAccount { addresses: addresses.join("\n"), account, nickname, details };
         // Serialisation fails only for sequences of unknown length, and an account has none.
-        let mut bytes = postcard::to_allocvec(&packed).unwrap_or_default();
+        let mut bytes = postcard::to_vec(&packed).unwrap_or_default();
         members.iter().for_each(|member| bytes.extend_from_slice(member.0.as_bytes()));
         Self(bytes.into())
     }

@@ -199,7 +199,7 @@ fn check_level(db: &Connection) -> Result<(), MachineError> {
 }
 
 fn encode_response(response: &ProposalResult) -> Result<Bytes, MachineError> {
-    postcard::to_allocvec(response)
+    postcard::to_vec(response)
         .map(Bytes::from)
         .map_err(|e| MachineError::Corrupt(format!("cannot encode the response: {e}")))
 }

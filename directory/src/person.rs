@@ -259,9 +259,9 @@ mod tests {
     fn person_without_extra_numbers_uses_legacy_encoding() {
         for photo in [None, Some(Vec::new()), Some(vec![0xff, 0xd8, 200])] {
             let (person, legacy) = person(photo);
-            let bytes = postcard::to_allocvec(&person).unwrap();
+            let bytes = postcard::to_vec(&person).unwrap();
             assert_eq!(postcard::from_bytes::<LegacyPerson>(&bytes).unwrap(), legacy);
-            assert_eq!(bytes, postcard::to_allocvec(&legacy).unwrap());
+            assert_eq!(bytes, postcard::to_vec(&legacy).unwrap());
             assert_eq!(postcard::from_bytes::<Person>(&bytes).unwrap(), person);
         }
     }
@@ -274,8 +274,7 @@ mod tests {
         }
         assert_eq!(person.details.numbers, [(NumberKind::Business, "+49 30 2".to_owned())]);
         person.details.certificates = Certificates::new([vec![1], vec![2]]);
-        let mut read: Person =
-            postcard::from_bytes(&postcard::to_allocvec(&person).unwrap()).unwrap();
+        let mut read: Person = postcard::from_bytes(&postcard::to_vec(&person).unwrap()).unwrap();
         assert_eq!(read.details.certificates.take_contents(), [[1], [2]]);
         assert_eq!(read, person);
     }
@@ -286,7 +285,7 @@ mod tests {
             for photo in [None, Some(vec![0xff, 0xd8])] {
                 let (person, _) = person(photo);
                 let person = Person { fax: fax.into(), home_phone: home_phone.into(), ..person };
-                let bytes = postcard::to_allocvec(&person).unwrap();
+                let bytes = postcard::to_vec(&person).unwrap();
                 assert_eq!(postcard::from_bytes::<Person>(&bytes).unwrap(), person);
                 let view: PersonView<'_> = postcard::from_bytes(&bytes).unwrap();
                 assert_eq!((view.fax, view.home_phone), (fax, home_phone));

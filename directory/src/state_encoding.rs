@@ -166,14 +166,14 @@ mod tests {
             (disabled("left"), "left"),
         ] {
             let bytes = [&[1, reason.len() as u8][..], reason.as_bytes()].concat();
-            assert_eq!(postcard::to_allocvec(&state).unwrap(), bytes);
+            assert_eq!(postcard::to_vec(&state).unwrap(), bytes);
             assert_eq!(postcard::from_bytes::<AccountState>(&bytes).unwrap(), state);
             assert_eq!(postcard::from_bytes::<AccountStateView<'_>>(&bytes).unwrap(), state.view());
             let json = serde_json::json!({ "Disabled": reason });
             assert_eq!(serde_json::to_value(&state).unwrap(), json);
             assert_eq!(serde_json::from_value::<AccountState>(json).unwrap(), state);
         }
-        assert_eq!(postcard::to_allocvec(&AccountState::Enabled).unwrap(), [0]);
+        assert_eq!(postcard::to_vec(&AccountState::Enabled).unwrap(), [0]);
         assert_eq!(postcard::from_bytes::<AccountState>(&[0]).unwrap(), AccountState::Enabled);
     }
 
@@ -197,7 +197,7 @@ mod tests {
     #[test]
     fn free_text_never_becomes_a_kind_of_mailbox() {
         let store = |state: &AccountState| -> AccountState {
-            postcard::from_bytes(&postcard::to_allocvec(state).unwrap()).unwrap()
+            postcard::from_bytes(&postcard::to_vec(state).unwrap()).unwrap()
         };
         for text in [SHARED, LINKED, PUBLIC] {
             let quoted = disabled(&format!("\"{text}\""));

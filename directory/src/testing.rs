@@ -66,7 +66,7 @@ impl TestDirectory {
     pub(crate) fn command(&self, id: u128, at: u64, change: Change) -> Bytes {
         let actor = Actor::System("test".into());
         let proposal = Proposal { id, at: Timestamp(at), actor, change };
-        postcard::to_allocvec(&proposal).unwrap().into()
+        postcard::to_vec(&proposal).unwrap().into()
     }
 
     pub(crate) fn apply(&mut self, data: Bytes) -> Result<ChangeOutcome, ChangeRefusedError> {

@@ -96,7 +96,7 @@ impl WebSetup {
 
     /// Generates a one-time code that is easy to type: 12 characters, with 59 bits of entropy.
     pub fn generate_code() -> String {
-        use rand::Rng;
+        use rand::RngExt;
         const ALPHABET: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
         let mut random = rand::rng();
         let mut group = || -> String {

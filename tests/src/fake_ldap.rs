@@ -140,7 +140,7 @@ impl FakeLdap {
     pub async fn start(entries: Vec<FakeEntry>) -> Result<Self> {
         let certified_key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()])?;
         let key = PrivatePkcs8KeyDer::from(certified_key.signing_key.serialize_der());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(posthouse_net::tls::provider());
         let config = rustls::ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

@@ -167,8 +167,8 @@ impl<'a> NdrReader<'a> {
         if offset != 0 || data.len() < header.length {
             return None;
         }
-        let units = data.get(..header.length)?.chunks_exact(2);
-        let units = units.map(|unit| u16::from_le_bytes([unit[0], unit[1]]));
+        let units = data.get(..header.length)?.as_chunks().0;
+        let units = units.iter().map(|unit| u16::from_le_bytes(*unit));
         char::decode_utf16(units).collect::<Result<String, _>>().ok()
     }
 }

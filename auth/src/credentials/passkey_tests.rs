@@ -1,7 +1,7 @@
 //! Tests passkeys with a software authenticator, across two nodes.
 
 use posthouse_directory::{AccountId, Actor, Change, SourceAccess, SourceAttributes, new_id};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use rcgen::{KeyPair, PublicKeyData, SigningKey};
 use ring::digest::{SHA256, digest};
 use serde_json::json;

@@ -145,7 +145,7 @@ fn malformed_ticket_never_reaches_kerberos_asn1() {
 
 #[test]
 fn mutated_tickets_never_panic() {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     let mut random = StdRng::seed_from_u64(7);
     let good = ap_req("imap/mail.example.test@R", 2, 18);
     let service_ctx =

@@ -8,7 +8,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_directory::{Account, AccountOrigin, AccountState, Feature, key};
 use posthouse_netlogon::NetworkLogon;
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::Instant;
 
 use crate::{

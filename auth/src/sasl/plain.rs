@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn mutated_plain_messages_never_panic() {
-        use rand::{Rng, SeedableRng, rngs::StdRng};
+        use rand::{RngExt, SeedableRng, rngs::StdRng};
         let mut random = StdRng::seed_from_u64(17);
         let mut parsed = 0;
         for _ in 0..50_000 {

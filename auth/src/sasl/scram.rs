@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::Account;
-use rand::RngCore;
+use rand::Rng;
 use tokio::time::Instant;
 
 use super::Step;

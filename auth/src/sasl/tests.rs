@@ -184,7 +184,7 @@ async fn spnego_selects_kerberos_when_client_prefers_ntlm() {
 
 #[tokio::test]
 async fn mutated_tokens_never_authenticate_or_crash() {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     let (_fake, auth, _folder) = with_keytab().await;
     let mut random = StdRng::seed_from_u64(19);
     let ap_req = ap_req("imap/mail.example.test@R", 2, 18);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use posthouse_cache::Cache;
 use posthouse_directory::AccountId;
-use rand::RngCore;
+use rand::Rng;
 use ring::hmac;
 
 use crate::grant::SessionGrant;

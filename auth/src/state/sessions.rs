@@ -17,7 +17,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, key};
-use rand::RngCore;
+use rand::Rng;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Actor, Change, PasswordVerifier, key};
-use rand::RngCore;
+use rand::Rng;
 use ring::{
     digest::{SHA256, digest},
     hmac,

@@ -37,7 +37,7 @@ impl ServerCertificate {
         let end_point = end_point(leaf);
         let key = PrivateKeyDer::from_pem_slice(key_pem)
             .map_err(|e| TlsError::Pem("key", e.to_string()))?;
-        let key = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())
+        let key = CertifiedKey::from_der(chain, key, &posthouse_net::tls::provider())
             .map_err(|e| TlsError::Unusable(e.to_string()))?;
         let info = CertificateInfo::from_pem(chain_pem).ok();
         Ok(Self { key: Arc::new(key), end_point, info })

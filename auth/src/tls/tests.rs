@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use rustls::{
     CipherSuite, ClientConfig, ClientConnection, RootCertStore, SupportedProtocolVersion,
-    crypto::{CryptoProvider, ring::default_provider},
+    crypto::CryptoProvider,
     version::{TLS12, TLS13},
 };
 
@@ -44,7 +44,7 @@ async fn connect(
     for leaf in tls.0.certificates.read().leaves() {
         roots.add(leaf).unwrap();
     }
-    let all = default_provider();
+    let all = posthouse_net::tls::provider();
     let known = all.cipher_suites.iter().copied().filter(|suite| (profile.suites)(suite.suite()));
     let provider = Arc::new(CryptoProvider { cipher_suites: known.collect(), ..all });
     let mut config = ClientConfig::builder_with_provider(provider)
@@ -161,11 +161,12 @@ async fn acme_challenge_is_served_only_while_pending() {
         let mut roots = RootCertStore::empty();
         roots.add(challenge_cert.clone().into()).unwrap();
         roots.add(tls.0.certificates.read().leaves().remove(0)).unwrap();
-        let mut config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+        let mut config =
+            ClientConfig::builder_with_provider(Arc::new(posthouse_net::tls::provider()))
+                .with_safe_default_protocol_versions()
+                .unwrap()
+                .with_root_certificates(roots)
+                .with_no_client_auth();
         config.alpn_protocols = vec![protocol.to_vec()];
         let (theirs, ours) = tokio::io::duplex(64 * 1024);
         let connector = tokio_rustls::TlsConnector::from(Arc::new(config));

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use rand::RngCore;
+use rand::Rng;
 use zeroize::Zeroizing;
 
 pub(super) const KEY_FILE: &str = "vault.key";

@@ -9,7 +9,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
 };
-use rand::RngCore;
+use rand::Rng;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

@@ -10,7 +10,7 @@ use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
 };
 use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
-use rand::RngCore;
+use rand::Rng;
 use ring::{
     digest::{SHA256, digest},
     hmac,

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use rand::RngCore;
+use rand::Rng;
 
 use super::{BoxFuture, Clock, Disk, Environment, File, OpenMode, Random, Spawner, Timestamp};
 

@@ -4,7 +4,7 @@
 
 use std::{cell::RefCell, convert::Infallible};
 
-use rand::RngCore;
+use rand::{Rng, TryRng};
 use rand_chacha::ChaCha12Rng;
 
 thread_local! {
@@ -23,7 +23,7 @@ pub(crate) fn swap_thread_rng(random: &mut Option<ChaCha12Rng>) {
 pub(crate) struct SeedableThreadRng;
 
 impl SeedableThreadRng {
-    fn with_rng<T>(self, from: impl FnOnce(&mut dyn RngCore) -> T) -> T {
+    fn with_rng<T>(self, from: impl FnOnce(&mut dyn Rng) -> T) -> T {
         SEEDED.with_borrow_mut(|seeded| match seeded {
             Some(seeded) => from(seeded),
             None => from(&mut rand::rng()),
@@ -31,7 +31,7 @@ impl SeedableThreadRng {
     }
 }
 
-impl rand_core::TryRng for SeedableThreadRng {
+impl TryRng for SeedableThreadRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {

@@ -6,6 +6,7 @@
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Admission, InviteId, JoinRefusal, JoinRequest};
+use crate::binary;
 
 /// The version of the message format.
 pub(crate) const VERSION: u8 = 1;
@@ -45,7 +46,7 @@ pub(crate) enum MessageError {
 }
 
 pub(crate) fn encode<T: Serialize>(message: &T) -> Result<Vec<u8>, MessageError> {
-    postcard::to_extend(message, vec![VERSION]).map_err(|_| MessageError::Unreadable)
+    binary::encode_after(vec![VERSION], message).map_err(|_| MessageError::Unreadable)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, MessageError> {

@@ -41,7 +41,7 @@ pub(crate) fn code(data: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
     use crate::{ca::NodeKey, join::JoinRefusal};

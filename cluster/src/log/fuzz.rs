@@ -98,7 +98,7 @@ fn file(env: &Environment, content: &[u8]) -> std::io::Result<std::sync::Arc<dyn
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
 

@@ -109,7 +109,7 @@ pub(super) fn state_record(group: GroupId, state: &GroupLogState) -> Record {
         committed: state.committed.clone(),
         purged: state.purged.clone(),
     };
-    let payload = postcard::to_allocvec(&stored).unwrap_or_default().into();
+    let payload = postcard::to_vec(&stored).unwrap_or_default().into();
     Record { kind: RecordKind::State, group, index: state.next, payload }
 }
 

@@ -135,7 +135,7 @@ impl Coordinator<'_> {
         if to == self.node.id() {
             return self.node.inner.skip.execute(request).await;
         }
-        let bytes = postcard::to_allocvec(&request).map_err(|error| error.to_string())?;
+        let bytes = postcard::to_vec(&request).map_err(|error| error.to_string())?;
         let response =
             self.node.network().request(to, Service::SKIP, bytes.into(), REQUEST_TIMEOUT);
         let response = response.await.map_err(|error| error.to_string())?;

@@ -55,7 +55,7 @@ fn unreadable(what: &str) -> io::Error {
 
 /// Encodes a small value with postcard.
 pub(crate) fn to_bytes<T: Serialize>(value: &T) -> io::Result<Bytes> {
-    postcard::to_allocvec(value).map(Bytes::from).map_err(io::Error::other)
+    postcard::to_vec(value).map(Bytes::from).map_err(io::Error::other)
 }
 
 /// Decodes the output of [`to_bytes`].

@@ -287,7 +287,7 @@ pub(crate) fn decode_vote_response(mut bytes: Bytes) -> Result<VoteResponse<Type
 #[cfg(test)]
 mod tests {
     use openraft::EntryPayload;
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
     use crate::raft::Proposal;

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::{CrashKind, FakeSync, SimClock, SimDisk, environment};

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use rand::{Rng, SeedableRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha12Rng;
 
 use super::{CrashKind, SimDisk, SimFabric, SimNetwork, host::Host};

@@ -83,7 +83,7 @@ fn check(dir: &Path, what: &str) {
     let numbers: Vec<_> = stored.iter().map(|bytes| number(bytes)).collect();
     let once: BTreeSet<_> = numbers.iter().copied().collect();
     assert_eq!(once.len(), numbers.len(), "{what}: something is there twice");
-    for acknowledged in fs::read(dir.join("acks")).unwrap_or_default().chunks_exact(8) {
+    for acknowledged in fs::read(dir.join("acks")).unwrap_or_default().as_chunks::<8>().0 {
         let acknowledged = number(acknowledged);
         assert!(
             once.contains(&acknowledged),

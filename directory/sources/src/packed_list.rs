@@ -60,7 +60,7 @@ impl<T: Serialize> PackedList<T> {
     /// # Errors
     /// Returns [`TooLargeError`] and leaves the item out if it cannot be stored.
     pub fn push(&mut self, item: &T) -> Result<(), TooLargeError> {
-        let packed = postcard::to_allocvec(item).map_err(|_| TooLargeError)?;
+        let packed = postcard::to_vec(item).map_err(|_| TooLargeError)?;
         let fits = |chunk: &&mut Vec<u8>| chunk.len() + packed.len() <= chunk.capacity();
         if self.chunks.last_mut().filter(fits).is_none() {
             self.chunks.push(Vec::with_capacity(CHUNK_BYTES.max(packed.len())));

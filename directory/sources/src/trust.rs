@@ -47,7 +47,7 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
     if pinned_certs.is_empty() {
         return Err("the text contains no certificate".to_owned());
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(posthouse_net::tls::provider());
     let ca_verifier = match roots.is_empty() {
         true => None,
         false => Some(
@@ -83,7 +83,7 @@ pub(crate) fn verify_chain(
     for one in cas {
         roots.add(one.clone()).map_err(|e| other(e.to_string()))?;
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(posthouse_net::tls::provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     let verifier = verifier.map_err(|e| other(e.to_string()))?;
     let name = ServerName::try_from(host.to_owned()).map_err(|e| other(e.to_string()))?;
@@ -232,7 +232,7 @@ pub(crate) async fn fetch_server_chain(
     host: &str,
     start_tls: bool,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(posthouse_net::tls::provider());
     let recorder = Arc::new(ChainRecorder { provider: provider.clone(), chain: Mutex::default() });
     let config = config(provider, recorder.clone())?;
     let name = ServerName::try_from(host.to_owned()).map_err(|e| e.to_string())?;

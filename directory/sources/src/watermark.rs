@@ -68,7 +68,7 @@ impl Watermark {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Decodes any known format version, or returns `None`.
@@ -167,11 +167,11 @@ mod tests {
     #[test]
     fn older_watermark_versions_are_decoded() {
         let old = WatermarkV1 { version: 1, invocation: b"dc1".to_vec(), usn: 5, config_hash: 7 };
-        let bytes = postcard::to_allocvec(&old).unwrap();
+        let bytes = postcard::to_vec(&old).unwrap();
         assert_eq!(Watermark::decode(&bytes), Some(Watermark::new(b"dc1".to_vec(), 5, 7)));
         let (invocation, others) = (b"dc1".to_vec(), vec![(b"dc2".to_vec(), 9)]);
         let old = WatermarkV2 { version: 2, invocation, usn: 5, config_hash: 7, others };
-        let read = Watermark::decode(&postcard::to_allocvec(&old).unwrap()).unwrap();
+        let read = Watermark::decode(&postcard::to_vec(&old).unwrap()).unwrap();
         assert_eq!((read.usn_for(b"dc1"), read.usn_for(b"dc2")), (Some(5), Some(9)));
         assert_eq!(Watermark::decode(b""), None);
     }

@@ -6,6 +6,7 @@ mod audit_text;
 mod first_bayes_model;
 mod migrations;
 
+use posthouse_cluster::binary;
 use std::collections::BTreeSet;
 
 pub(super) use audit_text::describe_changes;
@@ -121,7 +122,7 @@ impl CommandContext<'_> {
 }
 
 /// Decodes the response to a proposal, in the current format or in that of level 1.
-pub(crate) fn decode_response(bytes: &[u8]) -> Result<ProposalResult, postcard::Error> {
+pub(crate) fn decode_response(bytes: &[u8]) -> Result<ProposalResult, binary::DecodeError> {
     postcard::from_bytes(bytes).or_else(|error| {
         let old: Result<Vec<Collision>, ChangeRefusedError> =
             postcard::from_bytes(bytes).map_err(|_| error)?;

@@ -3,7 +3,7 @@
 //! Each object is one row that holds its key columns and the object itself, encoded as a version
 //! byte followed by postcard. A new format gets a new version byte, and old formats stay readable.
 
-use posthouse_cluster::{MachineError, sqlite::Migration};
+use posthouse_cluster::{MachineError, binary, sqlite::Migration};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// An object that is stored as a row.
@@ -13,7 +13,7 @@ pub(crate) trait Row: Serialize + DeserializeOwned {
     const VERSION: u8 = 1;
 
     /// Decodes an older format. Returns `None` if the version is unknown.
-    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<Result<Self, binary::DecodeError>> {
         let _ = (version, data);
         None
     }
@@ -30,7 +30,7 @@ impl Row for crate::SourceSpec {}
 impl Row for crate::NodeInfo {
     const VERSION: u8 = 2;
 
-    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<Result<Self, binary::DecodeError>> {
         (version == 1).then(|| postcard::from_bytes::<crate::NodeInfoV1>(data).map(Self::from))
     }
 }
@@ -38,7 +38,7 @@ impl Row for crate::NodeInfo {
 impl Row for crate::StoreInfo {
     const VERSION: u8 = 2;
 
-    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<Result<Self, binary::DecodeError>> {
         (version == 1).then(|| postcard::from_bytes::<crate::StoreInfoV1>(data).map(Self::from))
     }
 }
@@ -136,7 +136,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
 
 /// Encodes an object with its version byte.
 pub(crate) fn encode<T: Row>(value: &T) -> Result<Vec<u8>, MachineError> {
-    postcard::to_extend(value, vec![T::VERSION])
+    binary::encode_after(vec![T::VERSION], value)
         .map_err(|e| MachineError::Corrupt(format!("cannot encode an object: {e}")))
 }
 

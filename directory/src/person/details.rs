@@ -140,6 +140,6 @@ impl PersonDetails {
 
     /// Returns the size in a command, in bytes.
     pub fn encoded_size(&self) -> usize {
-        postcard::serialize_with_flavor(self, postcard::ser_flavors::Size::default()).unwrap_or(0)
+        postcard::serialized_size(self).unwrap_or(0)
     }
 }

@@ -122,7 +122,7 @@ impl Cluster {
     async fn submit_unchecked(&self, change: Change) {
         let proposal =
             Proposal { id: new_id().as_u128(), at: Timestamp(1), actor: actor(), change };
-        let command = postcard::to_allocvec(&proposal).unwrap();
+        let command = postcard::to_vec(&proposal).unwrap();
         self.directory(1).group().submit(command.into()).await.unwrap();
     }
 

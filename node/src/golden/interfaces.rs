@@ -198,8 +198,11 @@ fn metric_facts(directory: &Path, facts: &mut Vec<String>) {
                     assert!(parts[0].trim().is_empty(), "{name}: a metric name must be a literal");
                     let metric = parts[1];
                     facts.push(format!("{metric}: {kind}"));
-                    let labels =
-                        parts[1..].chunks_exact(2).filter(|pair| pair[1].trim().starts_with("=>"));
+                    let labels = parts[1..]
+                        .as_chunks::<2>()
+                        .0
+                        .iter()
+                        .filter(|pair| pair[1].trim().starts_with("=>"));
                     facts.extend(labels.map(|pair| format!("{metric}: label {}", pair[0])));
                 }
             }

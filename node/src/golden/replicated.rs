@@ -52,7 +52,7 @@ fn assert_encoding<T: Serialize + DeserializeOwned>(name: &str) {
         let bytes = from_hex(split(line).1);
         let value: T = postcard::from_bytes(&bytes)
             .map_err(|error| format!("The sample cannot be decoded: {error}."))?;
-        match postcard::to_stdvec(&value).unwrap() {
+        match postcard::to_vec(&value).unwrap() {
             encoded if encoded == bytes => Ok(()),
             encoded => Err(format!("The sample is now encoded as {}.", to_hex(&encoded))),
         }
@@ -61,7 +61,7 @@ fn assert_encoding<T: Serialize + DeserializeOwned>(name: &str) {
     for (position, value) in &generated.values {
         let position = format_position(position);
         if !stored.contains(&position) {
-            samples.require(format!("{position} {}", to_hex(&postcard::to_stdvec(value).unwrap())));
+            samples.require(format!("{position} {}", to_hex(&postcard::to_vec(value).unwrap())));
         }
     }
 

@@ -1,7 +1,7 @@
 //! The commands in a store's Raft log: a write call with the metadata of its messages.
 
 use bytes::Bytes;
-use posthouse_cluster::{Timestamp, variant_name};
+use posthouse_cluster::{Timestamp, binary, variant_name};
 use serde::{Deserialize, Serialize};
 
 use crate::{BodyHash, Call, Response};
@@ -48,7 +48,7 @@ pub(crate) enum DecodeError {
 
 impl Command {
     pub(crate) fn encode(&self) -> Result<Bytes, DecodeError> {
-        postcard::to_extend(self, vec![VERSION])
+        binary::encode_after(vec![VERSION], self)
             .map(Bytes::from)
             .map_err(|error| DecodeError::Malformed(error.to_string()))
     }
@@ -79,10 +79,10 @@ pub(crate) fn command_kind(command: &[u8]) -> String {
 }
 
 /// Encodes a response as the state machine returns and caches it.
-pub(crate) fn encode_response(response: &Response) -> Result<Vec<u8>, postcard::Error> {
-    postcard::to_stdvec(response)
+pub(crate) fn encode_response(response: &Response) -> Result<Vec<u8>, binary::EncodeError> {
+    postcard::to_vec(response)
 }
 
-pub(crate) fn decode_response(bytes: &[u8]) -> Result<Response, postcard::Error> {
+pub(crate) fn decode_response(bytes: &[u8]) -> Result<Response, binary::DecodeError> {
     postcard::from_bytes(bytes)
 }

@@ -1,6 +1,6 @@
 //! The result and error types of database operations.
 
-use posthouse_cluster::MachineError;
+use posthouse_cluster::{MachineError, binary};
 
 use crate::{Refusal, Response};
 
@@ -39,8 +39,14 @@ impl From<MachineError> for OperationError {
     }
 }
 
-impl From<postcard::Error> for OperationError {
-    fn from(error: postcard::Error) -> Self {
+impl From<binary::EncodeError> for OperationError {
+    fn from(error: binary::EncodeError) -> Self {
+        Self::Failed(MachineError::Corrupt(error.to_string()))
+    }
+}
+
+impl From<binary::DecodeError> for OperationError {
+    fn from(error: binary::DecodeError) -> Self {
         Self::Failed(MachineError::Corrupt(error.to_string()))
     }
 }

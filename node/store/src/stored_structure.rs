@@ -2,6 +2,7 @@
 //! the parser version. A reader that needs only the structure ignores the rest, as older releases
 //! do.
 
+use posthouse_cluster::binary;
 use posthouse_mime::Header;
 
 use crate::{Importance, MessageStructure};
@@ -15,10 +16,10 @@ const PARSER_VERSION: u8 = 1;
 pub(crate) fn encode(
     message: &[u8],
     structure: &MessageStructure,
-) -> Result<Vec<u8>, postcard::Error> {
+) -> Result<Vec<u8>, binary::EncodeError> {
     let header = message.get(..structure.root.body as usize).unwrap_or(message);
     let importance = Importance::from_header(&Header::from_bytes(header));
-    let mut bytes = postcard::to_stdvec(&(structure, importance))?;
+    let mut bytes = postcard::to_vec(&(structure, importance))?;
     bytes.push(PARSER_VERSION);
     Ok(bytes)
 }
@@ -50,7 +51,7 @@ mod tests {
         assert_eq!(postcard::from_bytes::<MessageStructure>(&new).unwrap(), structure);
         assert_eq!(decode(&new), Some((structure.clone(), Some(Importance::High))));
 
-        let mut old = postcard::to_stdvec(&structure).unwrap();
+        let mut old = postcard::to_vec(&structure).unwrap();
         assert_eq!(decode(&old), None);
         old.push(PARSER_VERSION);
         assert_eq!(decode(&old), Some((structure, None)));

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use posthouse_cluster::Backoff;
-use rand::Rng;
+use rand::RngExt;
 use subtle::ConstantTimeEq;
 
 /// How long the active browser may be idle before another one can log in.

@@ -25,7 +25,7 @@ impl TestCertificate {
         let server = ServerTls::new(pem.as_bytes(), key.as_bytes()).unwrap();
         let mut roots = RootCertStore::empty();
         roots.add(generated.cert.der().clone()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(posthouse_net::tls::provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -7,7 +7,6 @@ use posthouse_directory::{Account, AccountOrigin, name};
 use posthouse_net::der::Reader;
 use rustls::{
     RootCertStore,
-    crypto::ring::default_provider,
     server::{WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use rustls_pki_types::{CertificateDer, UnixTime, pem::PemObject};
@@ -43,7 +42,7 @@ impl CaVerifier {
             roots.add(certificate).map_err(|error| error.to_string())?;
         }
         let roots = Arc::new(roots);
-        let provider = Arc::new(default_provider());
+        let provider = Arc::new(posthouse_net::tls::provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider).build();
         let verifier = verifier.map_err(|error| error.to_string())?;
         Ok(Self { verifier, roots })
@@ -57,7 +56,7 @@ impl CaVerifier {
         now: Timestamp,
     ) -> Result<(), webpki::Error> {
         let (leaf, intermediates) = chain.split().ok_or(webpki::Error::UnknownIssuer)?;
-        let algorithms = default_provider().signature_verification_algorithms.all;
+        let algorithms = posthouse_net::tls::provider().signature_verification_algorithms.all;
         let (leaf, roots, now) =
             (EndEntityCert::try_from(leaf)?, &self.roots.roots, unix_time(now));
         leaf.verify_for_usage(algorithms, roots, intermediates, now, AnyUsage, revocation, None)?;

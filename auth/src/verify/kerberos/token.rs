@@ -188,7 +188,7 @@ fn text(reader: Reader<'_>) -> Option<String> {
 #[cfg(test)]
 pub(crate) mod tests {
     use posthouse_net::der::element;
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
 

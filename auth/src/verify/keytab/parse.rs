@@ -260,7 +260,7 @@ pub(crate) mod tests {
 
     #[test]
     fn mutated_keytabs_never_panic() {
-        use rand::{Rng, SeedableRng, rngs::StdRng};
+        use rand::{RngExt, SeedableRng, rngs::StdRng};
         let mut random = StdRng::seed_from_u64(13);
         let good = file(&[("imap/mail.example.test@R", 2, 18), ("HTTP/mail@R", 2, 23)]);
         let mut listed = 0;

@@ -6,7 +6,7 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Account, AccountId, Change};
-use rand::RngCore;
+use rand::Rng;
 use ring::{
     digest::{SHA256, digest},
     hmac, pbkdf2,

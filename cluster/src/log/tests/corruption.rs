@@ -1,6 +1,6 @@
 //! Tests recovery from crashes and disk corruption.
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::{

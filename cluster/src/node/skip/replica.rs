@@ -117,7 +117,7 @@ impl RequestHandler for SkipService {
         Box::pin(async move {
             let request = postcard::from_bytes(&request).map_err(|error| error.to_string())?;
             let state = service.execute(request).await?;
-            postcard::to_allocvec(&state).map(Bytes::from).map_err(|error| error.to_string())
+            postcard::to_vec(&state).map(Bytes::from).map_err(|error| error.to_string())
         })
     }
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::SnapshotFile;
 use crate::GroupId;
+use crate::binary;
 
 const VERSION: u8 = 1;
 const BEGIN: u8 = 1;
@@ -103,7 +104,8 @@ pub(crate) enum SnapshotRequest {
 }
 
 fn encode_postcard(kind: u8, value: &impl Serialize) -> Result<Bytes, String> {
-    let out = postcard::to_extend(value, vec![VERSION, kind]).map_err(|error| error.to_string())?;
+    let out =
+        binary::encode_after(vec![VERSION, kind], value).map_err(|error| error.to_string())?;
     Ok(out.into())
 }
 
@@ -168,7 +170,7 @@ pub(super) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String>
 }
 
 pub(super) fn to_bytes(value: &impl Serialize) -> Result<Bytes, String> {
-    postcard::to_allocvec(value).map(Bytes::from).map_err(|error| error.to_string())
+    postcard::to_vec(value).map(Bytes::from).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Tests the checker with known valid and invalid histories.
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::*;

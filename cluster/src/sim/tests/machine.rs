@@ -39,7 +39,7 @@ pub(super) struct Journal {
 }
 
 fn encode_checked<T: Serialize>(value: &T) -> Vec<u8> {
-    let body = postcard::to_allocvec(value).unwrap();
+    let body = postcard::to_vec(value).unwrap();
     let mut bytes = (body.len() as u32).to_le_bytes().to_vec();
     bytes.extend(crc32fast::hash(&body).to_le_bytes());
     bytes.extend(body);

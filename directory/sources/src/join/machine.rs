@@ -128,7 +128,7 @@ impl Machine {
 /// Generates a random password for a machine account. It contains all character classes, for
 /// domains that enforce password complexity.
 pub fn generate_machine_password() -> Zeroizing<String> {
-    use rand::Rng;
+    use rand::RngExt;
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let mut random = rand::rng();
     let mut password = Zeroizing::new(String::with_capacity(PASSWORD_LENGTH + 4));

@@ -60,7 +60,7 @@ pub(super) async fn relay(
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     use tokio::io::duplex;
 
     use super::*;

@@ -175,7 +175,7 @@ impl IndirectState {
         let has_address = |group: &AccountId| !directory.addresses_of(*group).is_empty();
         let receives_mail = |key: &[u8]| {
             let group = directory.entry(directory.mapped_account(spec.id, key)?.id)?;
-            let id = Some(group.id()).filter(|_| !plan::is_removed(&group.view()))?;
+            let id = (!plan::is_removed(&group.view())).then_some(group.id())?;
             Some(has_address(&id) || directory.groups(id).iter().any(has_address))
         };
         SyncOmissions {

@@ -1,6 +1,6 @@
 //! Tests of nodes, invitations, levels and stores.
 
-use posthouse_cluster::{LEVEL, StateMachine, Timestamp};
+use posthouse_cluster::{LEVEL, StateMachine, Timestamp, binary};
 
 use crate::{
     AccountKind, Change, ChangeRefusedError, DirectoryUpdate, Invite, JoinInfo, JoinedNode,
@@ -443,11 +443,11 @@ fn new_mailboxes_go_to_least_loaded_store_and_stay() {
 fn level_1_commands_and_rows_stay_readable() {
     let mut fixture = TestDirectory::at_level_1();
     // These commands use the level 1 encoding: the variant tag followed by three fields.
-    let node = postcard::to_allocvec(&(13u8, 1u64, "Old.example.test", "here")).unwrap();
-    let store = postcard::to_allocvec(&(14u8, 1u64, 1u64, vec![1u64])).unwrap();
+    let node = postcard::to_vec(&(13u8, 1u64, "Old.example.test", "here")).unwrap();
+    let store = postcard::to_vec(&(14u8, 1u64, 1u64, vec![1u64])).unwrap();
     for (number, change) in [node, store].into_iter().enumerate() {
-        let mut command = postcard::to_allocvec(&(number as u128 + 900, 5u64)).unwrap();
-        command.extend(postcard::to_allocvec(&crate::Actor::System("set-up".into())).unwrap());
+        let mut command = postcard::to_vec(&(number as u128 + 900, 5u64)).unwrap();
+        command.extend(postcard::to_vec(&crate::Actor::System("set-up".into())).unwrap());
         command.extend(change);
         fixture.apply(command.into()).unwrap();
     }
@@ -456,8 +456,8 @@ fn level_1_commands_and_rows_stay_readable() {
 
     // These rows use the level 1 encoding.
     let rows = [
-        ("node", postcard::to_extend(&(1u64, "old.example.test", "here"), vec![1]).unwrap()),
-        ("store", postcard::to_extend(&(1u64, 1u64, vec![1u64]), vec![1]).unwrap()),
+        ("node", binary::encode_after(vec![1], &(1u64, "old.example.test", "here")).unwrap()),
+        ("store", binary::encode_after(vec![1], &(1u64, 1u64, vec![1u64])).unwrap()),
     ];
     let db = fixture.machine.db.connection();
     for (table, row) in rows {
@@ -490,19 +490,19 @@ fn level_1_commands_and_rows_stay_readable() {
 #[test]
 fn level_1_responses_stay_readable() {
     let old: Result<(Vec<crate::Collision>,), ChangeRefusedError> = Ok((Vec::new(),));
-    let bytes = postcard::to_allocvec(&old).unwrap();
+    let bytes = postcard::to_vec(&old).unwrap();
     assert_eq!(
         crate::machine::decode_response(&bytes).unwrap(),
         Ok(crate::ChangeOutcome::default())
     );
     let refused: Result<(), _> = Err(ChangeRefusedError::Exists);
-    let bytes = postcard::to_allocvec(&refused).unwrap();
+    let bytes = postcard::to_vec(&refused).unwrap();
     assert_eq!(crate::machine::decode_response(&bytes).unwrap(), Err(ChangeRefusedError::Exists));
 }
 
 #[test]
 fn change_wire_tags_are_stable() {
-    let number = |change: &Change| postcard::to_allocvec(change).unwrap()[0];
+    let number = |change: &Change| postcard::to_vec(change).unwrap()[0];
     for (expected, change) in [
         (0, Change::All(Vec::new())),
         (17, Change::Audit(String::new())),

@@ -40,8 +40,8 @@ fn only_commands_and_rows_have_the_stored_key() {
     let mut directory = installed_at(MIN_LEVEL);
     for spec in SETTINGS {
         let (name, default) = (spec.name, Some(spec.default));
-        let command = postcard::to_allocvec(&change(name, default)).unwrap();
-        assert_eq!(command, postcard::to_allocvec(&(spec.stored_key, default)).unwrap());
+        let command = postcard::to_vec(&change(name, default)).unwrap();
+        assert_eq!(command, postcard::to_vec(&(spec.stored_key, default)).unwrap());
         assert_eq!(postcard::from_bytes::<SettingChange>(&command).unwrap().name, name);
 
         let entry = set(&mut directory, name, default);

@@ -92,7 +92,7 @@ pub fn tls_config(
 ) -> Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(ca_certificates);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(posthouse_net::tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)

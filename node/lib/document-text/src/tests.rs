@@ -10,7 +10,7 @@ use posthouse_mime::{
     compose::{MimeWriter, TransferEncoding},
     tnef,
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{MAX_TEXT_BYTES, extract, is_supported, office::MAX_XML_BYTES, testing};
 

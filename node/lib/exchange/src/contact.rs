@@ -485,7 +485,7 @@ impl CardEdit<'_> {
         }
         let (slot, department) = ((Family::Organizations, 0), self.new.get(Field::Department));
         if self.differs(Field::Department) {
-            let units = Some(json!({ "name": department })).filter(|_| !department.is_empty());
+            let units = (!department.is_empty()).then(|| json!({ "name": department }));
             self.slots.entry_mut(&mut self.record, slot)["units"] = Vec::from_iter(units).into();
         }
         let is_changed = self.differs(Field::Company) || self.differs(Field::Department);

@@ -121,7 +121,7 @@ pub mod fuzz {
 
     #[cfg(test)]
     mod tests {
-        use rand::{Rng, SeedableRng};
+        use rand::{RngExt, SeedableRng};
 
         use super::*;
 

@@ -52,7 +52,7 @@ pub fn periods(
     let dates = series.within(span).take(MAX_EXPANDED_INSTANCES);
     let busy = |date: Instance<'_>| {
         let (from, to) = (date.start.max(span.from), date.end.min(span.to));
-        Some(BusyPeriod { from, to, kind: busy_type(&date, owner)? }).filter(|_| from < to)
+        (from < to).then_some(BusyPeriod { from, to, kind: busy_type(&date, owner)? })
     };
     dates.filter_map(busy).collect()
 }

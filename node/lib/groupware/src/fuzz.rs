@@ -190,7 +190,7 @@ fn search_numbers(card: &Card<'_>) {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, seq::IndexedRandom};
+    use rand::{RngExt, SeedableRng, seq::IndexedRandom};
     use rand_chacha::ChaCha8Rng;
 
     use super::*;

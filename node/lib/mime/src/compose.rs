@@ -1,13 +1,10 @@
 //! Composes messages from header fields, bodies and parts.
 //!
-//! The field writers and transfer encoders are those of `mail-builder`. Its `MessageBuilder` is not
+//! The field writers are those of `mail-builder`. Its `MessageBuilder` is not
 //! used, because it reads the clock for Date, Message-ID and boundaries, and by default encodes
 //! `message/*` parts, which RFC 2046 §5.2.1 forbids. Here the output depends only on the input.
 
-use mail_builder::{
-    encoders::{Base64Encoder, QuotedPrintableEncoder},
-    headers::{Header, content_type::ContentType, raw::Raw},
-};
+use mail_builder::headers::{Header, content_type::ContentType, raw::Raw};
 
 use crate::{address::format_phrase, encode_words};
 
@@ -89,12 +86,10 @@ impl MimeWriter {
             TransferEncoding::SevenBit | TransferEncoding::EightBit => {
                 return writer.verbatim_body(body);
             }
-            TransferEncoding::QuotedPrintable => {
-                QuotedPrintableEncoder::new().preserve_line_breaks().encode(body)
-            }
-            TransferEncoding::Base64 => Base64Encoder::new().wrap_lines().encode(body),
+            TransferEncoding::QuotedPrintable => encodify::qp::BODY.encode(body),
+            TransferEncoding::Base64 => encodify::base64::MIME.encode(body),
         };
-        writer.verbatim_body(&encoded.unwrap_or_default())
+        writer.verbatim_body(encoded.as_bytes())
     }
 
     /// Adds the body unchanged and without a Content-Transfer-Encoding field.

@@ -63,10 +63,7 @@ pub fn decode(name: &str) -> Option<String> {
         if bytes.len() % 2 != 0 {
             return None;
         }
-        let units = bytes.chunks_exact(2).map(|pair| match pair {
-            [high, low] => u16::from_be_bytes([*high, *low]),
-            _ => 0,
-        });
+        let units = bytes.as_chunks().0.iter().map(|pair| u16::from_be_bytes(*pair));
         for c in char::decode_utf16(units) {
             out.push(c.ok()?);
         }

@@ -17,10 +17,19 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_cert_signed_by_trust_anchor,
     },
-    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{
+        CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature,
+        verify_tls13_signature,
+    },
     server::ParsedCertificate,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
+
+/// Returns the cryptography for all TLS connections and certificates.
+#[expect(deprecated, reason = "ring, which lacks post-quantum algorithms, is the only provider")]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
 
 /// What a server has presented in a TLS handshake, with the context needed to verify it.
 pub struct ServerCertificate<'a> {
@@ -133,13 +142,13 @@ pub fn verify_chain(
         roots,
         intermediates,
         UnixTime::since_unix_epoch(Duration::from_secs(seconds)),
-        ring::default_provider().signature_verification_algorithms.all,
+        provider().signature_verification_algorithms.all,
     )
 }
 
 /// Returns a TLS 1.2 and 1.3 configuration that trusts `roots`.
 pub fn trusting(roots: RootCertStore) -> Result<Arc<ClientConfig>, String> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .map_err(|error| error.to_string())?;
@@ -155,7 +164,7 @@ pub fn opportunistic() -> Result<Arc<ClientConfig>, Error> {
 pub fn with_verifier(
     verify: impl Fn(ServerCertificate<'_>) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Result<Arc<ClientConfig>, Error> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(provider());
     let algorithms = provider.signature_verification_algorithms;
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?

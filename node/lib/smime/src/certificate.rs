@@ -37,6 +37,7 @@ pub fn validate_certificate(
     roots: &RootCertStore,
     time: UnixTime,
 ) -> Result<(), CertificateError> {
+    #[expect(deprecated, reason = "ring is the only provider")]
     let algorithms = ring::default_provider().signature_verification_algorithms.all;
     let usage = KeyUsage::required_if_present(EMAIL_PROTECTION);
     let leaf = EndEntityCert::try_from(certificate).map_err(|_| CertificateError::Malformed)?;

@@ -3,7 +3,7 @@
 use std::{fs, process::Command, time::SystemTime};
 
 use posthouse_mime::MessageStructure;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{Failure, SignedMessage, Verification};
 

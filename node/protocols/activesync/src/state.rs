@@ -94,7 +94,7 @@ impl Digest {
         if *value == T::default() {
             return Self::default();
         }
-        let hash = blake3::hash(&postcard::to_allocvec(value).unwrap_or_default());
+        let hash = blake3::hash(&postcard::to_vec(value).unwrap_or_default());
         Self(hash.as_bytes().first_chunk().copied().unwrap_or_default())
     }
 }
@@ -186,8 +186,7 @@ impl<'a> State<'a> {
         let (key, base, mut others) =
             (self.snapshot_key(digest), self.snapshot_key(base), self.snapshots().await?);
         let serial = others.first().map_or(0, |(_, serial)| serial + 1);
-        let value =
-            STANDARD_NO_PAD.encode(postcard::to_allocvec(value).map_err(Error::conversion)?);
+        let value = STANDARD_NO_PAD.encode(postcard::to_vec(value).map_err(Error::conversion)?);
         others.retain(|(other, _)| *other != key && *other != base);
         let expired = others.into_iter().skip(MAX_SNAPSHOTS - 2);
         let expired = expired.map(|(key, _)| Change::remove::<Snapshot>(key));

@@ -85,7 +85,7 @@ pub fn seeds() -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
     use crate::codec::Node;

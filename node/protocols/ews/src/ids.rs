@@ -20,7 +20,7 @@ pub(crate) trait Opaque: Serialize + DeserializeOwned {
     const KIND: u8;
 
     fn encode(&self) -> String {
-        STANDARD.encode(postcard::to_allocvec(&(Self::KIND, self)).unwrap_or_default())
+        STANDARD.encode(postcard::to_vec(&(Self::KIND, self)).unwrap_or_default())
     }
 
     fn decode(text: &str) -> Option<Self> {

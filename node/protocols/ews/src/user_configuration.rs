@@ -110,7 +110,7 @@ impl UserConfiguration {
     }
 
     fn change_key(&self) -> ChangeKey {
-        let hash = blake3::hash(&postcard::to_allocvec(self).unwrap_or_default());
+        let hash = blake3::hash(&postcard::to_vec(self).unwrap_or_default());
         ChangeKey(hash.as_bytes().first_chunk().copied().map_or(0, u64::from_le_bytes))
     }
 }

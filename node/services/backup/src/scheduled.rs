@@ -49,7 +49,7 @@ pub(crate) async fn save(stores: &Stores, store: GroupId, path: &Path) -> Result
                 Err(CallError::Refused(Refusal::NotFound)) => continue,
                 Err(error) => return Err(unreadable(store, error)),
             };
-            let held = postcard::to_stdvec(&held).map_err(BackupError::storage)?;
+            let held = postcard::to_vec(&held).map_err(BackupError::storage)?;
             with_database(path, move |db| {
                 db.execute_batch(CREATE_TABLE)?;
                 db.execute(

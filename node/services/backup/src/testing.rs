@@ -30,7 +30,7 @@ use posthouse_store::{
     Flags, Folder, MailboxId, Message, NewItem, Quota, Request, Response, Store, StoreOptions,
     Stores,
 };
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use uuid::Uuid;
 
 use crate::{

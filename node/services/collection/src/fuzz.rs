@@ -47,7 +47,7 @@ pub fn provider_input(data: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     #[test]
     fn mutated_provider_input_keeps_the_invariants() {

@@ -55,7 +55,7 @@ pub(crate) fn envelope_samples(message: &[u8]) -> Vec<EnvelopeSample> {
             ["received", "-to", "recipient", "rcpt"].iter().any(|it| name.contains(it));
         let is_excluded =
             ["reply", "notification", "resent", "spf"].iter().any(|it| name.contains(it));
-        let field = Some(field).filter(|_| is_candidate && !is_excluded)?;
+        let field = (is_candidate && !is_excluded).then_some(field)?;
         let position = fields.iter().take(index + 1).filter(|other| other.is(&name)).count();
         Some(EnvelopeSample {
             field: field.name.to_owned(),

@@ -36,7 +36,7 @@ struct QueryHandler(Weak<DeviceService>);
 impl RequestHandler for QueryHandler {
     fn handle(&self, _: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
         let response = match self.0.upgrade() {
-            Some(service) => service.respond(&request).map_err(|error| error.to_string()),
+            Some(service) => service.respond(&request),
             None => Err("the node is stopping".to_owned()),
         };
         Box::pin(async move { response.map(Bytes::from) })
@@ -48,11 +48,12 @@ impl DeviceService {
         self.network.serve(Service::DEVICES, Arc::new(QueryHandler(Arc::downgrade(self))));
     }
 
-    fn respond(&self, request: &[u8]) -> postcard::Result<Vec<u8>> {
-        match postcard::from_bytes(request)? {
-            Query::SyncKeys(key) => postcard::to_allocvec(&self.local_sync_keys(device_key(key))),
-            Query::Trace(account) => postcard::to_allocvec(&self.local_trace(account)),
-        }
+    fn respond(&self, request: &[u8]) -> Result<Vec<u8>, String> {
+        let response = match postcard::from_bytes(request).map_err(|error| error.to_string())? {
+            Query::SyncKeys(key) => postcard::to_vec(&self.local_sync_keys(device_key(key))),
+            Query::Trace(account) => postcard::to_vec(&self.local_trace(account)),
+        };
+        response.map_err(|error| error.to_string())
     }
 
     /// Sends a query to all other nodes at once. A node that is known to be unreachable, or that
@@ -63,7 +64,7 @@ impl DeviceService {
         timeout: Duration,
     ) -> Vec<(NodeId, Option<T>)> {
         let ask = |peer: PeerState| {
-            let request = postcard::to_allocvec(&query).ok().filter(|_| peer.reachable);
+            let request = postcard::to_vec(&query).ok().filter(|_| peer.reachable);
             let pending = request.map(|request| {
                 self.network.request(peer.node, Service::DEVICES, request.into(), timeout)
             });

@@ -30,7 +30,7 @@ pub struct Key {
 
 impl Key {
     pub fn new(owner: AccountId, pool: Pool, name: &impl Serialize) -> Self {
-        let name = postcard::to_allocvec(name).unwrap_or_default();
+        let name = postcard::to_vec(name).unwrap_or_default();
         Self { owner, pool, bytes: [&owner.0.as_bytes()[..], &[pool as u8], &name].concat() }
     }
 

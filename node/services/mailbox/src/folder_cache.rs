@@ -77,7 +77,7 @@ impl FolderCache {
 
     /// Replaces a list. The file is not synced, because the list is fetched again after a restart.
     pub async fn put(&self, mailbox: MailboxId, list: &FolderList) -> io::Result<()> {
-        let bytes = postcard::to_stdvec(list).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(list).map_err(io::Error::other)?;
         self.in_directory(move |path| {
             let file = path.join(file_name(mailbox));
             if fs::read(&file).is_ok_and(|old| old == bytes) {

@@ -231,7 +231,7 @@ impl TrackingEvent {
             text: reason.text.clone().into_owned(),
         };
         // The action of a deferred message has not been taken, and is not the cause.
-        let action = Some(verdict.action).filter(|_| self.what != EventKind::Postponed);
+        let action = (self.what != EventKind::Postponed).then_some(verdict.action);
         Self {
             junk: action == Some(FilterAction::Junk),
             points: verdict.points,

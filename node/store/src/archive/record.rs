@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, binary};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -127,8 +127,8 @@ pub struct ArchiveRecord {
 
 impl ArchiveRecord {
     /// Encodes the record in the form that is stored and hashed.
-    pub fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
-        postcard::to_extend(self, RECORD_HEADER.to_vec())
+    pub fn encode(&self) -> Result<Vec<u8>, binary::EncodeError> {
+        binary::encode_after(RECORD_HEADER.to_vec(), self)
     }
 
     /// Decodes a record, or returns `None` if the bytes are not a record.

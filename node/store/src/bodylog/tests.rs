@@ -6,7 +6,7 @@ use posthouse_cluster::{
     env::{Disk, OpenMode},
     sim::{CrashKind, FakeSync, SimClock, SimDisk, environment},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{
     load::file_path,

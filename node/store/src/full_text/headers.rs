@@ -96,8 +96,7 @@ fn save(db: &Connection, first: DocumentId, block: &[u8]) -> Result<()> {
 }
 
 fn encode(record: Record<'_>, block: &mut Vec<u8>) -> Result<()> {
-    *block = postcard::to_extend(&record, std::mem::take(block)).map_err(blob_error)?;
-    Ok(())
+    postcard::to_extend(&record, block).map_err(blob_error)
 }
 
 fn decode(mut block: &[u8]) -> Result<Vec<Record<'_>>> {

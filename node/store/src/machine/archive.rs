@@ -1,7 +1,7 @@
 //! Archives a message in the command that accepts it, erases archived messages, and imports volumes
 //! from other stores.
 
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, binary};
 use rusqlite::params;
 
 use super::{ApplyContext, OperationError, OperationResult, delivery_dedup::DeliveryTarget};
@@ -69,7 +69,7 @@ impl ApplyContext<'_> {
         let payload: Vec<u8> = cached(self.db, "SELECT parcel FROM submissions WHERE id = ?")?
             .query_row([id], |row| row.get(0))?;
         cached(self.db, "UPDATE submissions SET parcel = ? WHERE id = ?")?
-            .execute(params![postcard::to_extend(envelope, payload)?, id])?;
+            .execute(params![binary::encode_after(payload, envelope)?, id])?;
         Ok(())
     }
 
@@ -114,8 +114,7 @@ impl ApplyContext<'_> {
         }
         // The folder counter makes the volume id unique in the cluster, because each store
         // allocates folder ids from a different base.
-        let unique =
-            postcard::to_stdvec(&(envelope.delivery, self.at, self.next_counter("folder")?))?;
+        let unique = postcard::to_vec(&(envelope.delivery, self.at, self.next_counter("folder")?))?;
         let volume = self.add_volume(MailboxId::volume(now, blake3::hash(&unique).as_bytes()))?;
         cached(self.db, "INSERT OR REPLACE INTO counters (name, value) VALUES (?, ?)")?
             .execute(params![OPEN_VOLUME_COUNTER, volume.mailbox.row])?;

@@ -62,7 +62,7 @@ impl ApplyContext<'_> {
             row(folder),
             draft.latest,
             draft.first,
-            postcard::to_stdvec(&draft.intermediate)?,
+            postcard::to_vec(&draft.intermediate)?,
             signed(draft.created.0),
             signed(draft.edited)
         ])?;

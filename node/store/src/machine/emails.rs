@@ -186,7 +186,7 @@ impl ApplyContext<'_> {
             new.has_attachment
         ])?;
         cached(self.db, "INSERT INTO email_gists (mailbox, id, bytes) VALUES (?, ?, ?)")?
-            .execute(params![new.mailbox, id, postcard::to_stdvec(summary)?])?;
+            .execute(params![new.mailbox, id, postcard::to_vec(summary)?])?;
         for link in &summary.links {
             cached(self.db, "INSERT OR IGNORE INTO email_links VALUES (?, ?, ?, ?)")?.execute([
                 new.mailbox,

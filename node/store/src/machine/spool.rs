@@ -237,8 +237,8 @@ impl ApplyContext<'_> {
             signed(id),
             signed(self.at.0),
             body_row,
-            postcard::to_stdvec(envelope)?,
-            postcard::to_stdvec(&recipients)?,
+            postcard::to_vec(envelope)?,
+            postcard::to_vec(&recipients)?,
             delivery.map(|delivery| delivery.0.to_be_bytes())
         ])?;
         self.events.push(Event::Spool);
@@ -297,7 +297,7 @@ impl ApplyContext<'_> {
             self.delete_spool_entry(id, body)?;
         } else {
             cached(self.db, "UPDATE spool SET due = ?, recipients = ? WHERE id = ?")?
-                .execute(params![signed(due.0), postcard::to_stdvec(&remaining)?, signed(id.0)])?;
+                .execute(params![signed(due.0), postcard::to_vec(&remaining)?, signed(id.0)])?;
         }
         self.events.push(Event::Spool);
         if let (Some(dsn), Some(body)) = (dsn, dsn_body) {

@@ -207,7 +207,7 @@ impl ApplyContext<'_> {
             self.insert_body(body, 1)?,
             audit_entry,
             options.note,
-            postcard::to_stdvec(&payload)?
+            postcard::to_vec(&payload)?
         ])?;
         if options.hold_until.is_none() {
             self.end_hold(&self.submission(id)?, UndoStatus::Final)?;

@@ -1,7 +1,7 @@
 //! The wire format of the node-to-node protocol: a version byte followed by postcard.
 
 use bytes::Bytes;
-use posthouse_cluster::{GroupId, NodeId, Timestamp};
+use posthouse_cluster::{GroupId, NodeId, Timestamp, binary};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{BodyHash, Call, Event, ReplicaState, Response, StoreError};
@@ -112,7 +112,7 @@ pub(crate) struct EventsResponse {
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, String> {
-    postcard::to_extend(value, vec![VERSION]).map(Bytes::from).map_err(|error| error.to_string())
+    binary::encode_after(vec![VERSION], value).map(Bytes::from).map_err(|error| error.to_string())
 }
 
 /// Decodes a message from the network. Allocation is bounded by the length of the input.

@@ -23,7 +23,7 @@ fn encode(kind: RecipientKind<'_>, stored: &RelayRecipient) -> RelayRecipient {
 /// Checks that `recipient` is stored as `bytes`, and that decoding them loses nothing.
 #[track_caller]
 fn check(recipient: &RelayRecipient, bytes: &[u8]) {
-    assert_eq!(postcard::to_allocvec(recipient).unwrap(), bytes, "{recipient:?}");
+    assert_eq!(postcard::to_vec(recipient).unwrap(), bytes, "{recipient:?}");
     let stored: RelayRecipient = postcard::from_bytes(bytes).unwrap();
     assert_eq!(&encode(stored.kind(), &stored), recipient);
 }
@@ -85,7 +85,7 @@ fn directives_keep_their_stored_form() {
         ),
     ] {
         let recipient = RelayRecipient::from(directive);
-        check(&recipient, &postcard::to_allocvec(&(label, Some(json), 0x08_u8)).unwrap());
+        check(&recipient, &postcard::to_vec(&(label, Some(json), 0x08_u8)).unwrap());
         assert_eq!((recipient.original(), recipient.notify()), (None, 0));
     }
 }
@@ -110,5 +110,5 @@ fn recipients_of_the_previous_release_round_trip() {
         \x06(copy)\x01\x1e{\"copy\":[\"chen@example.test\"]}\x08";
     let stored: Vec<RelayRecipient> = postcard::from_bytes(bytes).unwrap();
     let encoded: Vec<_> = stored.iter().map(|one| encode(one.kind(), one)).collect();
-    assert_eq!(postcard::to_allocvec(&encoded).unwrap(), bytes);
+    assert_eq!(postcard::to_vec(&encoded).unwrap(), bytes);
 }

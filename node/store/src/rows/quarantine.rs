@@ -30,7 +30,7 @@ pub(crate) fn save(
     uid: Uid,
     record: &HoldRecord,
 ) -> Result<(), OperationError> {
-    let text = STANDARD_NO_PAD.encode(postcard::to_stdvec(record)?);
+    let text = STANDARD_NO_PAD.encode(postcard::to_vec(record)?);
     let sql = "INSERT OR REPLACE INTO properties (folder, viewer, name, value) VALUES (?, ?, ?, ?)";
     cached(db, sql)?.execute(params![signed(folder.0), INTERNAL_VIEWER, uid.to_string(), text])?;
     Ok(())

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use base64::Engine as _;
 use posthouse_cluster::{Node, NodeId, NodeOptions};
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::*;
 use crate::{BodyHash, Store, StoreOptions, Stores, bodylog::Effort};

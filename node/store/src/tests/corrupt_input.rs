@@ -1,6 +1,6 @@
 //! Tests corrupt commands and malformed messages.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::*;
 use crate::command::Command;

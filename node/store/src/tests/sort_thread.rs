@@ -71,7 +71,7 @@ fn search_reads_message_if_stored_subject_is_undecodable() {
     let db = rusqlite::Connection::open(bench.machine.path()).unwrap();
     let mut structure = crate::MessageStructure::parse(latin);
     structure.envelope.subject = Some("Gr\u{fffd}\u{fffd}e".into());
-    let bytes = postcard::to_stdvec(&structure).unwrap();
+    let bytes = postcard::to_vec(&structure).unwrap();
     let changed = db.execute("UPDATE structures SET bytes = ? WHERE body = 1", [bytes]).unwrap();
     assert_eq!(changed, 1);
     for (needle, expected) in [("grüße", vec![1]), ("nothing", vec![]), ("e", vec![1, 2])] {

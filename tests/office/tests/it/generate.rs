@@ -1,7 +1,7 @@
 //! Derives a script from a seed. Only the model is consulted, so a seed always gives the same script.
 
 use rand::{
-    Rng, SeedableRng,
+    RngExt, SeedableRng,
     seq::{IndexedRandom, SliceRandom},
 };
 use rand_chacha::ChaCha8Rng;

@@ -64,7 +64,7 @@ mod truncating_proxy {
         loop {
             let count = from_server.read(&mut buffer).await?;
             let allowed = remaining_bytes
-                .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |l| {
+                .try_update(Ordering::SeqCst, Ordering::SeqCst, |l| {
                     Some(l.saturating_sub(count as u64))
                 })
                 .unwrap_or_default();

@@ -556,7 +556,7 @@ async fn negotiate_accepts_raw_ntlm_only_from_configured_networks() {
 
 #[test]
 fn mutated_messages_never_panic_or_authenticate() {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     let names = crate::verify::ntlm::TargetNames::standalone("mail.example.test");
     let start = posthouse_cluster::Timestamp(0);
     let negotiate = crate::fuzz::NTLM_NEGOTIATE;

@@ -2,7 +2,7 @@
 
 use std::{io::ErrorKind, path::Path, time::Duration};
 
-use rand::{Rng, seq::SliceRandom};
+use rand::{RngExt, seq::SliceRandom};
 
 use super::{
     cluster::{SimCluster, ms},

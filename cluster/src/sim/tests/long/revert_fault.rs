@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use rand::Rng;
+use rand::RngExt;
 
 use super::cluster::{SimCluster, ms};
 use crate::{

@@ -6,7 +6,7 @@ use std::{fs, process::Command};
 use axum::http::StatusCode;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_certificates::{KeyPair, SERVER_CERTIFICATE_SECRET};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::{Value, json};
 

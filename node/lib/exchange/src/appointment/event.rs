@@ -200,7 +200,7 @@ impl<'c> Event<'c> {
         let is_simple = master.properties_named("RRULE").count() == 1
             && ["RDATE", "EXRULE"].iter().all(|name| master.property(name).is_none())
             && !self.listed_keys().any(|key| self.entry.is_this_and_future(key));
-        let mut rule = Some(self.record["recurrenceRule"].clone()).filter(|_| is_simple)?;
+        let mut rule = is_simple.then(|| self.record["recurrenceRule"].clone())?;
         if let Some(until) =
             parse_local_time(text(&rule["until"])).filter(|_| self.has_unnamed_zone())
         {

@@ -71,8 +71,8 @@ fn parse_overrides(overrides: &Value) -> ValueResult<BTreeMap<i64, RequestedOver
             key,
             (
                 key,
-                Some(patch.as_object().ok_or("must have patch objects as values")?)
-                    .filter(|_| is_included),
+                is_included
+                    .then_some(patch.as_object().ok_or("must have patch objects as values")?),
             ),
         );
     }

@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use posthouse_groupware::{Calendar, TimeZones, filter::TimeRange, instances};
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
 const DAY: i64 = 86_400;

@@ -1,4 +1,4 @@
-use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
 
 use super::*;
 use crate::csv;
@@ -110,7 +110,7 @@ fn every_random_row_is_imported_or_named() {
     let mut random = StdRng::seed_from_u64(12);
     for _ in 0..500 {
         let mut header = vec!["Email"];
-        header.extend(titles.choose_multiple(&mut random, 4));
+        header.extend(titles.sample(&mut random, 4));
         let rows = random.random_range(1..5);
         let mut text = csv::line(header);
         for _ in 0..rows {

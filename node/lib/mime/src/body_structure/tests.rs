@@ -144,14 +144,14 @@ fn hostile_messages_stay_within_bounds() {
         assert!(count(&structure.root) <= MessageStructure::MAX_PARTS + 1, "{name}");
         assert!(depth(&structure.root) <= MessageStructure::MAX_DEPTH + 1, "{name}");
         assert!(structure.envelope.to.len() <= MessageStructure::MAX_ADDRESSES, "{name}");
-        let size = postcard::to_stdvec(&structure).unwrap().len();
+        let size = postcard::to_vec(&structure).unwrap().len();
         assert!(size < 2 << 20, "{name}: {size} bytes");
     }
 }
 
 #[test]
 fn mutated_messages_never_panic_and_keep_their_offsets_in_order() {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     let seed = multipart(
         "mixed",
         "o",

@@ -1,7 +1,7 @@
 //! Formats, folders and code pages.
 
 use posthouse_exchange::message::Message;
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::*;
 

@@ -55,7 +55,7 @@ impl SyncKey {
     }
 
     pub(super) fn encode(&self) -> String {
-        URL_SAFE_NO_PAD.encode(postcard::to_allocvec(self).unwrap_or_default())
+        URL_SAFE_NO_PAD.encode(postcard::to_vec(self).unwrap_or_default())
     }
 
     /// Returns `None` unless the text is a key of this collection that does not lie in its future.

@@ -219,7 +219,7 @@ fn decode_segment(part: &str) -> Result<String, PathError> {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
 

@@ -320,7 +320,7 @@ async fn configuration_objects_are_limited_and_those_of_deleted_folders_make_roo
     let (anna, mailbox) = (&server.anna, MailboxId(server.anna.id.0));
     let client = anna.session.store_client(mailbox);
     let old = client.create_folder("Old", FolderUse::None).await.unwrap();
-    let id = STANDARD.encode(postcard::to_allocvec(&(1_u8, anna.id, 0_u8, old.id)).unwrap());
+    let id = STANDARD.encode(postcard::to_vec(&(1_u8, anna.id, 0_u8, old.id)).unwrap());
     let old = format!("<t:FolderId Id='{id}'/>");
     let data = |size| format!("<t:BinaryData>{}</t:BinaryData>", "A".repeat(size));
     assert_eq!(

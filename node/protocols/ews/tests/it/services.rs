@@ -91,7 +91,7 @@ async fn ids_convert_in_both_directions_if_the_user_may_read_them() {
     let shared = ben.ok(&convert(id, "EwsId", "EntryId")).await;
     assert_eq!(shared.find("AlternateId").attribute("Mailbox"), Some("anna@example.test"));
 
-    let bytes = postcard::to_allocvec(&(1_u8, anna.id, 0_u8, inbox)).unwrap();
+    let bytes = postcard::to_vec(&(1_u8, anna.id, 0_u8, inbox)).unwrap();
     let folder: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let item = id_of(&ben.ok(&convert(id, "EwsId", "HexEntryId")).await, "AlternateId");
     let request = format!(

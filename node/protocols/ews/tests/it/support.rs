@@ -252,7 +252,7 @@ impl TestUser {
 /// Encodes an id independently of the server, so the tests fail if its stored form changes.
 fn item_id(fields: &impl serde::Serialize) -> String {
     use base64::{Engine, engine::general_purpose::STANDARD};
-    format!("<t:ItemId Id='{}'/>", STANDARD.encode(postcard::to_allocvec(fields).unwrap()))
+    format!("<t:ItemId Id='{}'/>", STANDARD.encode(postcard::to_vec(fields).unwrap()))
 }
 
 /// Searches the descendants of an element by local name.

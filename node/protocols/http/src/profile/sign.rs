@@ -171,7 +171,7 @@ mod tests {
     fn read(chain: &str, key: &str) -> CertifiedKey {
         let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).map(Result::unwrap).collect();
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = posthouse_net::tls::provider();
         CertifiedKey::new(chain, provider.key_provider.load_private_key(key).unwrap())
     }
 

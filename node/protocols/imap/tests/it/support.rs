@@ -103,7 +103,7 @@ impl TestServer {
     /// The store must contain exactly one message.
     pub fn set_structure(&self, structure: &posthouse_store::MessageStructure) {
         let db = rusqlite::Connection::open(self.data_dir().join("store/store.db")).unwrap();
-        let bytes = postcard::to_stdvec(structure).unwrap();
+        let bytes = postcard::to_vec(structure).unwrap();
         assert_eq!(db.execute("UPDATE structures SET bytes = ?", [bytes]).unwrap(), 1);
     }
 

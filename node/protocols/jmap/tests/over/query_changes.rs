@@ -1,7 +1,7 @@
 //! Tests of `/queryChanges` (RFC 8620 §5.6). The store has the model test for emails.
 
 use posthouse_store::{FolderChange, FolderUse, MailboxId, Request};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::{Value, json};
 
 use crate::support::{TestServer, TestUser};

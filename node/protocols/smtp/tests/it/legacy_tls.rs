@@ -3,11 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_testkit::eventually;
-use rustls::{
-    CipherSuite, ClientConfig, RootCertStore,
-    crypto::{CryptoProvider, ring::default_provider},
-    version::TLS12,
-};
+use rustls::{CipherSuite, ClientConfig, RootCertStore, crypto::CryptoProvider, version::TLS12};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -23,7 +19,7 @@ async fn fail_handshake(site: &TestServer) {
     while !received.windows(6).any(|part| part == b"\r\n220 ") {
         assert!(stream.read_buf(&mut received).await.unwrap() > 0);
     }
-    let all = default_provider();
+    let all = posthouse_net::tls::provider();
     let rsa = CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256;
     let suites = all.cipher_suites.iter().copied().filter(|suite| suite.suite() == rsa);
     let provider = Arc::new(CryptoProvider { cipher_suites: suites.collect(), ..all });

@@ -1,7 +1,7 @@
 //! The length-prefixed records of a backup.
 
 use bytes::Bytes;
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, binary};
 use posthouse_store::{
     AuditLogRow, DocumentRow, FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail,
     MovedItem, ObjectRow, Property, Store,
@@ -87,7 +87,7 @@ pub(crate) enum BackupRecord {
 impl BackupRecord {
     /// Encodes the record with its length prefix.
     pub(super) fn encode(&self) -> Result<Vec<u8>, BackupError> {
-        let mut bytes = postcard::to_extend(self, vec![0; 4])
+        let mut bytes = binary::encode_after(vec![0; 4], self)
             .map_err(|error| BackupError::Storage(error.to_string()))?;
         let length = u32::try_from(bytes.len() - 4).unwrap_or(u32::MAX);
         bytes[..4].copy_from_slice(&length.to_be_bytes());

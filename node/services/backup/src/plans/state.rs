@@ -19,7 +19,7 @@ const SPACE: &str = "backup plan";
 const STATE_KEY: u8 = b's';
 const PROGRESS_KEY: u8 = b'p';
 /// The key suffixes of job requests, indexed by [`BackupJob`].
-const REQUEST_KEYS: [u8; 2] = [b'b', b'r'];
+const REQUEST_KEYS: [u8; 2] = *b"br";
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;

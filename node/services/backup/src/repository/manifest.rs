@@ -232,7 +232,7 @@ pub(super) async fn encode_point(point: &RestorePoint, packs: Compression) -> Re
 }
 
 async fn encode_as<T: Serialize + Sync + ?Sized>(version: u8, manifest: &T) -> Result<Bytes> {
-    let plain = postcard::to_stdvec(manifest).map_err(BackupError::storage)?;
+    let plain = postcard::to_vec(manifest).map_err(BackupError::storage)?;
     blocking(move || {
         let mut compressed = DeflateEncoder::new(vec![version], flate2::Compression::fast());
         compressed.write_all(&plain)?;

@@ -63,7 +63,7 @@ struct BaselineMismatch;
 
 /// Returns a hash that stays the same as long as the mailbox is unchanged.
 fn fingerprint(state: &MailboxState, folders: &[&FolderState]) -> Result<[u8; 32]> {
-    let bytes = postcard::to_stdvec(&(state, folders)).map_err(BackupError::storage)?;
+    let bytes = postcard::to_vec(&(state, folders)).map_err(BackupError::storage)?;
     Ok(*blake3::hash(&bytes).as_bytes())
 }
 

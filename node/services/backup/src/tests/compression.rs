@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{Message, NewItem};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{faults::keep_days, *};
 use crate::{

@@ -56,7 +56,7 @@ pub(crate) fn listing(response: &[u8]) -> impl Iterator<Item = Option<(u32, Stri
         let line = String::from_utf8_lossy(line);
         let (number, value) = line.trim().split_once([' ', '\t'])?;
         let is_valid = value.len() <= MAX_UNIQUE_ID && !value.trim().contains(char::is_control);
-        Some((number.parse().ok()?, value.trim().to_owned())).filter(|_| is_valid)
+        is_valid.then_some((number.parse().ok()?, value.trim().to_owned()))
     })
 }
 

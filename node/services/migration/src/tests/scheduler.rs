@@ -46,7 +46,7 @@ impl MockImapServer {
                 }
                 ["UID", ..] if self.is_unresponsive.load(SeqCst) => std::future::pending().await,
                 ["UID", ..]
-                    if self.drops.fetch_update(SeqCst, SeqCst, |n| n.checked_sub(1)).is_ok() =>
+                    if self.drops.try_update(SeqCst, SeqCst, |n| n.checked_sub(1)).is_ok() =>
                 {
                     return stream.write_all(b"* 1 FETCH (UID 1 BODY[] {99}\r\nhalf").await;
                 }

@@ -2,7 +2,7 @@ use posthouse_mime::{
     MessageStructure,
     compose::{MimeWriter, TransferEncoding},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
 

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use posthouse_cluster::Timestamp;
 use posthouse_mime::{Header, MessageStructure, mailbox_list, privacy};
 use posthouse_smtp_proto::{Address, Rejection, Reply, has_bare_line_ending};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::*;
 

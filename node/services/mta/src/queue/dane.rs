@@ -146,7 +146,7 @@ pub(crate) fn verify_certificate(records: Vec<TLSA>, end_entity: &[u8], ca: &[u8
             intermediates: &[ca.into()],
             server_name,
             now: UnixTime::now(),
-            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms: posthouse_net::tls::provider().signature_verification_algorithms,
         };
         verifier.verify(&server).is_ok()
     })

@@ -40,7 +40,7 @@ impl ConnectionLimit {
             self.permits.add_permits(wanted.saturating_sub(self.size.fetch_max(wanted, SeqCst)));
             let permit = self.permits.clone().acquire_owned().await.ok()?;
             let shrink = |size: usize| (size > limit()).then(|| size - 1);
-            match self.size.fetch_update(SeqCst, SeqCst, shrink) {
+            match self.size.try_update(SeqCst, SeqCst, shrink) {
                 Ok(_) => permit.forget(),
                 Err(_) => return Some(permit),
             }

@@ -104,7 +104,7 @@ impl QueueContext {
         recipient: &RelayRecipient,
         message: &Message,
     ) -> Option<DeliveryOutcome> {
-        let address = Some(&recipient.address).filter(|_| !recipient.is_mailbox())?;
+        let address = (!recipient.is_mailbox()).then_some(&recipient.address)?;
         let to = self.directory.list_address(address)?;
         let Some(service) = &self.lists.service else {
             let failure = DeliveryFailure::local("4.3.5", "mailing lists are not available");

@@ -18,17 +18,14 @@ struct Connections {
     writer: Mutex<TrackingDb>,
 }
 
-#[derive(Default)]
-struct State {
-    /// `None` if a new file could not be created.
-    connections: Option<Connections>,
-    replaced_at: Option<Instant>,
-}
-
 pub(super) struct TrackingFile {
     path: PathBuf,
     now: Box<dyn Fn() -> Timestamp + Send + Sync>,
-    state: RwLock<State>,
+    /// `None` if a new file could not be created.
+    connections: RwLock<Option<Connections>>,
+    /// Changes only while `connections` is locked for writing. It has its own lock, so that reading
+    /// it does not queue behind a replacement that waits for a long search.
+    replaced_at: Mutex<Option<Instant>>,
 }
 
 fn is_damage(error: &Error) -> bool {
@@ -45,9 +42,14 @@ impl TrackingFile {
         path: PathBuf,
         now: impl Fn() -> Timestamp + Send + Sync + 'static,
     ) -> Result<Self> {
-        let file = Self { path, now: Box::new(now), state: RwLock::default() };
+        let file = Self {
+            path,
+            now: Box::new(now),
+            connections: RwLock::default(),
+            replaced_at: Mutex::default(),
+        };
         match file.connect() {
-            Ok(connections) => file.state.write().connections = Some(connections),
+            Ok(connections) => *file.connections.write() = Some(connections),
             Err(error) => file.replace(None, &error)?,
         }
         Ok(file)
@@ -67,16 +69,15 @@ impl TrackingFile {
 
     /// Returns how long ago this process replaced the file.
     pub(super) fn since_replacement(&self) -> Option<Duration> {
-        // A recursive read does not queue behind a replacement that waits for a long search.
-        self.state.read_recursive().replaced_at.map(|at| at.elapsed())
+        self.replaced_at.lock().map(|at| at.elapsed())
     }
 
     fn run<T>(&self, work: impl FnOnce(&Connections) -> Result<T>) -> Result<T> {
-        let state = self.state.read();
-        let replaced_at = state.replaced_at;
-        let result = state.connections.as_ref().ok_or_else(|| damage("the file is missing"));
+        let connections = self.connections.read();
+        let replaced_at = *self.replaced_at.lock();
+        let result = connections.as_ref().ok_or_else(|| damage("the file is missing"));
         let result = result.and_then(work);
-        drop(state);
+        drop(connections);
         match result {
             Err(error) if is_damage(&error) => {
                 self.replace(replaced_at, &error)?;
@@ -88,18 +89,19 @@ impl TrackingFile {
 
     /// Replaces the file, unless another thread has done so since `replaced_at`.
     fn replace(&self, replaced_at: Option<Instant>, error: &Error) -> Result<()> {
-        let mut state = self.state.write();
-        if state.replaced_at != replaced_at {
+        let mut connections = self.connections.write();
+        if *self.replaced_at.lock() != replaced_at {
             return Ok(());
         }
         tracing::error!(target: "error", %error, "the message tracking database is damaged; replacing it with an empty one");
-        *state = State { connections: None, replaced_at: Some(Instant::now()) };
+        *connections = None;
+        *self.replaced_at.lock() = Some(Instant::now());
         for suffix in ["-wal", "-shm", ""] {
             let mut path = self.path.clone().into_os_string();
             path.push(suffix);
             let _ = std::fs::remove_file(path);
         }
-        state.connections = Some(self.connect()?);
+        *connections = Some(self.connect()?);
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Tests the full-text index of a running store.
 
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{scan_equivalence::*, *};
 use crate::{

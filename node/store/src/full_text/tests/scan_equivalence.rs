@@ -1,6 +1,6 @@
 //! Compares the results of the full-text index with those of scanning the messages.
 
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
 use crate::{Response, read::fold::fold};
@@ -161,7 +161,7 @@ fn single_field_fast_path_matches_per_item_search() {
             assert_eq!(quick, slow);
             found += usize::from(matches!(quick, Response::Found { modseq: 1.., .. }));
         }
-        let mut some = || uids.choose_multiple(&mut random, 4).copied().collect::<Vec<_>>();
+        let mut some = || uids.sample(&mut random, 4).copied().collect::<Vec<_>>();
         remove(&mut bench, &some());
         bench.request_ok(Request::SetFlags {
             mailbox: ADA,

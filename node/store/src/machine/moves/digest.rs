@@ -33,7 +33,7 @@ pub(crate) fn digests(
 
 fn digest(db: &Connection, folder: &FolderRow) -> Result<[u8; 32], OperationError> {
     let mut hash = blake3::Hasher::new();
-    hash.update(&postcard::to_stdvec(&folder_state(folder.clone()))?);
+    hash.update(&postcard::to_vec(&folder_state(folder.clone()))?);
     let mut statement = cached(
         db,
         "SELECT i.uid, i.modseq, i.flags, i.size, i.received, coalesce(i.sent, 0), i.keywords, b.hash
@@ -51,9 +51,9 @@ fn digest(db: &Connection, folder: &FolderRow) -> Result<[u8; 32], OperationErro
     }
     if !folder.folder.purpose.is_mail() {
         for object in objects(db, folder, (0, 0), i64::MAX)? {
-            hash.update(&postcard::to_stdvec(&object)?);
+            hash.update(&postcard::to_vec(&object)?);
         }
-        hash.update(&postcard::to_stdvec(&read::properties(db, folder.folder.id)?)?);
+        hash.update(&postcard::to_vec(&read::properties(db, folder.folder.id)?)?);
     }
     let mut statement = cached(
         db,
@@ -68,7 +68,7 @@ fn digest(db: &Connection, folder: &FolderRow) -> Result<[u8; 32], OperationErro
     if !folder.is_recovery_folder() {
         read::emails::export::digest(db, folder, &mut hash)?;
         for draft in read::drafts::existing(db, folder)? {
-            hash.update(&postcard::to_stdvec(&draft)?);
+            hash.update(&postcard::to_vec(&draft)?);
         }
     }
     Ok(*hash.finalize().as_bytes())

@@ -68,7 +68,7 @@ impl ApplyContext<'_> {
         // seen, would miss the new rows.
         let last = Some(read::audit_log::last(self.db, mailbox)?).filter(|last| *last > 0);
         let number = last.unwrap_or(self.at.0).saturating_add(batch.record_count());
-        let bytes = postcard::to_stdvec(batch)?.into();
+        let bytes = postcard::to_vec(batch)?.into();
         self.put_audit_row(mailbox, &AuditLogRow { number, at, bytes })
     }
 

@@ -114,7 +114,7 @@ impl QueryCache {
         let selection = (view.mailbox.id, &view.visible, &query.filter, text_matches);
         let privacy = (view.hidden.is_some(), &view.hidden_at);
         let cache_key = (selection, sort, query.collapse, needs_bodies, privacy);
-        let key = *blake3::hash(&postcard::to_stdvec(&cache_key)?).as_bytes();
+        let key = *blake3::hash(&postcard::to_vec(&cache_key)?).as_bytes();
         let slot = self.0.get(key);
         let mut slot = slot.lock();
         let updated = slot.take().map(|old| runner.update_cached(old)).transpose()?.flatten();

@@ -1,6 +1,6 @@
 //! Splices the changes to query results into earlier results, as RFC 8620 §5.6 describes.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{queries::filters_and_sorts, random_user::RandomUser, *};
 

@@ -1,6 +1,6 @@
 //! Tests message summaries: preview text and attachment detection.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::*;
 

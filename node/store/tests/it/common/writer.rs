@@ -80,7 +80,7 @@ async fn run_writers(folder: &Path) {
 
 async fn run_writer(store: Store, writer: u64, next: u64, pause: Duration) {
     let mut own = Vec::new();
-    for number in next.. {
+    for number in next..u64::MAX {
         let action = match number % 8 {
             1 => Action::Large,
             3 => Action::Deliver,

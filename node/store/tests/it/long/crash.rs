@@ -9,7 +9,7 @@ use std::{
 use cpu_time::ProcessTime;
 use posthouse_cluster::failpoint;
 use posthouse_store::{FAIL_POINTS, Request, Response};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use crate::common;

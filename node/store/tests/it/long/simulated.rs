@@ -23,7 +23,7 @@
 use std::time::Duration;
 
 use posthouse_cluster::sim::{SEED_VAR, further_seeds, seeds};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 mod archive;

@@ -12,7 +12,6 @@ use std::{
 use anyhow::Result;
 use rustls::{
     ServerConfig, ServerConnection, StreamOwned,
-    crypto::ring::default_provider,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
 use serde_json::{Value, json};
@@ -20,7 +19,7 @@ use serde_json::{Value, json};
 /// Starts the provider and returns its issuer URL.
 pub(crate) fn start(certificate: &Path, key: &Path, signing_keys: &[Value]) -> Result<String> {
     let chain = vec![CertificateDer::from_pem_file(certificate)?];
-    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(posthouse_net::tls::provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(chain, PrivateKeyDer::from_pem_file(key)?)?;

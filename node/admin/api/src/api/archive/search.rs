@@ -84,7 +84,7 @@ pub(crate) fn authorize_search(
 ) -> Result<ArchiveSearcher, Problem> {
     caller.check_rights_apply()?;
     let account = match (&caller.account, by) {
-        (Some(account), _) => Some(account.id).filter(|_| !caller.uses_app_password),
+        (Some(account), _) => (!caller.uses_app_password).then_some(account.id),
         (None, Some(name)) => Some(find_user(context, "by", name)?),
         (None, None) => None,
     };

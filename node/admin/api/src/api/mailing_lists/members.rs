@@ -169,7 +169,7 @@ async fn change_mailing_list_members(
                 applicants.push((address, *status == MemberStatus::Subscribed));
             }
             (Some(owner), MemberStatus::Subscribed) => {
-                add.extend(Some(owner).filter(|_| !list.is_in_group(address)));
+                add.extend((!list.is_in_group(address)).then_some(owner));
                 changes.extend(list.forget(address));
             }
             (Some(owner), MemberStatus::Unsubscribed) if direct.contains(&owner) => {

@@ -6,7 +6,7 @@ use super::*;
 async fn put_with_key(user: &TestUser, lines: &str) -> String {
     let id = put(user, lines).await;
     let folder = user.object_folder(Class::Calendar).await;
-    let key = STANDARD.encode(postcard::to_allocvec(&(3_u8, folder.view.folder.modseq)).unwrap());
+    let key = STANDARD.encode(postcard::to_vec(&(3_u8, folder.view.folder.modseq)).unwrap());
     id.replace("/>", &format!(" ChangeKey='{key}'/>"))
 }
 

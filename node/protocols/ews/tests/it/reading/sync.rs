@@ -252,7 +252,7 @@ async fn stored_state_is_accepted_unless_the_folder_was_restored() {
     ] {
         let position = (1_u8, (true, true), at, at, at, None::<()>);
         let state = (5_u8, (server.anna.id, 1_u8, book.id), validity, position);
-        let state = STANDARD.encode(postcard::to_allocvec(&state).unwrap());
+        let state = STANDARD.encode(postcard::to_vec(&state).unwrap());
         let client = Client { state, ..Client::new(&server.anna, "contacts") };
         assert_eq!(client.request(9, "").await.codes(), [code]);
     }

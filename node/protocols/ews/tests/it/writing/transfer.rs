@@ -97,7 +97,7 @@ async fn objects_are_copied_moved_and_deleted() {
 
     let view = posthouse_mailbox::MailboxView::for_owner(anna.session.account().clone());
     let other = folders::create_objects(&anna.session, &view, FolderUse::Contacts, "Other").await;
-    let other = postcard::to_allocvec(&(1_u8, anna.id, 1_u8, other.unwrap())).unwrap();
+    let other = postcard::to_vec(&(1_u8, anna.id, 1_u8, other.unwrap())).unwrap();
     let other = format!("<t:FolderId Id='{}'/>", STANDARD.encode(other));
     let moved = anna.ok(&transfer("Move", &other, &id, "")).await.id("ItemId");
     anna.ok(&delete("MoveToDeletedItems", &moved)).await;

@@ -107,7 +107,7 @@ fn parse_disposition(value: &str) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use posthouse_mta::message::{MdnSpec, build_mdn};
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
 

@@ -3,7 +3,7 @@ use posthouse_mime::html::{
     links,
     tokenizer::{HtmlToken, HtmlTokenizer},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::*;
 

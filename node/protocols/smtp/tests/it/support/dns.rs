@@ -154,7 +154,7 @@ impl MockDns {
     }
 
     pub fn text(&self, name: &str, text: &str) {
-        self.add(name, RData::TXT(TXT::from_bytes(text.as_bytes().chunks(255).collect())));
+        self.add(name, RData::TXT(TXT::try_new(text.as_bytes().chunks(255)).unwrap()));
     }
 
     /// Adds a domain with a single mail host at `address`.

@@ -14,7 +14,7 @@ use posthouse_store::{
     DeliveryId, Envelope, ItemParts, LocalRecipient, MailboxId, Message, Request, Response, Stores,
     Uid, UidSet,
 };
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::{

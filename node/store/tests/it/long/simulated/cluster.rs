@@ -21,7 +21,7 @@ use posthouse_directory::{Directory, DirectoryOptions};
 use posthouse_store::{
     MailboxId, Quota, Request, Response, Store, StoreLocator, StoreOptions, Stores,
 };
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 use rusqlite::{Connection, OpenFlags, types::ValueRef};
 use tempfile::TempDir;

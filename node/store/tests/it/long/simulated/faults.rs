@@ -6,7 +6,7 @@ use posthouse_cluster::{
     NodeId,
     sim::{CrashKind, LinkConditions},
 };
-use rand::{Rng, seq::SliceRandom};
+use rand::{RngExt, seq::SliceRandom};
 
 use super::cluster::{Cluster, ms};
 

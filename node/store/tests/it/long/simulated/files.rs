@@ -10,7 +10,7 @@ use posthouse_cluster::{
     env::{Disk, File, OpenMode},
     sim::CrashKind,
 };
-use rand::Rng;
+use rand::RngExt;
 
 /// The subdirectory of the log directory that holds the copies of state machines.
 const COPIES_DIR: &str = "copies";
@@ -95,7 +95,7 @@ impl FileSnapshot {
     /// Restores the files and discards all later changes. After a power cut, each write-ahead log
     /// is also truncated at random, because it holds the changes since the last checkpoint, which
     /// SQLite has not synced.
-    pub(crate) fn restore(self, how: CrashKind, random: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn restore(self, how: CrashKind, random: &mut impl RngExt) -> io::Result<()> {
         if self.folder.exists() {
             fs::remove_dir_all(&self.folder)?;
         }
