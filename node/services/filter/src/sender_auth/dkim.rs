@@ -2,7 +2,10 @@
 
 use mail_auth::{
     AuthenticatedMessage, DkimOutput, DkimResult, Error, MessageAuthenticator,
-    common::{crypto::HashAlgorithm, headers::Header},
+    common::{
+        crypto::{Algorithm, HashAlgorithm},
+        headers::Header,
+    },
     dkim::{Canonicalization, DkimError, Signature},
 };
 
@@ -10,6 +13,9 @@ use super::AuthResult;
 
 /// Maximum number of DKIM signatures that are verified in one message.
 pub(super) const MAX_SIGNATURES: usize = 10;
+/// Maximum number of names in `h=`. `mail-auth` compares each name with all earlier names and all
+/// header fields, without yielding, so the deadline cannot interrupt it.
+pub(super) const MAX_SIGNED_FIELDS: usize = 256;
 
 /// The verification result of one DKIM signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,8 +85,18 @@ impl<'a> SignedMessage<'a> {
 fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
     let mut parsed = AuthenticatedMessage::parse(message).unwrap_or_default();
     restore_signatures_with_length(&mut parsed);
+    parsed.dkim_headers.retain(|field| is_acceptable(&field.header));
     parsed.dkim_headers.truncate(MAX_SIGNATURES);
     parsed
+}
+
+/// Returns whether a signature may be verified. It must have a version and cover `From` (RFC 6376
+/// §6.1.1), and must not use SHA-1 (RFC 8301 §3.1). `mail-auth` enforces none of these rules.
+fn is_acceptable(signature: &Signature) -> bool {
+    signature.v == 1
+        && signature.a != Algorithm::RsaSha1
+        && signature.h.len() <= MAX_SIGNED_FIELDS
+        && signature.h.iter().any(|name| name.eq_ignore_ascii_case("From"))
 }
 
 /// Restores the signatures that `mail-auth` has discarded because they have an `l=` tag. They are

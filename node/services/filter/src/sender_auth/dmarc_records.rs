@@ -53,12 +53,28 @@ async fn lookup_record(dns: &TokioResolver, name: &str) -> Result<Dmarc, Error> 
 /// Parses a record. A `pct` below 100 (RFC 7489 §6.6.4) asks that some or all mail get the next
 /// lower policy, so it is treated like `t=y`, which has replaced it.
 fn parse(text: &[u8]) -> Result<Dmarc, Error> {
-    let mut record = Dmarc::parse(text)?;
+    let parsed = Dmarc::parse(text);
     let text = String::from_utf8_lossy(text);
+    let mut record = match parsed {
+        Err(Error::ParseError) => Dmarc::parse(without_invalid_options(&text).as_bytes())?,
+        parsed => parsed?,
+    };
     record.t |= text.split(';').filter_map(|tag| tag.split_once('=')).any(|(name, value)| {
         name.trim().eq_ignore_ascii_case("pct") && matches!(value.trim().parse::<u8>(), Ok(0..100))
     });
     Ok(record)
+}
+
+/// Removes invalid alignment and reporting tags, so that they take their defaults (RFC 9989 §4.8).
+/// `mail-auth` would refuse the whole record, and its policy would not apply.
+fn without_invalid_options(text: &str) -> String {
+    const OPTIONS: [&str; 5] = ["adkim", "aspf", "fo", "rua", "ruf"];
+    let is_kept = |tag: &&str| {
+        let name = tag.split_once('=').map_or("", |(name, _)| name.trim());
+        !OPTIONS.iter().any(|option| name.eq_ignore_ascii_case(option))
+            || Dmarc::parse(format!("v=DMARC1;{tag};").as_bytes()).is_ok()
+    };
+    text.split(';').filter(is_kept).collect::<Vec<_>>().join(";")
 }
 
 impl ResolverCache<Box<str>, Txt> for PolicyRecords {

@@ -18,7 +18,10 @@ use mail_auth::{
 };
 use tokio::net::UdpSocket;
 
-use super::{dkim::MAX_SIGNATURES, *};
+use super::{
+    dkim::{MAX_SIGNATURES, MAX_SIGNED_FIELDS},
+    *,
+};
 
 /// Returns the directory that contains the reference implementations and test suites.
 pub(super) fn mail_checks() -> PathBuf {
@@ -50,8 +53,8 @@ async fn dns(texts: &[(&str, &str)]) -> TokioResolver {
                 }
                 Some(text) => {
                     for record in text.lines() {
-                        let pieces = record.as_bytes().chunks(255).collect();
-                        let data = RData::TXT(TXT::from_bytes(pieces));
+                        let pieces = record.as_bytes().chunks(255);
+                        let data = RData::TXT(TXT::try_new(pieces).unwrap());
                         message.add_answer(Record::from_rdata(query.name().clone(), 60, data));
                     }
                 }
@@ -77,12 +80,16 @@ fn resolver_for(address: SocketAddr) -> TokioResolver {
 struct Signer(DkimSigner<Ed25519Key, mail_auth::dkim::Done>, String);
 
 fn signer(domain: &str) -> Signer {
+    signer_of_fields(domain, &["From", "Subject"])
+}
+
+fn signer_of_fields(domain: &str, fields: &[&str]) -> Signer {
     let pair = Ed25519Key::generate_pkcs8().unwrap();
     let key = Ed25519Key::from_pkcs8_der(&pair).unwrap();
     let public = key.public_key();
     let record = format!("v=DKIM1; k=ed25519; p={}", base64(&public));
     let signer =
-        DkimSigner::from_key(key).domain(domain).selector("s1").headers(["From", "Subject"]);
+        DkimSigner::from_key(key).domain(domain).selector("s1").headers(fields.iter().copied());
     Signer(signer, record)
 }
 
@@ -240,6 +247,51 @@ async fn duplicate_dmarc_records_are_discarded_and_pct_lowers_the_policy() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn invalid_optional_tag_does_not_disable_the_dmarc_policy() {
+    for record in [
+        "v=DMARC1; p=reject; adkim=x",
+        "v=DMARC1; ASPF = strict; p=reject",
+        "v=DMARC1; p=reject; fo=x; rua=mailto:reports@good.test",
+    ] {
+        let dns = dns(&[("_dmarc.good.test", record)]).await;
+        let found = authenticate_from(&dns, "a@other.test", MAIL).await.dmarc;
+        assert_eq!(
+            (found.outcome, found.policy),
+            (AuthResult::Fail, DmarcPolicy::Reject),
+            "{record}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn unacceptable_signatures_are_ignored() {
+    let too_many = ["From"; MAX_SIGNED_FIELDS + 1];
+    let usual: &[&str] = &["From", "Subject"];
+    for (case, fields, change, is_accepted) in [
+        ("usual", usual, None, true),
+        ("longest list", &too_many[1..], None, true),
+        ("list too long", &too_many[..], None, false),
+        ("From not signed", &usual[1..], None, false),
+        ("SHA-1", usual, Some(("a=ed25519-sha256", "a=rsa-sha1")), false),
+        ("no version", usual, Some(("v=1;", "")), false),
+    ] {
+        for has_length in [false, true] {
+            let Signer(inner, record) = signer_of_fields("good.test", fields);
+            let signer = Signer(inner.body_length(has_length), record);
+            let policy = ("_dmarc.good.test", "v=DMARC1; p=reject");
+            let dns = dns(&[("s1._domainkey.good.test", &signer.1), policy]).await;
+            let mut message = signer.sign(MAIL);
+            if let Some((old, new)) = change {
+                message = message.replacen(old, new, 1);
+            }
+            let found = authenticate_from(&dns, "a@elsewhere.test", &message).await;
+            let want = if is_accepted { (1, AuthResult::Pass) } else { (0, AuthResult::Fail) };
+            assert_eq!((found.signatures.len(), found.dmarc.outcome), want, "{case} {has_length}");
+        }
+    }
 }
 
 #[tokio::test]
