@@ -14,7 +14,7 @@ use std::net::IpAddr;
 
 use hickory_resolver::TokioResolver;
 use mail_auth::MessageAuthenticator;
-use posthouse_mime::is_same_organisation;
+use posthouse_mime::{Header, is_same_organisation};
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::dkim::trim_trailing_blank_lines;
@@ -173,7 +173,8 @@ pub async fn authenticate(
     let identity = if is_helo_identity { helo } else { sender };
     let domain = sender.rsplit_once('@').map_or(helo, |(_, domain)| domain);
 
-    let all = SignedMessage::parse(message);
+    let mut all = SignedMessage::parse(message);
+    dmarc::use_displayed_authors(&mut all.whole, &Header::parse(message));
     let author = dmarc::author_domain(&all.whole);
     let is_aligned = |domain: &str| is_same_organisation(domain, author);
     let early = deadline - deadline.saturating_duration_since(Instant::now()) / 4;

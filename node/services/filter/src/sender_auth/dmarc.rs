@@ -5,6 +5,7 @@ use mail_auth::{
     SpfResult,
     dmarc::{Policy as PublishedPolicy, verify::DmarcParameters},
 };
+use posthouse_mime::Header;
 use tokio::time::{Instant, timeout_at};
 
 use super::{AuthResult, SpfCheck, dmarc_records::PolicyRecords};
@@ -29,6 +30,24 @@ pub struct DmarcCheck {
     pub domain: String,
     /// The policy that the domain publishes.
     pub policy: DmarcPolicy,
+}
+
+/// Replaces the authors that `mail-auth` has found with the domains that users see in `From`. That
+/// crate joins the parts of a malformed field, so it would authenticate `<a@bank.test> <.evil.test>`
+/// as a subdomain of `evil.test`.
+///
+/// If `header` shows no domain, the authors are kept, so that their policy still protects clients
+/// that do find an address.
+pub(super) fn use_displayed_authors(message: &mut AuthenticatedMessage<'_>, header: &Header<'_>) {
+    let mut authors = Vec::new();
+    for host in header.addresses("From").filter_map(|author| author.host) {
+        // Either domain of `a@bank.test@evil.test` may be taken for the author's, so both count.
+        let domains = host.split('@').filter(|domain| !domain.is_empty());
+        authors.extend(domains.map(|domain| format!("@{}", domain.to_lowercase())));
+    }
+    if !authors.is_empty() {
+        message.from = authors;
+    }
 }
 
 /// Returns the domain of the first `From` address, or an empty string if there is none.

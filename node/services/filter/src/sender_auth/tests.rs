@@ -295,6 +295,33 @@ async fn unacceptable_signatures_are_ignored() {
 }
 
 #[tokio::test]
+async fn dmarc_evaluates_the_domain_that_users_see() {
+    let dns = dns(&[
+        ("good.test", "v=spf1 ip4:192.0.2.1 -all"),
+        ("_dmarc.good.test", "v=DMARC1; p=reject"),
+        ("_dmarc.bank.test", "v=DMARC1; p=reject"),
+    ])
+    .await;
+    for (from, domain, authenticated) in [
+        ("<a@bank.test> <.good.test>", "bank.test", None),
+        ("a@bank.test .good.test", "bank.test", None),
+        ("<a@bank.test> <b@good.test>", "", None),
+        ("a@bank.test b@good.test", "", None),
+        ("a@bank.test@good.test", "", None),
+        ("Berg, Anna <a@good.test>", "good.test", Some("good.test")),
+        ("Anna <a@good.test", "good.test", Some("good.test")),
+    ] {
+        let message = MAIL.replace("Anna <anna@good.test>", from);
+        let found = authenticate_from(&dns, "a@good.test", &message).await;
+        assert_eq!(
+            (found.dmarc.domain.as_str(), found.authenticated_domain()),
+            (domain, authenticated),
+            "{from}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn dmarc_alignment_ignores_case() {
     let policy = ("_dmarc.good.test", "v=DMARC1; p=reject; aspf=s");
     let dns = dns(&[policy, ("good.test", "v=spf1 ip4:192.0.2.1 -all")]).await;
