@@ -2,9 +2,10 @@
 //! queue.
 
 use posthouse_directory::{
-    AccountId, DeliveryTarget, Directory, SenderIdentity, UnreadableDocument,
+    AccountId, DeliveryTarget, Directory, ListFunction, SenderIdentity, UnreadableDocument,
 };
 use posthouse_filter::rules::{ActiveMailRules, MailScope, is_external, reaches_external};
+use posthouse_mime::Header;
 use posthouse_store::{
     QueuedMailbox, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind},
@@ -13,6 +14,8 @@ use posthouse_store::{
 use crate::{
     journal::Journaling,
     mailboxes::{is_deliverable, postmaster_account},
+    queue::{dkim::is_locally_submitted, is_redirected},
+    sent_ids::is_restricted,
     transaction::Recipient,
 };
 
@@ -33,6 +36,19 @@ pub(crate) fn screened(
         return recipients;
     }
     vec![Directive::Screen { origin, recipients }.into()]
+}
+
+/// Returns whether a report or an automatic reply about the stored `original` may go to `sender`.
+/// An outsider can give a restricted address as the envelope sender, and the answer would carry the
+/// outsider's text past the restriction.
+pub(crate) fn may_answer(directory: &Directory, sender: &str, original: &[u8]) -> bool {
+    let header = Header::parse(original);
+    // A message without a Received field was written by this server, or is damaged.
+    header.all("Received").next().is_none()
+        || is_locally_submitted(&header)
+        || is_redirected(original)
+        || directory.list_address(sender).is_some_and(|to| to.function == ListFunction::Bounces)
+        || !is_restricted(directory, sender)
 }
 
 /// How a bounce reaches the envelope sender.

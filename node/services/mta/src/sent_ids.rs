@@ -92,7 +92,7 @@ fn missing_keys(directory: &Directory, sender: &str, message: &[u8]) -> Vec<Vec<
 }
 
 /// Returns whether an unauthenticated sender cannot reach all the targets of an address.
-fn is_restricted(directory: &Directory, address: &str) -> bool {
+pub(crate) fn is_restricted(directory: &Directory, address: &str) -> bool {
     let Ok(mut found) = directory.resolve_for(address, SenderIdentity::Anonymous) else {
         return true;
     };

@@ -4,7 +4,8 @@
 use std::net::Ipv4Addr;
 
 use posthouse_directory::{
-    AccountId, AccountKind, DomainId, GroupInfo, LeaverMail, SenderRestrictions, User, new_id,
+    AccountId, AccountKind, DomainId, GroupInfo, LeaverMail, MailLimits, SenderRestrictions, User,
+    new_id,
 };
 use posthouse_filter::rules::{
     Condition, Decision, MailRule, MailScope, MatchType, SenderList, set_mail_rules,
@@ -123,6 +124,32 @@ async fn restricted_group_is_closed_by_every_route() {
                 assert_eq!(site.inbox(other).await.len(), 1, "{way:?}");
             }
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restricted_user_gets_answers_only_to_own_mail() {
+    for is_limited in [false, true] {
+        let (site, _partner) = start(&[], REFUSING).await;
+        let ben = id(&site, "ben");
+        let closed =
+            SenderRestrictions { authenticated_only: true, ..SenderRestrictions::default() };
+        let change = match is_limited {
+            true => MailLimits { own_domain_only: true, message_bytes: None }.set(ben),
+            false => SenderRestrictions::set(ben, Some(&closed)),
+        };
+        site.change(change).await;
+        site.add_user("carl", User::default()).await;
+        for name in ["anna", "carl"] {
+            site.set_script(name, "require \"vacation\"; vacation \"Away\";").await;
+        }
+        for to in [OUT, "carl@example.test"] {
+            send(&site, &format!("<{BEN}>"), &format!("<{to}>"), &format!("To: {to}\r\n")).await;
+            assert!(site.inbox("ben").await.is_empty(), "{to}");
+        }
+        let own = format!("From: {BEN}\r\nTo: {ANNA}\r\nSubject: own\r\n\r\ntext\r\n");
+        site.authenticated("ben").await.mail(BEN, &[ANNA], &own).await;
+        assert!(site.wait_for_inbox("ben", 1).await[0].contains("Away"));
     }
 }
 

@@ -18,7 +18,7 @@ use super::{
     return_path::PlannedDsn,
 };
 use crate::{
-    mail_flow::BounceRoute,
+    mail_flow::{BounceRoute, may_answer},
     mailboxes::{create_mailboxes, parse_remote},
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
@@ -126,6 +126,9 @@ impl ActiveEntry<'_> {
         let (context, entry) = (self.context, self.entry);
         let sender = &dsn.to;
         if dsn.recipients.is_empty() || sender.is_empty() || route == DsnRoute::Nowhere {
+            return None;
+        }
+        if !dsn.is_for_postmaster && !may_answer(&context.directory, sender, original) {
             return None;
         }
         let (mut local, mut relay) = self.dsn_targets(route, sender);

@@ -10,7 +10,7 @@ use posthouse_store::{
 use super::{Quarantine, Result};
 use crate::{
     inbound::hold::derive_id,
-    mail_flow::BounceRoute,
+    mail_flow::{BounceRoute, may_answer},
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
     queue::is_redirected,
@@ -28,6 +28,9 @@ impl Quarantine {
         let mta = &self.0;
         let delivery = derive_id(held.record.release, "bounce");
         let original = self.body(held).await?;
+        if !may_answer(&mta.directory, &envelope.sender, &original) {
+            return Ok(());
+        }
         let texts = Catalogue::for_address(&mta.directory, &mta.stores, &envelope.sender).await;
         // The owner of a forward may have kept no copy.
         let returned = match is_redirected(&original) {

@@ -8,7 +8,7 @@ use super::{
     environment::{SieveEnvironment, log_warnings},
     folders::parse_flags,
 };
-use crate::{notices::Text, queue::QueueContext, tracking::EventKind};
+use crate::{mail_flow::may_answer, notices::Text, queue::QueueContext, tracking::EventKind};
 
 const JUNK: DeliveryFolder = DeliveryFolder::SpecialUse(FolderUse::Junk);
 const OWNER_HAS_LEFT: &str = "the account is disabled or expired";
@@ -56,6 +56,13 @@ impl<'a> ActionRunner<'a> {
                 SieveAction::Redirect(to) => has_skipped_redirect |= !self.redirect(&to).await?,
                 SieveAction::Vacation { to, .. } if self.environment.is_suspended(&to) => {
                     self.done.push(format!("sent no automatic reply because {OWNER_HAS_LEFT}"));
+                }
+                SieveAction::Vacation { to, .. }
+                    if !may_answer(&self.context.directory, &to, &self.incoming.message.0) =>
+                {
+                    self.done.push(
+                        "sent no automatic reply because the sender is unverified".to_owned(),
+                    );
                 }
                 SieveAction::Vacation { to, message, copy } if is_first => {
                     self.context.send_vacation_reply(self.incoming, &to, &message).await?;

@@ -10,6 +10,7 @@ use super::{IncomingMessage, outgoing::recipient};
 use crate::{
     directive::{MailOrigin, MailOriginKind},
     folder_selector::FolderSelector,
+    mail_flow::may_answer,
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
     queue::{QueueContext, dkim::is_locally_submitted},
@@ -42,7 +43,11 @@ impl QueueContext {
         let addressee = self.directory.address_owner(incoming.address);
         let is_copy = addressee
             .is_some_and(|one| one.user().is_some() && one.id != AccountId(incoming.mailbox.0));
-        if is_copy || !incoming.may_bounce() || self.is_restricted(incoming, to) {
+        if is_copy
+            || !incoming.may_bounce()
+            || self.is_restricted(incoming, to)
+            || !may_answer(&self.directory, to, &incoming.message.0)
+        {
             return Ok(false);
         }
         let id = incoming.derive_id("reject id");
