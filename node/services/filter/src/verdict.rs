@@ -321,6 +321,15 @@ pub fn is_junk(message: &[u8]) -> bool {
         .is_some_and(|field| field.value.trim_ascii().starts_with(b"junk,"))
 }
 
+/// Returns whether the allow list decided about the message when it was accepted.
+pub fn is_allow_listed(message: &[u8]) -> bool {
+    let header = Header::parse(message);
+    header.all(VERDICT_FIELD).next().is_some_and(|field| {
+        let value = field.value.trim_ascii();
+        value.starts_with(b"take,") && value.ends_with(b"\tby list")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

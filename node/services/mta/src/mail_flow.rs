@@ -12,6 +12,7 @@ use posthouse_store::{
 };
 
 use crate::{
+    List,
     journal::Journaling,
     mailboxes::{is_deliverable, postmaster_account},
     queue::{dkim::is_locally_submitted, is_redirected},
@@ -174,7 +175,8 @@ pub(crate) fn tested_addresses(
     given.into_iter().chain(targets.filter_map(|one| target_address(directory, one))).collect()
 }
 
-/// Returns the addresses behind the recipients that have several targets, if the rules test them.
+/// Returns the addresses behind the recipients that have several targets, and the local members of
+/// mailing lists, if the rules test them.
 pub(crate) fn member_addresses(
     directory: &Directory,
     rules: &ActiveMailRules,
@@ -184,7 +186,9 @@ pub(crate) fn member_addresses(
         return Vec::new();
     }
     let targets = recipients.iter().filter(|to| to.targets.len() > 1).flat_map(|to| &to.targets);
-    targets.filter_map(|target| member_address(directory, target)).collect()
+    let all = recipients.iter().flat_map(|to| &to.targets).cloned().collect();
+    let subscribers = List::local_members(directory, all);
+    targets.chain(&subscribers).filter_map(|target| member_address(directory, target)).collect()
 }
 
 pub(crate) fn member_address(directory: &Directory, target: &DeliveryTarget) -> Option<String> {

@@ -4,8 +4,8 @@
 use std::net::Ipv4Addr;
 
 use posthouse_directory::{
-    AccountId, AccountKind, DomainId, GroupInfo, LeaverMail, MailLimits, SenderRestrictions, User,
-    new_id,
+    AccountId, AccountKind, Change, DomainId, GroupInfo, LeaverMail, MailLimits, MailingList,
+    PostingRule, SenderRestrictions, User, new_id,
 };
 use posthouse_filter::rules::{
     Condition, Decision, MailRule, MailScope, MatchType, SenderList, set_mail_rules,
@@ -256,7 +256,7 @@ async fn alias_into_another_domain_obeys_the_block_lists_of_both() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn inbound_rule_for_a_recipient_holds_through_aliases_and_groups() {
+async fn inbound_rule_for_a_recipient_holds_through_aliases_groups_and_lists() {
     let condition = Condition { field: "recipient".into(), how: MatchType::Is, text: ANNA.into() };
     let reject = rule(MailScope::Inbound, Decision::Reject, "");
     let reject = MailRule { conditions: vec![condition.clone()], ..reject };
@@ -266,13 +266,30 @@ async fn inbound_rule_for_a_recipient_holds_through_aliases_and_groups() {
         assert!(Route::External.send(&site, &[to], "").await.is_err(), "{to}");
     }
     let redirect = MailRule { decision: Decision::Redirect, address: PAL.into(), ..reject.clone() };
-    for (index, rule) in [reject.clone(), redirect].into_iter().enumerate() {
+    let rules = [reject.clone(), redirect];
+    for (index, rule) in rules.clone().into_iter().enumerate() {
         site.change(set_mail_rules(&[rule])).await;
         Route::External.send(&site, &[STAFF], &format!("X-Attempt: {index}\r\n")).await.unwrap();
         site.wait_for_inbox("ben", index + 1).await;
         site.wait_for_spool(<[_]>::is_empty).await;
         assert!(site.inbox("anna").await.is_empty());
         assert_eq!(recipients(&partner), [PAL][..index]);
+    }
+    let news = add_group(&site, "news", vec![id(&site, "anna"), id(&site, "ben")]).await;
+    let open = MailingList {
+        member_posts: PostingRule::Allowed,
+        non_member_posts: PostingRule::Allowed,
+        ..MailingList::default()
+    };
+    site.change(Change::put(news, &open)).await;
+    for (index, rule) in rules.into_iter().enumerate() {
+        site.change(set_mail_rules(&[rule])).await;
+        let fields = format!("X-Post: {index}\r\n");
+        Route::External.send(&site, &["news@example.test"], &fields).await.unwrap();
+        site.wait_for_inbox("ben", index + 3).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert!(site.inbox("anna").await.is_empty());
+        assert_eq!(recipients(&partner), [PAL, PAL][..=index]);
     }
     let for_ben = vec![Condition { text: BEN.into(), ..condition }];
     let rules = [MailRule { conditions: for_ben, ..reject.clone() }, reject];

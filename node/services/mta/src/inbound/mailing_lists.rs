@@ -8,6 +8,7 @@ mod commands;
 mod distribution;
 mod incoming;
 mod list;
+mod member_rules;
 mod moderation;
 mod notices;
 mod public_folder;

@@ -72,7 +72,11 @@ impl Mta {
         Ok(())
     }
 
-    fn rules_for<'r>(&self, rules: &'r [MemberRule], target: &DeliveryTarget) -> Vec<&'r MailRule> {
+    pub(super) fn rules_for<'r>(
+        &self,
+        rules: &'r [MemberRule],
+        target: &DeliveryTarget,
+    ) -> Vec<&'r MailRule> {
         let Some(address) = member_address(&self.directory, target) else { return Vec::new() };
         rules.iter().filter(|one| one.members.contains(&address)).map(|one| &one.rule).collect()
     }

@@ -3,7 +3,10 @@
 use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
 
 use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus, SenderResolution};
-use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate};
+use posthouse_filter::{
+    rules::MemberRule,
+    sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate},
+};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
@@ -34,6 +37,7 @@ impl MailingLists {
         mail: &Incoming<'_>,
     ) -> Result<String> {
         let trigger = trigger.derive("distribution");
+        let rules = self.mta.list_member_rules(list, mail).await?;
         let (mta, own) = (self.mta.clone(), list.clone());
         let (original, post, runtime) =
             (mail.envelope.clone(), mail.message.clone(), Handle::current());
@@ -47,7 +51,7 @@ impl MailingLists {
             if runtime.block_on(mta.fails_dmarc(&own, &mail, &message)) {
                 message = build(true);
             }
-            mta.list_recipients(&own, &mail).map(|relay| (Message(message.into()), relay))
+            mta.list_recipients(&own, &mail, &rules).map(|relay| (Message(message.into()), relay))
         };
         let (message, relay) = self.mta.env.blocking(prepare).await.map_err(unavailable)??;
         let has_archive = self.mta.directory.contains::<GroupFolder>(list.id);
@@ -157,7 +161,12 @@ impl Mta {
 
     /// Returns the spool recipients of a post, sorted by domain so that batches need few
     /// connections. Delivery restrictions apply as they do to the members of a group.
-    fn list_recipients(&self, list: &List, mail: &Incoming<'_>) -> Result<Vec<RelayRecipient>> {
+    fn list_recipients(
+        &self,
+        list: &List,
+        mail: &Incoming<'_>,
+        rules: &[MemberRule],
+    ) -> Result<Vec<RelayRecipient>> {
         let author = self.local_author(mail);
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
         for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
@@ -171,7 +180,10 @@ impl Mta {
                 targets.push(DeliveryTarget::Remote(member.address.clone()));
             }
             self.directory.apply_mail_limits(author, &mut targets)?;
-            let spooled = targets.into_iter().map(|one| self.list_recipient(&member.address, one));
+            let ruled = targets
+                .into_iter()
+                .flat_map(|one| self.after_member_rules(rules, &member.address, one));
+            let spooled = ruled.map(|(address, one)| self.list_recipient(&address, one));
             recipients.extend(spooled.flatten().filter(|one| seen.insert(one.address.clone())));
         }
         if recipients.len() > 2 * List::MAX_MEMBERS {

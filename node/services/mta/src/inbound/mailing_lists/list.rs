@@ -113,6 +113,35 @@ impl List {
         Ok(false)
     }
 
+    /// Returns the mailboxes that mail for the targets reaches through mailing lists. This function
+    /// is CPU-intensive for large lists.
+    pub(crate) fn local_members(
+        directory: &Directory,
+        mut targets: Vec<DeliveryTarget>,
+    ) -> Vec<DeliveryTarget> {
+        let (mut mailboxes, mut seen) = (Vec::new(), HashSet::new());
+        while let Some(target) = targets.pop() {
+            let Some(id) = posted_to(directory, &target).filter(|id| seen.insert(*id)) else {
+                continue;
+            };
+            // An unreadable list distributes nothing.
+            let all = Self::load(directory, id).and_then(|list| list.subscribed_targets());
+            for found in all.unwrap_or_default() {
+                match found {
+                    DeliveryTarget::Mailbox(_) => mailboxes.push(found),
+                    DeliveryTarget::Remote(_) => targets.push(found),
+                }
+            }
+        }
+        mailboxes
+    }
+
+    pub(super) fn subscribed_targets(&self) -> Result<Vec<DeliveryTarget>> {
+        let members = self.members()?;
+        let subscribed = members.iter().filter(|one| one.status == MemberStatus::Subscribed);
+        Ok(subscribed.flat_map(|one| self.directory.resolve(&one.address).targets).collect())
+    }
+
     pub(super) fn is_moderator(&self, address: &str) -> bool {
         let owner = self.directory.address_owner(address);
         let groups =
