@@ -1,5 +1,8 @@
 //! Evaluates DMARC (RFC 9989) from the results of SPF and DKIM.
 
+use std::collections::BTreeSet;
+
+use futures_util::future::join_all;
 use mail_auth::{
     AuthenticatedMessage, DkimOutput, DmarcResult, MessageAuthenticator, Parameters, SpfOutput,
     SpfResult,
@@ -10,8 +13,11 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{AuthResult, SpfCheck, dmarc_records::PolicyRecords};
 
-/// The handling that the `From` domain requests for mail that fails DMARC.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The maximum number of domains in `From` whose policies are looked up.
+const MAX_AUTHOR_DOMAINS: usize = 5;
+
+/// The handling that the `From` domain requests for mail that fails DMARC, in order of severity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DmarcPolicy {
     /// No special handling.
     #[default]
@@ -55,9 +61,43 @@ pub(super) fn author_domain<'a>(message: &'a AuthenticatedMessage<'_>) -> &'a st
     message.from.iter().find_map(|from| from.rsplit_once('@')).map_or("", |(_, domain)| domain)
 }
 
-/// Looks up the policy of the `From` domain and checks identifier alignment. If SPF or DKIM has
-/// `timed_out`, a failure counts as a temporary error.
-pub(super) async fn check<'x>(
+/// Evaluates DMARC. If `From` has several domains, none of them is authenticated, and the strictest
+/// policy that fails applies. Otherwise a second author would cancel the policy of the first.
+pub(super) async fn check(
+    authenticator: &MessageAuthenticator,
+    message: &AuthenticatedMessage<'_>,
+    spf: &SpfCheck,
+    signatures: &[DkimOutput<'_>],
+    timed_out: bool,
+    deadline: Instant,
+) -> DmarcCheck {
+    let domains = message.from.iter().filter_map(|from| Some(from.rsplit_once('@')?.1));
+    let domains = BTreeSet::from_iter(domains);
+    if domains.len() < 2 {
+        return check_domain(authenticator, message, spf, signatures, timed_out, deadline).await;
+    }
+    let without_domain = |outcome, policy| DmarcCheck { outcome, domain: String::new(), policy };
+    if domains.len() > MAX_AUTHOR_DOMAINS {
+        return without_domain(AuthResult::Fail, DmarcPolicy::Quarantine);
+    }
+    let with_author = |domain: &str| {
+        let mut single = message.clone();
+        single.from = vec![format!("@{domain}")];
+        single
+    };
+    let singles: Vec<_> = domains.into_iter().map(with_author).collect();
+    let mut checks = Vec::new();
+    for single in &singles {
+        checks.push(check_domain(authenticator, single, spf, signatures, timed_out, deadline));
+    }
+    let failed = join_all(checks).await.into_iter().filter(|one| one.outcome == AuthResult::Fail);
+    let strictest = failed.max_by_key(|one| one.policy);
+    strictest.unwrap_or_else(|| without_domain(AuthResult::None, DmarcPolicy::None))
+}
+
+/// Looks up the policy of the only `From` domain and checks identifier alignment. If SPF or DKIM
+/// has `timed_out`, a failure counts as a temporary error.
+async fn check_domain<'x>(
     authenticator: &MessageAuthenticator,
     message: &'x AuthenticatedMessage<'x>,
     spf: &SpfCheck,

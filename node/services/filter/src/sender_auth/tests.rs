@@ -305,9 +305,11 @@ async fn dmarc_evaluates_the_domain_that_users_see() {
     for (from, domain, authenticated) in [
         ("<a@bank.test> <.good.test>", "bank.test", None),
         ("a@bank.test .good.test", "bank.test", None),
-        ("<a@bank.test> <b@good.test>", "", None),
-        ("a@bank.test b@good.test", "", None),
-        ("a@bank.test@good.test", "", None),
+        ("<a@bank.test> <b@good.test>", "bank.test", None),
+        ("a@bank.test b@good.test", "bank.test", None),
+        ("a@bank.test@good.test", "bank.test", None),
+        ("b@good.test, a@bank.test", "bank.test", None),
+        ("b@good.test, a@other.test", "", None),
         ("Berg, Anna <a@good.test>", "good.test", Some("good.test")),
         ("Anna <a@good.test", "good.test", Some("good.test")),
     ] {
@@ -318,6 +320,9 @@ async fn dmarc_evaluates_the_domain_that_users_see() {
             (domain, authenticated),
             "{from}"
         );
+        let is_rejected =
+            (found.dmarc.outcome, found.dmarc.policy) == (AuthResult::Fail, DmarcPolicy::Reject);
+        assert_eq!(is_rejected, domain == "bank.test", "{from}");
     }
 }
 
