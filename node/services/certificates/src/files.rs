@@ -197,7 +197,7 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String])
     let key_path = folder.join(files.1);
     let key = match read_key(&key_path) {
         Err(_) if files != NODE_CERT_RSA => {
-            let key = KeyPair::generate()?;
+            let key = crate::generate_key()?;
             write_file(&key_path, key.serialize_pem().as_bytes(), true)?;
             key
         }

@@ -35,3 +35,8 @@ pub fn start_acme(parts: &NodeState, tls: ServerTls, tasks: &mut ServiceTasks) {
     });
     tasks.spawn_job("acme", parts, acme::run);
 }
+
+/// Generates a P-256 key. rcgen's default is P-384, which makes handshakes slower.
+pub(crate) fn generate_key() -> Result<rcgen::KeyPair, rcgen::Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+}

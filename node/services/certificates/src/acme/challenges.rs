@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_jobs::{Job, NodeState};
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension};
 
 use crate::{ACME_STATE_SECRET, AcmeState};
 
@@ -55,7 +55,7 @@ fn challenge_certificate(name: &str, hash: &str) -> Result<(String, Vec<u8>, Vec
     ensure!(hash.len() == 32, "the hash is not a SHA-256 hash");
     let mut params = CertificateParams::new(vec![name.to_owned()])?;
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&hash)];
-    let key = KeyPair::generate()?;
+    let key = crate::generate_key()?;
     let certificate = params.self_signed(&key)?;
     Ok((name.to_owned(), certificate.der().to_vec(), key.serialize_der()))
 }

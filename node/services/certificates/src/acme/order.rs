@@ -202,7 +202,7 @@ pub(super) async fn finalize(
             Err(error) => return Err(error.into()),
         }
     }
-    let key = rcgen::KeyPair::generate()?;
+    let key = crate::generate_key()?;
     order.finalize_csr(params.serialize_request(&key)?.der()).await?;
     Ok(key)
 }

@@ -166,7 +166,7 @@ async fn generate_key(key_type: TlsKeyType) -> Result<Zeroizing<String>, Certifi
     match key_type {
         TlsKeyType::Rsa2048 => generate_rsa_key(2048).await,
         TlsKeyType::Rsa4096 => generate_rsa_key(4096).await,
-        TlsKeyType::Ecdsa => rcgen::KeyPair::generate()
+        TlsKeyType::Ecdsa => crate::generate_key()
             .map(|key| Zeroizing::new(key.serialize_pem()))
             .map_err(CertificateError::internal),
     }

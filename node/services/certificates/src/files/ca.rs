@@ -22,7 +22,7 @@ pub(super) fn load_or_create(folder: &Path) -> Result<Issuer<'static, KeyPair>> 
     let certificate_path = folder.join(CA);
     let key_path = folder.join(CA_KEY);
     if !(certificate_path.exists() && key_path.exists()) {
-        let key = KeyPair::generate()?;
+        let key = crate::generate_key()?;
         let certificate = params("Posthouse CA", OffsetDateTime::now_utc()).self_signed(&key)?;
         write_file(&key_path, key.serialize_pem().as_bytes(), true)?;
         write_file(&certificate_path, certificate.pem().as_bytes(), false)?;
