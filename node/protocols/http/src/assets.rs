@@ -94,7 +94,8 @@ impl WebUi {
             UiRoute::Redirect(location) => {
                 let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
                 // The redirect is temporary, because the ports can be changed.
-                (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response()
+                (StatusCode::FOUND, [(header::LOCATION, (location + &query).into_bytes())])
+                    .into_response()
             }
         }
     }

@@ -178,7 +178,7 @@ impl Transport {
             // IIS requires the length even for an empty body.
             .header(header::CONTENT_LENGTH, body.len());
         // The front end routes a request to the server that holds this mailbox.
-        if let Ok(anchor) = header::HeaderValue::from_str(&self.account.mailbox) {
+        if let Ok(anchor) = header::HeaderValue::from_bytes(self.account.mailbox.as_bytes()) {
             request = request.header("x-anchormailbox", anchor);
         }
         if let Some(Ok(mut value)) = authorization.map(|one| header::HeaderValue::from_str(&one)) {

@@ -46,7 +46,8 @@ pub(super) async fn query(
     let mut post = Request::post("/checkv2");
     for (name, value) in fields.into_iter().chain(name).chain(recipients) {
         // An invalid value would fail the request, with which a sender could evade the filter.
-        post = post.header(name, value.replace(char::is_control, ""));
+        // Only a value that is given as bytes may be more than ASCII.
+        post = post.header(name, value.replace(char::is_control, "").into_bytes());
     }
     let message = Full::new(Bytes::copy_from_slice(request.message));
     let post = post.body(message).map_err(|error| error.to_string())?;
