@@ -27,6 +27,12 @@ const CA_VALIDITY: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 /// How far certificates are backdated, to tolerate a clock that is wrong by a day.
 pub const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(2 * 24 * 3600);
 
+/// Returns the cryptography for certificates and TLS.
+#[expect(deprecated, reason = "ring, which lacks post-quantum algorithms, is the only provider")]
+pub(crate) fn provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// An error from reading or generating a CA, key or certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum CaError {

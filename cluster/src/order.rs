@@ -24,6 +24,7 @@ const MODULE_ORDER: &[&str] = &[
     "secret",
     "supervisor",
     "backoff",
+    "binary",
     "copy_rate",
     "error",
     "machine",

@@ -5,20 +5,17 @@ use std::io;
 
 use rustls::{
     AlertDescription, DigitallySignedStruct, Error, SignatureScheme,
-    client::danger::HandshakeSignatureValid, crypto::CryptoProvider, pki_types::CertificateDer,
+    client::danger::HandshakeSignatureValid, pki_types::CertificateDer,
 };
 
 use crate::{NodeId, ca::NodeCertError};
+
+pub(crate) use crate::ca::provider;
 
 /// The ALPN protocol of links (RFC 7301).
 pub(crate) const ALPN_NODE: &[u8] = b"posthouse-node/1";
 /// The ALPN protocol of joining.
 pub(crate) const ALPN_JOIN: &[u8] = b"posthouse-join/1";
-
-#[expect(deprecated, reason = "ring, which lacks post-quantum algorithms, is the only provider")]
-pub(crate) fn provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
-}
 
 /// The reason why a peer's certificate is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -53,7 +53,7 @@ pub(crate) fn verify_node_certificate(
     now: Timestamp,
 ) -> Result<NodeIdentity, NodeCertError> {
     let parsed = ParsedCertificate::try_from(end_entity).map_err(|_| NodeCertError::NoNodeId)?;
-    let provider = crate::tls::provider();
+    let provider = super::provider();
     let instant = UnixTime::since_unix_epoch(std::time::Duration::from_millis(now.0));
     let algorithms = provider.signature_verification_algorithms.all;
     let checked =
