@@ -64,7 +64,8 @@ impl Ceremony {
 async fn passkey_needs_the_new_password_once_after_a_reset() {
     let fake = MemoryDirectory::new();
     let (auth, _folder) = authenticator(fake.clone()).await;
-    let (anna, key) = (user("anna", None), KeyPair::generate().unwrap());
+    let (anna, key) =
+        (user("anna", None), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     fake.put(anna.clone());
     let registration = Ceremony::get(auth.passkey_challenge(Some(anna.id))).register(&key, -7);
     let passkey = auth.register_passkey(anna.id, "laptop", HOST, registration).await.unwrap();
@@ -147,8 +148,10 @@ async fn assertion_must_be_fresh_verified_and_for_this_site() {
 
 #[test]
 fn mutated_public_keys_verify_nothing() {
-    let (valid, mut random) =
-        (KeyPair::generate().unwrap().subject_public_key_info(), StdRng::seed_from_u64(8152));
+    let (valid, mut random) = (
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().subject_public_key_info(),
+        StdRng::seed_from_u64(8152),
+    );
     for _ in 0..2000 {
         let mut key = valid.clone();
         key[random.random_range(0..valid.len())] = random.random();

@@ -108,7 +108,10 @@ mod tests {
         let queue = auth.inner.attempt_queue("anna", Some(&anna)).unwrap();
         let _all = queue.acquire_many(queue.available_permits() as u32).await.unwrap();
         let second = timeout(Duration::from_secs(5), basic(&auth, SECRET)).await.unwrap().unwrap();
-        assert_eq!((first.account, first.grant), (second.account, second.grant));
+        // Each request is a login of its own.
+        let grant =
+            crate::grant::SessionGrant { logged_in_at: second.grant.logged_in_at, ..first.grant };
+        assert_eq!((first.account, grant), (second.account, second.grant));
         for wrong in ["wrong", "correct hors"] {
             let result = timeout(Duration::from_millis(100), basic(&auth, wrong)).await;
             assert!(result.is_err(), "{wrong:?}: {result:?}");

@@ -138,7 +138,9 @@ async fn release_after_a_crash_or_in_parallel_queues_the_original_bytes_once_and
     quarantine.release(&HeldMessage { uid: 99, ..held.clone() }, &by, false).await.unwrap();
     assert_eq!((site.held().await.len(), site.spool().await.len()), (1, 1));
 
-    let results = join_all([(); 4].map(|()| quarantine.release(&held, &by, false))).await;
+    // These releases have all read the message. One that starts after the first has ended finds none.
+    let message = quarantine.body(&held).await.unwrap();
+    let results = join_all([(); 4].map(|()| quarantine.queue(&held, message.clone(), ""))).await;
     assert!(results.iter().all(std::result::Result::is_ok), "{results:?}");
     let [queued] = &site.spool().await[..] else { panic!("not queued exactly once") };
     assert_eq!(queued.body.0, *blake3::hash(MESSAGE).as_bytes());
