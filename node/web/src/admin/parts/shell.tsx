@@ -122,7 +122,7 @@ function Me() {
   return (
     <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
       <Menu.Target>
-        <UnstyledButton className="header-tool" aria-label={t("Your account")}>
+        <UnstyledButton className="header-tool" aria-label={`${t("Your account")}: ${session?.display_name || session?.name}`}>
           <Icon name="user" />
           <Text fw={600} size="sm" truncate maw={200} visibleFrom="sm">{session?.display_name || session?.name}</Text>
         </UnstyledButton>

@@ -23,7 +23,7 @@ export function QuickFind() {
   const shortcut = useOs() === "macos" ? "⌘K" : t("Ctrl+K");
   return (
     <>
-      <UnstyledButton className="header-tool quick-find" onClick={open} aria-label={t("Quick find")} aria-haspopup="dialog" aria-keyshortcuts="Control+K Meta+K">
+      <UnstyledButton className="header-tool quick-find" onClick={open} aria-label={`${t("Quick find")} ${shortcut}`} aria-haspopup="dialog" aria-keyshortcuts="Control+K Meta+K">
         <Icon name="search" />
         <Text span size="sm" flex={1} visibleFrom="sm">{t("Quick find")}</Text>
         <Kbd size="xs" visibleFrom="sm" aria-hidden>{shortcut}</Kbd>
