@@ -54,7 +54,8 @@ def deliver(subject: str) -> None:
     message["From"], message["To"], message["Subject"] = BOB, ALICE, subject
     message.set_content(BODY)
     message.add_attachment(bytes(range(256)), maintype="application", subtype="octet-stream", filename="figures.bin")
-    with smtplib.SMTP(HOST, timeout=120) as smtp:
+    with smtplib.SMTP_SSL(HOST, context=ssl.create_default_context(cafile=CA), timeout=120) as smtp:
+        smtp.login("bob", PASSWORD)
         smtp.send_message(message)
 
 
