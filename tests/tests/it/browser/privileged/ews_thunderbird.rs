@@ -19,10 +19,10 @@ fn thunderbird_uses_an_ews_account_with_a_ticket() {
         let log = node.log();
         ensure!(output.status.success(), "{}\n{log}", output_to_string(&output));
 
-        // The scenario's own checks sign in to IMAP. NTLM within Negotiate is logged as NTLM.
-        let is_imap = |line: &&str| line.contains(r#"service="imap""#);
-        let logins =
-            log.lines().filter(|line| line.contains(": login succeeded") && !is_imap(line));
+        // The scenario's own steps sign in to IMAP and SMTP. NTLM within Negotiate is logged as NTLM.
+        let is_own =
+            |line: &&str| line.contains(r#"service="imap""#) || line.contains(r#"service="smtp""#);
+        let logins = log.lines().filter(|line| line.contains(": login succeeded") && !is_own(line));
         let logins = Vec::from_iter(logins);
         let is_kerberos = |line: &&str| line.contains(r#"mechanism="Negotiate""#);
         ensure!(!logins.is_empty() && logins.iter().all(is_kerberos), "{log}");

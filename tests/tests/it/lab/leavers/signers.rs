@@ -37,7 +37,7 @@ impl TokenIssuer {
         let tls_key = node.scratch().join("issuer.key");
         std::fs::write(&certificate, tls.cert.pem())?;
         std::fs::write(&tls_key, tls.signing_key.serialize_pem())?;
-        let pkcs8 = tls.signing_key.serialize_der();
+        let pkcs8 = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_der();
         let key = EcdsaKeyPair::from_pkcs8(
             &ECDSA_P256_SHA256_FIXED_SIGNING,
             &pkcs8,
