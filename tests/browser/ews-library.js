@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import util from 'node:util';
 import ews from 'ews-javascript-api';
+
+// The library calls this function, which Node.js has removed.
+util.isNullOrUndefined = (value) => value === null || value === undefined;
 
 const { BasePropertySet, DateTime, DeleteMode, EmailMessage, Folder, FolderId, ItemSchema, ItemView, Mailbox, MessageBody, PropertySet,
   SearchFilter, ServiceError, WellKnownFolderName: Known } = ews;
