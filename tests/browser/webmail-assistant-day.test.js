@@ -88,7 +88,7 @@ async function addDelegate({ manager, assistant }) {
 }
 
 async function acceptInvitation({ manager, assistant }) {
-  const event = (title) => manager.page.locator(`[data-key][aria-label^="${title},"]`);
+  const event = (title) => manager.page.locator(`[data-key]:has(b:text-is("${title}"))`);
   const [calendar] = await manager.folders("Calendar");
   const timing = { start: `${DAY}T10:00:00`, duration: "PT1H", timeZone: "UTC" };
   const board = { calendarIds: { [calendar.id]: true }, title: "Board", ...timing };

@@ -75,7 +75,7 @@ async function addEvent(who, event) {
 
 async function openEvent(who, day, title) {
   await who.page.goto(`${URL}/calendar/day/${day}`);
-  await who.page.locator(`[data-key][aria-label^="${title},"]`).click();
+  await who.page.locator(`[data-key]:has(b:text-is("${title}"))`).click();
 }
 
 const titles = async (who, accountId = who.accountId) => {

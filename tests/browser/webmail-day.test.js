@@ -177,7 +177,7 @@ scenario("two colleagues work through a day by keyboard, during which a node fai
     await dave.press(dave.role("button", "Accept", dave.role("region", "Invitation")));
     await dave.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
     await dave.check();
-    await alice.press(alice.page.locator('[data-key][aria-label^="Rehearsal,"]').first());
+    await alice.press(alice.page.locator('[data-key]:has(b:text-is("Rehearsal"))').first());
     await dialog.getByRole("listitem").filter({ hasText: "Dave Dunn" }).getByText("accepted", { exact: true }).waitFor();
     await alice.keyboard.press("Escape");
     await gone(dialog);

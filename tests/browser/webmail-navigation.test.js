@@ -76,7 +76,7 @@ scenario("favourite folders come from any mailbox, and mailboxes stay collapsed"
   await anna.visit();
 
   await step("three mailboxes fit, and collapsed ones show their unread count", async () => {
-    await expect(heading(shared.name)).toHaveAccessibleName("Example Support, 2 unread");
+    await expect(heading(shared.name)).toHaveAccessibleName("Example Support 2 unread");
     await heading(delegated.name).waitFor();
     expect(await overflow()).toBe(0);
   });

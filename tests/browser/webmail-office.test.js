@@ -53,7 +53,7 @@ const subjectsIn = async (folder) => (await mailIn(mailbox, folder)).map(({ subj
 const arrives = (message) => deliver({ to: mailbox.address, ...message }, mailbox.address);
 /** Opens a folder of the mailbox that the scenario works in. */
 const openFolder = (name) => page.locator(".mail-folders details", mailbox.user === "anna" ? {} : { hasText: mailbox.name }).first().getByRole("link", { name }).click();
-const event = (title) => page.locator(`[data-key][aria-label^="${title},"]`);
+const event = (title) => page.locator(`[data-key]:has(b:text-is("${title}"))`);
 const toolbar = (name) => page.locator(".mail-reading .mail-bar").getByRole("button", { name });
 
 /** Replaces the text of a field by keyboard. In Firefox, Playwright's `fill` sets the value in a way that React does not notice. */
@@ -279,7 +279,7 @@ scenario("Anna works through a day in webmail", async () => {
     await anna.button("Show the day").click();
     await anna.button("Week").click();
     await becomes(() => page.locator(".cal-column").count(), 7);
-    await expect(event("Budget")).toHaveAttribute("aria-label", new RegExp(` ${Number(MEETING_DAY.slice(8))} \\w+ \\d{4}, 15:00\\s*–\\s*16:00`));
+    await expect(event("Budget")).toHaveAttribute("aria-label", new RegExp(`15:00\\s*–\\s*16:00, .* ${Number(MEETING_DAY.slice(8))} \\w+ \\d{4}`));
   });
 
   if (IS_FIREFOX) return;

@@ -43,7 +43,7 @@ function addEvent(who, title, hour, more) {
 
 const prefer = (who, singleton) => who.jmap("Preferences/set", { update: { singleton } });
 const showDay = (who) => who.page.goto(`${URL}/calendar/day/${DAY}`);
-const box = (within, title) => within.locator(`[data-key][aria-label^="${title},"]`);
+const box = (within, title) => within.locator(`[data-key]:has(b:text-is("${title}"))`);
 
 async function checkLayout({ page }, name) {
   await assertAccessible(page);

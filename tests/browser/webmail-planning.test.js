@@ -22,13 +22,13 @@ async function newPerson(name, path) {
   return person(browser, name, name === "bob" ? "America/New_York" : BERLIN, { path });
 }
 
-const events = (who, title) => who.page.locator(`[data-key][aria-label^="${title},"]`);
+const events = (who, title) => who.page.locator(`[data-key]:has(b:text-is("${title}"))`);
 const stored = (who, title) => who.find("CalendarEvent", { title });
 
 /** "23 09:00–10:00" for each date that is shown. */
 async function dates(who, title) {
   const labels = await events(who, title).evaluateAll((all) => all.map((one) => one.ariaLabel));
-  return labels.map((label) => /(\d+) \w+ \d{4}, (\S+?)\s*–\s*([\d:]+)/.exec(label)).map(([, day, from, to]) => `${day} ${from.padStart(5, "0")}–${to.padStart(5, "0")}`);
+  return labels.map((label) => /^(?=.*?(\d+) \w+ \d{4}).*?([\d:]+)\s*–\s*([\d:]+)/.exec(label)).map(([, day, from, to]) => `${day} ${from.padStart(5, "0")}–${to.padStart(5, "0")}`);
 }
 
 async function show(who, view, day) {
@@ -161,7 +161,7 @@ scenario("events are made, stretched and moved by dragging, and all that by keys
   await page.getByRole("status").filter({ hasText: /10 February 2026, 0?9:30\s*–\s*10:45\. Enter saves/ }).waitFor();
   await told("moved", () => keyboard.press("Enter"));
   await becomes(async () => (await stored(anna, "Review")).map(({ start, duration }) => [start, duration]), [["2026-02-10T09:30:00", "PT1H15M"]]);
-  await expect.poll(focused).toMatch(/^Review, Tuesday/);
+  await expect.poll(focused).toMatch(/^Review, .*, Tuesday/);
   await told("deleted", () => keyboard.press("Delete"));
   await becomes(() => stored(anna, "Review"), []);
   await keyboard.press("z");

@@ -26,7 +26,7 @@ async function start(path) {
 }
 
 const utc = (offset) => new Date(Date.now() + offset).toISOString().slice(0, 19);
-const event = (title) => page.locator(`[data-key][aria-label^="${title},"]`);
+const event = (title) => page.locator(`[data-key]:has(b:text-is("${title}"))`);
 const first = async (type, title) => (await anna.find(type, { title }))[0];
 
 async function add(...all) {
@@ -66,7 +66,7 @@ scenario("the calendar shows declined rooms, HTML descriptions, a colleague's bu
   await button("Show a colleague’s free/busy times").click();
   await page.getByLabel("Show free/busy times of").fill("bob");
   await page.getByRole("option", { name: /Bob Example/ }).click();
-  await expect(event("Bob Example")).toHaveAttribute("aria-label", /10 June 2026, 0?9:00\s*–\s*11:00/);
+  await expect(event("Bob Example")).toHaveAttribute("aria-label", /0?9:00\s*–\s*11:00, .* 10 June 2026/);
 
   await event("Planning").getByText("Room declined").click();
   await dialog.getByText("Room declined").waitFor();

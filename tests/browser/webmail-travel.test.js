@@ -99,7 +99,7 @@ async function onPhone(name, options) {
   return {
     ...phone,
     stored,
-    event: (title) => page.locator(`[data-key][aria-label^="${title},"]`),
+    event: (title) => page.locator(`[data-key]:has(b:text-is("${title}"))`),
     showDay: (day) => page.goto(`${URL}/calendar/day/${day}`),
     hasStored: (...texts) =>
       until(async () => {

@@ -163,7 +163,7 @@ scenario("an imported flight keeps its arrival zone when it is moved", async () 
     "END:VCALENDAR",
   ]);
   await anna.page.goto(`${URL}/calendar/day/${MONDAY}`);
-  const flight = anna.page.locator('[data-key][aria-label^="Flight,"]');
+  const flight = anna.page.locator('[data-key]:has(b:text-is("Flight"))');
   await flight.press("Shift+ArrowDown");
   await anna.told("Event moved", () => anna.page.keyboard.press("Enter"));
   assert.match(await anna.dav("cal", "flight.ics"), /DTEND;TZID=Asia\/Tokyo:20990106T061500/);

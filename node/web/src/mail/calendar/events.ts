@@ -14,7 +14,7 @@ import { categoriesOf } from "./categories";
 import type { Rule } from "./rule";
 import { type ShowAs, showAsNote } from "./show-as";
 import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
-import { reminderText, whenText } from "./words";
+import { dayText, hoursText, reminderText, whenText } from "./words";
 import type { WorkingHours } from "./working-hours";
 
 export const EVENT = "CalendarEvent";
@@ -147,10 +147,14 @@ export function show(event: CalendarEvent, calendar: Folder, zone: string, ident
   };
 }
 
-/** All that the eye takes from its box, for who hears it. */
-export function labelOf(shown: Shown): string {
+/** All that the eye takes from its box, for who hears it. The `visible` texts lead, in their order, for who speaks them. */
+export function labelOf(shown: Shown, visible: (string | false)[]): string {
   const state = shown.look === "cancelled" ? t("cancelled") : shown.look ? answerText(shown.look) : showAsNote(shown.event);
-  return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, ...categoriesOf(shown.event), !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
+  const said = visible.flatMap((text) => (text ? text.split(" · ") : []));
+  const hasHours = !shown.allDay && shown.start.toPlainDate().equals(shown.end.toPlainDate()) && said.includes(hoursText(shown));
+  const when = hasHours ? dayText(shown.start.toPlainDate()) : whenText(shown);
+  const details = [when, placeOf(shown.event), bookingWarning(shown.event), state, ...categoriesOf(shown.event), !shown.calendar.isOwn && shown.calendar.label];
+  return [...visible, ...details.filter((text) => text && !said.includes(text))].filter(Boolean).join(", ");
 }
 
 export const fetchIdentities = async (accountId: string) => (await call<Got<Identity>>("ParticipantIdentity/get", { accountId, ids: null })).list;

@@ -28,6 +28,7 @@ const NUMBER = 30;
 
 const share = (part: number, whole: number) => `${(part / whole) * 100}%`;
 const noteOf = ({ event, look }: Shown) => bookingWarning(event) ?? [!look && showAsNote(event), placeOf(event)].filter(Boolean).join(" · ");
+const timeOf = (one: Shown, minutes: number) => (minutes < 50 ? timeText(one.start) : hoursText(one));
 const ghostTint = ({ ghost }: Gestures) => ghost?.shown?.calendar.colour ?? "var(--mantine-primary-color-filled)";
 
 function useNow(zone: string) {
@@ -68,7 +69,7 @@ function Bars({ days, events, most, down, actions, gestures, showsGhost }: Omit<
   return (
     <div className="cal-bars" style={{ gridTemplateColumns: `repeat(${days.length}, minmax(0, 1fr))` }}>
       {shown.map(({ item: { one, from, to }, lane }) => (
-        <button key={one.key} type="button" className="gw-plain cal-event cal-bar" data-light={!one.isBar || undefined} aria-label={labelOf(one)}
+        <button key={one.key} type="button" className="gw-plain cal-event cal-bar" data-light={!one.isBar || undefined} aria-label={labelOf(one, [!one.allDay && timeText(one.start), one.title])}
           style={tinted(one.calendar.colour, place(from, to, lane))} {...gestures.event(one, [down, 0])}>
           {!one.isBar && <span className="gw-dot" />}<Warning shown={one} />
           {!one.allDay && <span className="cal-time">{timeText(one.start)}</span>}
@@ -100,10 +101,10 @@ function Column({ day, events, gestures, minute, shading }: Pick<ViewProps, "day
       {shading}
       {placed.map(({ item: { one, from, to }, column, width, columns }) => (
         <button key={one.key} type="button" className="gw-plain cal-event cal-box" data-short={to - from < 50 || undefined} data-long={to - from >= 90 || undefined}
-          aria-label={labelOf(one)} {...gestures.event(one, [0, 15])}
+          aria-label={labelOf(one, [one.title, timeOf(one, to - from), to - from >= 75 && noteOf(one)])} {...gestures.event(one, [0, 15])}
           style={tinted(one.calendar.colour, { ...height(from, to), insetInlineStart: share(column * 0.94, columns), inlineSize: share(width * 0.94, columns) })}>
           <span className="cal-title"><Warning shown={one} /><b dir="auto">{one.title}</b><Marks shown={one} /></span>
-          <span className="cal-time">{to - from < 50 ? timeText(one.start) : hoursText(one)}</span>
+          <span className="cal-time">{timeOf(one, to - from)}</span>
           {to - from >= 75 && <span className="cal-time" dir="auto">{noteOf(one)}</span>}
           {one.mayMove && lastDay(one).equals(day) && <span className="cal-grip" />}
         </button>
@@ -215,7 +216,7 @@ export function List({ days, events, actions, empty }: Pick<ViewProps, "events" 
           <ul className="gw-list">
             {list.map((one) => (
               <li key={one.key}>
-                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} data-category={eventColour(one.event)} aria-label={labelOf(one)} style={tinted(one.calendar.colour)} onClick={({ currentTarget }) => actions.open(one, currentTarget)}>
+                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} data-category={eventColour(one.event)} aria-label={labelOf(one, [hours(one, day), one.title, noteOf(one)])} style={tinted(one.calendar.colour)} onClick={({ currentTarget }) => actions.open(one, currentTarget)}>
                   <span className="gw-dot" /><span className="cal-when">{hours(one, day)}</span>
                   {(one.event.baseEventId || one.event.recurrenceRule) && <Icon name="repeat" size={14} />}
                   <Warning shown={one} />

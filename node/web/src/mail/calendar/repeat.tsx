@@ -43,7 +43,7 @@ export function RepeatEditor({ repeat, first, canKeep, onChange }: { repeat: Dra
       {made?.frequency === "weekly" && (
         <div role="group" aria-label={t("Days of the week")} className="cal-toggles">
           {WEEKDAYS.map((_, at) => ((firstDay - 1 + at) % 7) + 1).map((weekday) => (
-            <button key={weekday} type="button" className="gw-plain" aria-label={weekdayName(weekday, "long")} aria-pressed={made.weekdays.includes(weekday)} onClick={() => toggle(weekday, made)}>
+            <button key={weekday} type="button" className="gw-plain" aria-label={`${weekdayName(weekday, "short")} (${weekdayName(weekday, "long")})`} aria-pressed={made.weekdays.includes(weekday)} onClick={() => toggle(weekday, made)}>
               {weekdayName(weekday, "short")}
             </button>
           ))}

@@ -63,8 +63,11 @@ export function Icon({ name, size = 20 }: { name: IconName; size?: number }) {
 
 /** A button that is an icon. `keys` is shown with its name, and `caption` below the icon where there is room. */
 export function Tool({ icon, label, keys, caption, className = "", ...rest }: { icon: IconName; label: string; keys?: string; caption?: string } & React.ComponentProps<"button">) {
+  // Voice control needs the caption in the name, and a translation may inflect it.
+  const words = (text: string) => ` ${text.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, " ").trim()} `;
+  const name = !caption || words(label).includes(words(caption)) ? label : `${caption}: ${label}`;
   return (
-    <button type="button" aria-label={label} title={keys ? `${label} (${keys})` : label} {...rest} className={`shell-tool ${className}`}>
+    <button type="button" aria-label={name} title={keys ? `${label} (${keys})` : label} {...rest} className={`shell-tool ${className}`}>
       <Icon name={icon} />
       {caption && <span className="shell-caption">{caption}</span>}
     </button>

@@ -33,14 +33,10 @@ export function Section({
   };
   return (
     <details open={isExpanded}>
-      <summary
-        hidden={!title}
-        title={title}
-        aria-label={hasCount ? `${title}, ${plural(unread, "{n} unread", "{n} unread")}` : title}
-        onClick={toggle}
-      >
-        {hasCount && <b>{unread.toLocaleString(locale)}</b>}
+      <summary hidden={!title} title={title} onClick={toggle}>
+        {hasCount && <b aria-hidden>{unread.toLocaleString(locale)}</b>}
         <bdi>{title}</bdi>
+        {hasCount && <span className="unseen">{plural(unread, "{n} unread", "{n} unread")}</span>}
       </summary>
       {children}
     </details>
