@@ -214,6 +214,7 @@ async function workOnMail(kind) {
     await becomes(() => subjectsIn("drafts"), ["Quote"]);
     await anna.call("Preferences/set", { update: { singleton: { undoSeconds: 30 } } });
     await openFolder(/^Drafts/);
+    await anna.row(/Quote/).waitFor();
     await page.reload();
     await anna.row(/Quote/).locator(".mail-row-subject").click();
     await send();
