@@ -90,7 +90,13 @@ pub(super) async fn check(
     for single in &singles {
         checks.push(check_domain(authenticator, single, spf, signatures, timed_out, deadline));
     }
-    let failed = join_all(checks).await.into_iter().filter(|one| one.outcome == AuthResult::Fail);
+    let failure = |one: DmarcCheck| match one.outcome {
+        AuthResult::Fail => Some(one),
+        // The name server of a forger's own domain can use up the time of all lookups.
+        AuthResult::TempError => Some(without_domain(AuthResult::Fail, DmarcPolicy::Quarantine)),
+        _ => None,
+    };
+    let failed = join_all(checks).await.into_iter().filter_map(failure);
     let strictest = failed.max_by_key(|one| one.policy);
     strictest.unwrap_or_else(|| without_domain(AuthResult::None, DmarcPolicy::None))
 }

@@ -327,6 +327,15 @@ async fn dmarc_evaluates_the_domain_that_users_see() {
 }
 
 #[tokio::test]
+async fn slow_name_server_of_one_author_does_not_excuse_the_other() {
+    let dns = dns(&[("_dmarc.bank.test", "v=DMARC1; p=reject")]).await;
+    let message = MAIL.replace("Anna <anna@good.test>", "b@silent.test, a@bank.test");
+    let found = authenticate_from(&dns, "b@silent.test", &message).await.dmarc;
+    assert_eq!(found.outcome, AuthResult::Fail);
+    assert!(found.policy >= DmarcPolicy::Quarantine, "{found:?}");
+}
+
+#[tokio::test]
 async fn dmarc_alignment_ignores_case() {
     let policy = ("_dmarc.good.test", "v=DMARC1; p=reject; aspf=s");
     let dns = dns(&[policy, ("good.test", "v=spf1 ip4:192.0.2.1 -all")]).await;
