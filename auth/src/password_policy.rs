@@ -24,6 +24,13 @@ const MIN_GUESSES: u64 = 1_000_000_000;
 /// The number of characters that zxcvbn examines, because its time grows steeply with the length.
 const MAX_ESTIMATED_CHARS: usize = 64;
 
+/// The usual first passwords in the other languages of webmail. The lists of zxcvbn are English.
+#[rustfmt::skip]
+const COMMON_WORDS: [&str; 16] = [
+    "willkommen", "passwort", "kennwort", "bienvenue", "motdepasse", "bienvenido", "contraseña",
+    "benvenuto", "welkom", "wachtwoord", "witamy", "hasło", "haslo", "vítejte", "vitejte", "heslo",
+];
+
 /// Shorter names occur in good passwords by chance.
 const MIN_NAME_LEN: usize = 4;
 
@@ -74,7 +81,7 @@ fn is_guessable(password: &str, owner: PasswordOwner<'_>) -> bool {
     let start: String = password.chars().take(MAX_ESTIMATED_CHARS).collect();
     let words = owner.domain_words();
     let names = words.iter().map(String::as_str).chain([owner.name, owner.domain]);
-    let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
+    let names: Vec<&str> = names.filter(|name| !name.is_empty()).chain(COMMON_WORDS).collect();
     zxcvbn::zxcvbn(&start, &names).guesses() < MIN_GUESSES
 }
 
@@ -203,6 +210,8 @@ mod tests {
             ("abcdefghijklm", "easy to guess"),
             ("qwertyuiop123", "easy to guess"),
             ("Password123", "easy to guess"),
+            ("Willkommen1!", "easy to guess"),
+            ("Wachtwoord2027", "easy to guess"),
             ("P@ssw0rd2026", "easy to guess"),
             ("Summer-2026!", "easy to guess"),
             ("IBX1234567", "easy to guess"),

@@ -75,9 +75,13 @@ impl Authenticator {
         identity: Identity,
         new: &str,
     ) -> Result<Identity, PasswordChangeError> {
-        let new = self.new_password(new).await;
-        let actor = Actor::Account(identity.account.id);
-        let account = self.put_password(actor, &identity.account, &new).await?;
+        let (new, before) = (self.new_password(new).await.chosen(), &identity.account);
+        let actor = Actor::Account(before.id);
+        // A temporary password starts no session, so it cannot have created a credential.
+        let account = match self.password_state(before).must_change {
+            true => self.put_password(actor, before, &new).await?,
+            false => self.reset_password(actor, before, &new).await?,
+        };
         let grant = SessionGrant { password: verifier_hash(&account), ..identity.grant };
         Ok(Identity { account: Arc::new(account), grant, ..identity })
     }

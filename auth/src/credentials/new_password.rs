@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountKind, Actor, Change, ChangeError, PasswordVerifier};
 
-use super::derived::DerivedCredentials;
+use super::{derived::DerivedCredentials, validate::Chooser};
 use crate::{
     Authenticator, PasswordPolicy,
     context::AuthContext,
@@ -32,6 +32,11 @@ impl NewPassword {
     /// Makes the password good only for choosing another one within three days.
     pub fn one_time(self) -> Self {
         Self { usage: PasswordUse::OneTime, ..self }
+    }
+
+    /// Marks the password as one that the user has chosen.
+    pub(super) fn chosen(self) -> Self {
+        Self { usage: PasswordUse::Chosen, ..self }
     }
 
     /// Sets the password on a stored local user, and returns the changes that store it.
@@ -82,7 +87,7 @@ impl Authenticator {
     /// Returns why a new password is unacceptable for a local user, or `None` if it is acceptable.
     /// The account need not be stored yet.
     pub async fn new_password_problem(&self, account: &Account, password: &str) -> Option<String> {
-        self.inner.new_password_problem(account, password).await
+        self.inner.new_password_problem(account, password, Chooser::Administrator).await
     }
 
     /// Sets a local user's password and derived credentials, which ends all sessions of the

@@ -1,5 +1,5 @@
-//! An administrator's reset of a local password. The old password may have been stolen, so the reset
-//! also ends the credentials that it could have created.
+//! The replacement of a local password. The old password may have been stolen, so the credentials
+//! that it could have created end with it.
 
 use posthouse_directory::{Account, AccountId, Actor, Change, ChangeError, DocumentSpace};
 
@@ -13,17 +13,19 @@ use crate::{
 impl Authenticator {
     /// Sets a local user's password, and revokes the app passwords, API tokens and own certificates.
     /// Passkeys need the new password once. Second factors stay, or a reset would bypass them.
+    /// Returns the updated account.
     pub async fn reset_password(
         &self,
         actor: Actor,
         account: &Account,
         password: &NewPassword,
-    ) -> Result<(), ChangeError> {
-        let mut changes = password.replacement(&mut account.clone());
+    ) -> Result<Account, ChangeError> {
+        let mut updated = account.clone();
+        let mut changes = password.replacement(&mut updated);
         changes.extend(self.revocations(account.id));
         self.inner.directory.change(actor.clone(), Change::All(changes)).await?;
         // A credential may have been created while the change was being replicated.
-        self.revoke_credentials(actor, account.id).await
+        self.revoke_credentials(actor, account.id).await.map(|()| updated)
     }
 
     /// Completes a reset that has overtaken the creation of a credential by the user, and returns

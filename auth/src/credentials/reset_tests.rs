@@ -71,6 +71,37 @@ async fn reset_ends_what_the_old_password_could_create_and_keeps_the_second_fact
 }
 
 #[tokio::test]
+async fn own_change_ends_the_same_credentials_unless_it_replaces_a_temporary_password() {
+    for is_temporary in [false, true] {
+        let fake = MemoryDirectory::new();
+        let (auth, _folder) = authenticator(fake.clone()).await;
+        let anna = add_user(&fake, &auth, "anna").await;
+        auth.set_must_change_password(actor(), &anna, is_temporary).await.unwrap();
+        let secrets = add_secrets(&auth, &anna).await;
+        let web = origin(Service::Http, true);
+        auth.change_password("anna", "stolen", CHOSEN, None, &web).await.unwrap();
+        assert_eq!(are_accepted(&auth, "anna", &secrets).await, [is_temporary; 2]);
+    }
+}
+
+#[tokio::test]
+async fn user_cannot_return_to_a_password_that_an_administrator_has_replaced() {
+    let fake = MemoryDirectory::new();
+    let (auth, _folder) = authenticator(fake.clone()).await;
+    add_user(&fake, &auth, "anna").await;
+    let (anna, web) = (|| fake.login("anna").unwrap(), origin(Service::Http, true));
+    auth.change_password("anna", "stolen", CHOSEN, None, &web).await.unwrap();
+    for given in ["the first attempt 7", GIVEN] {
+        let temporary = auth.new_password(given).await.must_change(true);
+        auth.reset_password(actor(), &anna(), &temporary).await.unwrap();
+    }
+    let refused = auth.change_password("anna", GIVEN, CHOSEN, None, &web).await.unwrap_err();
+    assert!(refused.to_string().contains("an earlier password"), "{refused}");
+    assert_eq!(auth.new_password_problem(&anna(), CHOSEN).await, None);
+    auth.change_password("anna", GIVEN, "orchard lantern 52", None, &web).await.unwrap();
+}
+
+#[tokio::test]
 async fn credential_that_is_written_after_the_reset_does_not_survive_it() {
     let fake = MemoryDirectory::new();
     let (auth, _folder) = authenticator(fake.clone()).await;

@@ -38,8 +38,16 @@ pub(crate) async fn validate_new_password(
     if account.origin != AccountOrigin::Local {
         return Ok(());
     }
-    let problem = inner.new_password_problem(account, new).await;
+    let problem = inner.new_password_problem(account, new, Chooser::User).await;
     problem.map_or(Ok(()), |problem| Err(AuthError::NewPassword(problem)))
+}
+
+/// Who has chosen a new password.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Chooser {
+    /// Besides the history, the user must avoid the passwords that an administrator has replaced.
+    User,
+    Administrator,
 }
 
 impl AuthState {
@@ -48,6 +56,7 @@ impl AuthState {
         &self,
         account: &Account,
         password: &str,
+        chooser: Chooser,
     ) -> Option<String> {
         let rules = PasswordPolicy::from_settings(&*self.directory);
         let domain = self.directory.domain_name(account.domain).unwrap_or_default();
@@ -59,12 +68,17 @@ impl AuthState {
             return problem;
         }
         let password = Password::new(password).ok()?;
-        for verifier in self.password_history(account) {
+        for (age, verifier) in (0..).zip(self.password_history(account)) {
+            let is_in_history = age < rules.history;
+            if !is_in_history && (age == 0 || chooser == Chooser::Administrator) {
+                continue;
+            }
             match self.hasher.verify(Some(&verifier), &password).await {
                 Ok(false) => {}
-                Ok(true) => {
+                Ok(true) if is_in_history => {
                     return Some(format!("it is one of the last {} passwords", rules.history));
                 }
+                Ok(true) => return Some("it is an earlier password, which others may know".into()),
                 Err(_) => {
                     return Some(
                         "the server is too busy to check the password history, try again"

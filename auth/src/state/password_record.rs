@@ -19,9 +19,15 @@ const DAY: u64 = 24 * 3_600;
 /// How long a one-time password is valid. It spans a weekend.
 const ONE_TIME_LIFETIME: Duration = Duration::from_secs(3 * DAY);
 
+/// How many of the passwords that administrators have replaced in a row a user cannot choose again.
+/// A thief may know them.
+const MAX_REPLACED: u64 = 3;
+
 /// What a new password is good for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PasswordUse {
+    /// The user has chosen it.
+    Chosen,
     Permanent,
     /// It must be changed at the first login.
     Temporary,
@@ -91,13 +97,11 @@ impl AuthContext {
         }
     }
 
-    /// Returns the verifiers of the current and previous passwords that may not be reused.
+    /// Returns the verifiers of the current and the stored previous passwords, newest first.
     pub(crate) fn password_history(&self, account: &Account) -> Vec<PasswordVerifier> {
-        let history = PasswordPolicy::from_settings(&*self.directory).history;
         let current = account.user().and_then(|user| user.password.clone());
         let former = self.record(account).map(|record| self.decrypt_history(account.id, &record));
-        let all = current.into_iter().chain(former.unwrap_or_default());
-        all.take(usize::try_from(history).unwrap_or(usize::MAX)).collect()
+        current.into_iter().chain(former.unwrap_or_default()).collect()
     }
 
     fn decrypt_history(
@@ -124,7 +128,9 @@ impl AuthContext {
         // The new password counts towards the history limit, so one fewer previous password is
         // kept.
         let history = PasswordPolicy::from_settings(&*self.directory).history;
-        former.truncate(usize::try_from(history.saturating_sub(1)).unwrap_or(usize::MAX));
+        let replaced = if usage == PasswordUse::Chosen { 0 } else { MAX_REPLACED };
+        let kept = history.saturating_sub(1).max(replaced);
+        former.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         let former: Vec<String> = former.into_iter().map(|verifier| verifier.0).collect();
         let sealed = match former.is_empty() {
             true => String::new(),
@@ -137,7 +143,7 @@ impl AuthContext {
         let record = PasswordRecord {
             verifier: verifier_hash_base64(account)?,
             set: now.0,
-            must_change: usage != PasswordUse::Permanent,
+            must_change: matches!(usage, PasswordUse::Temporary | PasswordUse::OneTime),
             valid_until: (usage == PasswordUse::OneTime).then(|| now.after(ONE_TIME_LIFETIME)),
             former: sealed,
         };

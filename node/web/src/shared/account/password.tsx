@@ -31,6 +31,7 @@ export function ChangePassword({ name }: { name: string }) {
 function about(own: Own): string {
   const parts = [
     own.in_directory ? t("This also changes the password that you use to sign in to your computer.") : "",
+    t("A new password also ends your app passwords."),
     own.changed ? t("Last changed {time}.", { time: when(own.changed) }) : "",
     own.expires ? t("Expires {time}.", { time: when(own.expires) }) : "",
   ];
