@@ -19,7 +19,7 @@ mod sharing;
 mod sites;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     path::PathBuf,
     sync::Arc,
 };
@@ -432,6 +432,11 @@ impl Directory {
     /// Finds a mapped account by its key in the source.
     pub fn mapped_account(&self, source: SourceId, key: &[u8]) -> Option<Arc<Account>> {
         self.load_account(|index| index.mapped(source, key))
+    }
+
+    /// Returns the enabled users that have full rights.
+    pub fn administrators(&self) -> BTreeSet<AccountId> {
+        self.read(|index| index.administrators())
     }
 
     /// Returns all accounts that are mapped from `source`.
@@ -875,6 +880,21 @@ impl Directory {
         });
         let read = read.await;
         read.map_err(|error| ChangeError::Storage(error.to_string()))
+    }
+
+    /// Visits all audit entries that match `predicate`, newest first.
+    pub async fn scan_audit_log(
+        &self,
+        predicate: fn(&AuditEntry) -> bool,
+        mut visit: impl FnMut(&AuditEntry),
+    ) -> Result<(), ChangeError> {
+        let mut before = None;
+        loop {
+            let page = self.search_audit_log(before, MAX_AUDIT_RESULTS, predicate).await?;
+            let Some(last) = page.last() else { return Ok(()) };
+            before = Some(last.sequence);
+            page.iter().for_each(&mut visit);
+        }
     }
 
     /// Writes the whole database to the new file `to`, including every change committed before the

@@ -27,6 +27,8 @@ pub enum Feature {
     KerberosSealing,
     /// The separate NTLM channel binding setting for mail clients.
     NtlmMailBinding,
+    /// A scheduled message is released for only some of its recipients.
+    PartialRelease,
     /// [`crate::PersonDetails`], and the country code of the address book.
     PersonDetails,
     /// Recoverable items that a hold preserves or a removal restricts, and [`crate::RemovedEvent`].

@@ -6,8 +6,8 @@ use posthouse_cluster::Timestamp;
 
 use super::Directory;
 use crate::{
-    Account, AccountKind, AccountKindView, AccountState, AccountStateView, AddressHistory,
-    DeliveryTarget, DomainId, SenderIdentity, SenderResolution, UnreadableDocument,
+    Account, AccountId, AccountKind, AccountKindView, AccountState, AccountStateView,
+    AddressHistory, DeliveryTarget, DomainId, SenderIdentity, SenderResolution, UnreadableDocument,
     claim::mail_key, name,
 };
 
@@ -25,6 +25,15 @@ impl Directory {
     ) -> Result<SenderResolution, UnreadableDocument> {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.resolve_for(address, sender, now))
+    }
+
+    /// Returns whether the account's own sender restrictions admit the sender.
+    pub fn accepts_sender(
+        &self,
+        account: AccountId,
+        sender: SenderIdentity<'_>,
+    ) -> Result<bool, UnreadableDocument> {
+        self.read(|index| index.accepts_sender(account, sender))
     }
 
     /// Returns the targets that remain of `address` after the sender restrictions and a user's mail

@@ -53,7 +53,7 @@ impl Index {
         }
     }
 
-    pub(super) fn accepts_sender(
+    pub(crate) fn accepts_sender(
         &self,
         account: AccountId,
         sender: SenderIdentity<'_>,

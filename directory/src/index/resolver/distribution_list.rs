@@ -2,7 +2,10 @@
 //! a resource goes to its managers.
 
 use super::{MAX_TARGETS, Resolver};
-use crate::{AccountId, AccountKindView, AccountView, DeliveryTarget, ResourceView, index::Index};
+use crate::{
+    AccountId, AccountKindView, AccountView, DeliveryTarget, ResourceView, SenderIdentity,
+    index::Index,
+};
 
 impl<'a> Resolver<'a> {
     pub(super) fn expand_distribution_list(
@@ -45,8 +48,9 @@ impl<'a> Resolver<'a> {
         let count = resource.managers.len();
         self.trace(address, format!("resource {} ({count} managers)", account.name));
         let before = self.deliveries;
-        // Whoever may write to a resource may book it, whether or not its managers accept the sender.
-        let sender = self.sender.take();
+        // A user who may write to a resource may book it, whether or not its managers accept the user.
+        let sender = self.sender;
+        self.sender.take_if(|sender| matches!(sender, SenderIdentity::User(_)));
         self.expand_members(resource.managers.iter().copied(), depth + 1);
         self.sender = sender;
         self.groups.insert((self.flags, account.id), self.deliveries > before);
