@@ -1,6 +1,6 @@
 //! Administrative operations for the web UI and the CLI: last logins, lockouts and proxy grants.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, net::IpAddr};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, ChangeError};
@@ -28,6 +28,11 @@ impl Authenticator {
     /// day later.
     pub fn last_login_to(&self, account: AccountId, service: Service) -> Option<Timestamp> {
         last_login::for_service(&*self.inner.directory, account, service)
+    }
+
+    /// Returns the addresses from which the user has signed in during the last 30 days.
+    pub fn known_addresses(&self, account: AccountId) -> Vec<IpAddr> {
+        self.inner.last_logins.known_addresses(account, self.inner.now())
     }
 
     /// Returns the services that are turned off for a user.

@@ -28,6 +28,11 @@ impl KnownAddresses {
         self.0.iter().find(|(known, _)| *known == address).map(|(_, at)| *at)
     }
 
+    pub(super) fn recent(self, now: Timestamp) -> Vec<IpAddr> {
+        let recent = self.0.into_iter().filter(|(_, last)| now < last.after(RETENTION));
+        recent.map(|(address, _)| address).collect()
+    }
+
     pub(super) fn add(&mut self, address: IpAddr, at: Timestamp) {
         self.0.retain(|(known, last)| *known != address && at < last.after(RETENTION));
         self.0.sort_by_key(|(_, last)| Reverse(*last));

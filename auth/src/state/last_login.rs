@@ -147,6 +147,11 @@ impl LastLoginRecorder {
             || stored().is_some_and(is_recent)
     }
 
+    /// Returns the stored addresses from which the user has recently signed in.
+    pub(crate) fn known_addresses(&self, account: AccountId, now: Timestamp) -> Vec<IpAddr> {
+        KnownAddresses::read(&*self.directory, account).recent(now)
+    }
+
     /// Records a login, unless recent ones of the account, service and address are recorded.
     pub(crate) fn record(
         &self,

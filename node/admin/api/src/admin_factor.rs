@@ -2,12 +2,14 @@
 //!
 //! A private address is no substitute, because a NAT gateway, a proxy or a container engine gives
 //! one to clients on the Internet. An administrator who lacks the factor is still signed in as an
-//! ordinary user, and can set one up.
+//! ordinary user, and can set one up. From a public address, that is possible only while nobody else
+//! could help, because a thief of the password would otherwise need only two more requests.
 
 use axum::http::{HeaderMap, StatusCode};
 use posthouse_api_types::ClusterOperation;
 use posthouse_auth::{Identity, Mechanism};
 use posthouse_directory::{Account, AccountId, key};
+use posthouse_filter::addresses::is_public;
 use posthouse_http::{Peer, headers::is_proxied};
 
 use crate::{Caller, HttpContext, Operation, Problem, admin_networks, api::passkeys};
@@ -85,19 +87,36 @@ pub(crate) fn denied() -> Problem {
     )
 }
 
-/// Fails if an administrator who has a passkey tries to change the second factors without it. The
-/// password would otherwise be enough to replace it.
+/// Fails if the password alone would give an administrator the factor that unlocks the rights: in
+/// place of a passkey, or from a public address.
 pub(crate) fn check_can_change_factors(
     context: &HttpContext,
     caller: &Caller,
 ) -> Result<(), Problem> {
     let account = caller.account.as_ref().filter(|_| caller.needs_second_factor);
-    if account.is_some_and(|account| has_passkey(context, account.id)) {
+    let Some(account) = account else { return Ok(()) };
+    if has_passkey(context, account.id) {
         return Err(problem(
             "Sign in with your passkey. If you have lost it, ask another administrator to remove it.",
         ));
     }
+    if caller.address.is_some_and(is_public) && can_anybody_administer(context) {
+        return Err(problem(
+            "Set up your second factor from a private address, such as in the office or over a VPN. \
+             Otherwise, ask an administrator to remove your role until you have set it up.",
+        ));
+    }
     Ok(())
+}
+
+/// Returns whether a full administrator has a second factor, or signs in from where one can be set
+/// up. If none does, as on a new server at a hosting provider, a refusal would lock them all out.
+fn can_anybody_administer(context: &HttpContext) -> bool {
+    context.directory.administrators().into_iter().any(|id| {
+        context.auth.totp(id).enabled
+            || has_passkey(context, id)
+            || !context.auth.known_addresses(id).into_iter().all(is_public)
+    })
 }
 
 /// Announces a second factor that would unlock the caller's rights, because a thief of the password

@@ -91,6 +91,8 @@ async fn begin_required_enrolment(
     headers: HeaderMap,
 ) -> Result<(StatusCode, Json<NewTotpView>), Problem> {
     let login = resume(&context, &peer, &headers, SecondStep::Enrolment)?;
+    let caller = Caller::from_identity(&context, login.identity.clone(), &peer, &headers);
+    admin_factor::check_can_change_factors(&context, &caller)?;
     begin_enrolment(&context, &login.identity.account).await
 }
 
@@ -105,11 +107,12 @@ async fn confirm_required_enrolment(
 ) -> Result<Response, Problem> {
     let PendingLogin { identity, device } =
         resume(&context, &peer, &headers, SecondStep::Enrolment)?;
+    let caller = Caller::from_identity(&context, identity.clone(), &peer, &headers);
+    admin_factor::check_can_change_factors(&context, &caller)?;
     let account = identity.account.id;
     let confirmed =
         context.auth.confirm_totp(Actor::Account(account), account, &input.code).await?;
     let recovery_codes = confirmed.ok_or_else(wrong_code)?;
-    let caller = Caller::from_identity(&context, identity.clone(), &peer, &headers);
     admin_factor::announce_factor(&context, &caller, &identity.account).await;
     let client = SessionClient { address: peer.address(), computer: device };
     let identity = context.auth.after_totp_enrolment(identity);

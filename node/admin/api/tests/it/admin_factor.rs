@@ -9,6 +9,7 @@ use posthouse_auth::{TwoFactorPolicy, TwoFactorScope};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Change, DocumentSpace, Rights, key, new_id};
 use posthouse_store::MailboxId;
+use posthouse_testkit::eventually;
 use ring::hmac;
 use serde_json::{Value, json};
 
@@ -81,6 +82,7 @@ async fn every_role_returns_with_an_authenticator_app_and_the_others_are_told() 
             node.change(SearchRight::set(id, Some(&SearchRight { domains: None }))).await;
         }
         let mut client = node.login(&name).await;
+        client.address.set_ip([10, 0, 0, 9].into());
         let privileges = |session: Value| {
             let has_any = session["rights"] != "none" || session["searches_archive"] == true;
             (has_any, session["admin_needs_second_factor"] == true)
@@ -93,6 +95,45 @@ async fn every_role_returns_with_an_authenticator_app_and_the_others_are_told() 
         assert_eq!(privileges(client.get("/api/v1/session").await.json()), (true, false));
         let mailbox = node.context.stores.mailbox(MailboxId(colleague.0)).quota().await.unwrap();
         assert_eq!(mailbox.usage.items, count);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn password_sets_up_a_factor_from_a_public_address_only_if_nobody_could_help() {
+    let (proof, login) =
+        (json!({"password": PASSWORD}), json!({"name": "dormant", "password": PASSWORD}));
+    for has_factor in [true, false] {
+        let node = node_without_admin_networks().await;
+        let admin = node.user("admin", Rights::Full, node.domain).await;
+        node.user("dormant", Rights::HelpDesk, node.domain).await;
+        let mut first = node.login("admin").await;
+        let enrolment = send(&mut first, "POST", "session/totp", proof.clone(), 201).await;
+        if has_factor {
+            let code = json!({"code": code(&node, &enrolment)});
+            send(&mut first, "PUT", "session/totp", code, 200).await;
+        } else {
+            let mut office = node.client();
+            office.address.set_ip([10, 0, 0, 9].into());
+            let login = json!({"name": "admin", "password": PASSWORD});
+            send(&mut office, "POST", "session", login, 200).await;
+            let known = async || node.context.auth.known_addresses(admin);
+            eventually("the office is known", known, |all| all.contains(&office.address.ip()))
+                .await;
+        }
+        let mut thief = node.login("dormant").await;
+        for path in ["session/totp", "session/passkeys/challenge"] {
+            let refused = send(&mut thief, "POST", path, proof.clone(), 403).await;
+            assert_eq!(refused["code"], REQUIRED, "{path}");
+        }
+        let policy =
+            TwoFactorPolicy::default().with_scopes(&[TwoFactorScope::Everyone], Timestamp(1));
+        node.change(Change::put(TwoFactorPolicy::KEY, &policy)).await;
+        for (address, status) in [([192, 0, 2, 7], 403), ([10, 0, 0, 8], 201)] {
+            let mut client = node.client();
+            client.address.set_ip(address.into());
+            send(&mut client, "POST", "session", login.clone(), 401).await;
+            send(&mut client, "POST", "session/second-step/enrolment", Value::Null, status).await;
+        }
     }
 }
 
