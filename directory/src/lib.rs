@@ -87,7 +87,7 @@ pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use deleted_device_user::DeletedDeviceUser;
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery,
-    copied_shares::{Adoption, RevokedShares},
+    copied_shares::{Adoption, ShareHistory},
     level::UpgradeBlocker,
     proxies::proxy_services,
 };

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, CopiedShares, Directory,
-    RevokedShares,
+    ShareHistory,
 };
 use posthouse_store::{CallError, Folder, MailboxClient, Refusal};
 
@@ -58,12 +58,15 @@ impl ShareInheritance<'_> {
     /// [`CopiedShares`] mark. `reduced` receives what was taken away, even if a later folder fails.
     pub async fn adopt_copies(
         &self,
-        revoked: &RevokedShares,
+        history: &ShareHistory,
         reduced: &mut Vec<ReducedShare>,
     ) -> Result<()> {
         let (directory, owner) = (self.directory, self.owner());
+        if let Some(change) = directory.narrow_migrated_shares(owner, history) {
+            directory.change(self.actor.clone(), change).await?;
+        }
         for (folder, parent) in self.folders().await? {
-            let adopt = |parent| directory.adopt_copies(owner, (parent, folder.id.0), revoked);
+            let adopt = |parent| directory.adopt_copies(owner, (parent, folder.id.0), history);
             let Some(adoption) = parent.and_then(adopt) else { continue };
             let names =
                 adoption.reduced.iter().filter_map(|one| directory.sharee_name(one.grantee));

@@ -62,8 +62,8 @@ async fn follow_parents(parts: &NodeState) {
 }
 
 async fn adopt_copies(parts: &NodeState, mail: &Mta) {
-    let revoked = match parts.directory.revoked_shares().await {
-        Ok(revoked) => revoked,
+    let history = match parts.directory.share_history().await {
+        Ok(history) => history,
         Err(error) => return fail_run(format!("cannot read the audit log: {error}")),
     };
     for (owner, _) in parts.directory.get_all::<CopiedShares>() {
@@ -71,7 +71,7 @@ async fn adopt_copies(parts: &NodeState, mail: &Mta) {
             continue;
         };
         let (name, mut reduced) = (&view.owner.name, Vec::new());
-        if let Err(error) = inheritance(parts, &view).adopt_copies(&revoked, &mut reduced).await {
+        if let Err(error) = inheritance(parts, &view).adopt_copies(&history, &mut reduced).await {
             fail_run(format!("cannot convert the copied shares of {name}: {error}"));
         }
         if !reduced.is_empty()

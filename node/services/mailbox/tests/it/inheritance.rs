@@ -204,8 +204,8 @@ async fn update_tells_copies_from_chosen_shares_and_opens_nothing() {
     }
     test.node.change(Change::put(test.team, &CopiedShares {})).await;
 
-    let (revoked, mut reduced) = (directory.revoked_shares().await.unwrap(), Vec::new());
-    test.inheritance(&view).adopt_copies(&revoked, &mut reduced).await.unwrap();
+    let (history, mut reduced) = (directory.share_history().await.unwrap(), Vec::new());
+    test.inheritance(&view).adopt_copies(&history, &mut reduced).await.unwrap();
     let reduced: Vec<_> = reduced.iter().map(|share| share.folder.as_str()).collect();
     assert_eq!(reduced, ["Revoked/Left", "Revoked/Left/Deep"]);
     assert!(!directory.contains::<CopiedShares>(test.team));
@@ -218,4 +218,32 @@ async fn update_tells_copies_from_chosen_shares_and_opens_nothing() {
     }
     test.share("Work", chen, Some(Read)).await;
     assert_eq!(test.access("Work/Copy", chen).await, None);
+}
+
+#[tokio::test]
+async fn update_limits_the_shares_of_a_migration_to_the_domain() {
+    for (actor, is_narrowed) in [("migration", true), ("command line", false)] {
+        let test = Fixture::start(AccountState::Enabled).await;
+        let (directory, view) = (&test.node.directory, test.owner_view(test.team));
+        let mut folders = Vec::new();
+        for name in ["News", "News/Copy"] {
+            let id = test.create(name).await.id.0;
+            let grants = [(test.ben, Write), (Share::EVERYBODY, Read)];
+            let grants = grants.map(|(to, access)| Share::set(test.team, id, to, Some(access)));
+            directory
+                .change(Actor::System(actor.into()), Change::All(grants.into()))
+                .await
+                .unwrap();
+            folders.push(id);
+        }
+        let history = directory.share_history().await.unwrap();
+        test.inheritance(&view).adopt_copies(&history, &mut Vec::new()).await.unwrap();
+        let all = if is_narrowed { Share::domain(test.node.domain) } else { Share::EVERYBODY };
+        for id in folders {
+            let mut shares = directory.folder_shares(test.team, id);
+            shares.sort_by_key(|share| share.access);
+            let shares: Vec<_> = shares.iter().map(|one| (one.grantee, one.access)).collect();
+            assert_eq!(shares, [(all, Read), (test.ben, Write)], "{actor}");
+        }
+    }
 }
