@@ -24,7 +24,7 @@ const MAX_RECORDS: usize = 2000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleAuthor {
     /// The delegate or member, or nobody for the owner or an administrator. There are several if
-    /// their rules differ only in the actions.
+    /// their rules differ only in the actions. A member to whom a shared mailbox forwards counts too.
     pub managers: BTreeSet<AccountId>,
 }
 
@@ -182,10 +182,24 @@ impl MailboxRules {
         if let Some(author) = self.authors.get(&key) {
             return author.managers.iter().copied().collect();
         }
+        self.presumed_authors(targets)
+    }
+
+    fn presumed_authors(&self, targets: impl FnOnce() -> Vec<String>) -> Vec<AccountId> {
         let targets = if self.implies_authors() { targets() } else { Vec::new() };
         let accounts = targets.iter().filter_map(|to| self.directory.address_owner(to.trim()));
         let users = accounts.filter(|one| one.user().is_some() && !one.is_shared_mailbox());
         users.map(|user| user.id).collect()
+    }
+
+    /// Returns the users on whose access a new rule or script with these forwards depends.
+    fn dependencies(
+        &self,
+        manager: Option<AccountId>,
+        targets: Vec<String>,
+    ) -> BTreeSet<AccountId> {
+        let recipients = self.presumed_authors(|| targets).into_iter();
+        recipients.filter(|user| self.has_access(*user)).chain(manager).collect()
     }
 
     fn implies_authors(&self) -> bool {
@@ -217,14 +231,24 @@ impl MailboxRules {
         authors.any(|author| !self.has_access(author))
     }
 
-    /// Records the [`Self::old_forwards`] as the owner's, unless they have got an author meanwhile.
-    pub async fn adopt_old_forwards(&self, documents: MailboxDocuments<'_>) -> CallResult<()> {
-        for (key, _) in self.unrecorded() {
+    /// Records the authors of the [`Self::old_forwards`], unless they have got one meanwhile.
+    /// `manager_of` returns who has added an address, if that was not the owner. In a shared mailbox,
+    /// the other forwards keep their presumed authors.
+    pub async fn adopt_old_forwards(
+        &self,
+        documents: MailboxDocuments<'_>,
+        manager_of: impl Fn(&str) -> Option<AccountId>,
+    ) -> CallResult<()> {
+        for (key, targets) in self.unrecorded() {
+            let managers: BTreeSet<_> = targets.iter().filter_map(|to| manager_of(to)).collect();
+            if managers.is_empty() && self.implies_authors() {
+                continue;
+            }
             let write = ConditionalWrite {
                 space: RuleAuthor::SPACE,
                 key: [self.owner.0.into_bytes(), key.into_bytes()].concat(),
                 version: 0,
-                value: serde_json::to_string(&RuleAuthor::default()).ok(),
+                value: serde_json::to_string(&RuleAuthor { managers }).ok(),
                 expires: None,
             };
             documents.write_if(write).await?;
@@ -250,8 +274,11 @@ impl MailboxRules {
         let running: Vec<UserRule> = self.in_force().iter().flat_map(enabled_rules).collect();
         let (kept, written): (Vec<_>, Vec<_>) =
             enabled_rules(script).into_iter().partition(|rule| running.contains(rule));
-        let mut authors: BTreeMap<Uuid, BTreeSet<AccountId>> =
-            written.iter().map(|rule| (rule_key(rule), BTreeSet::from_iter(manager))).collect();
+        let mut authors = BTreeMap::<Uuid, BTreeSet<AccountId>>::new();
+        for rule in &written {
+            let users = self.dependencies(manager, rule.forwarding_addresses());
+            authors.entry(rule_key(rule)).or_default().extend(users);
+        }
         for rule in &kept {
             if let Some(managers) = authors.get_mut(&rule_key(rule)) {
                 managers.extend(self.rule_authors(rule));
@@ -260,7 +287,9 @@ impl MailboxRules {
         // An uploaded script can look generated, and do more than its rules say.
         let generated = UserRules::from_script(&script.text).and_then(|all| all.to_script().ok());
         let is_by_hand = generated.is_none_or(|text| text != script.text);
-        authors.insert(script_key(script), manager.filter(|_| is_by_hand).into_iter().collect());
+        let targets = forwards(&[StoredScript { active: true, ..script.clone() }]);
+        let users = is_by_hand.then(|| self.dependencies(manager, targets));
+        authors.insert(script_key(script), users.unwrap_or_default());
         let mut changes = self.unused_records();
         // The owner is recorded too, so that only the rules of earlier releases have no record.
         for (key, managers) in authors {

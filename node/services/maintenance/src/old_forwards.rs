@@ -1,10 +1,12 @@
-//! Tells each user once of the forwards that an earlier release stored without an author. They count
-//! as the user's own, although a delegate may have written them.
+//! Records the authors of the forwards that an earlier release stored without one. The audit log
+//! names them. If it does not, a forward counts as the owner's, so each owner is told of them once.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Account, Feature};
+use posthouse_directory::{
+    Account, AccountId, Actor, AuditEntry, ChangeError, Difference, Directory, Feature, Rights,
+};
 use posthouse_documents::MailboxDocuments;
 use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_mailbox::MailboxRules;
@@ -32,43 +34,97 @@ pub(super) async fn run(parts: NodeState, mail: Arc<Mta>) {
 
 async fn check_store(parts: &NodeState, mail: &Mta, store: GroupId) {
     let directory = &parts.directory;
-    let all = match MailboxRules::of_store(directory, &parts.stores, store).await {
+    let mut all = match MailboxRules::of_store(directory, &parts.stores, store).await {
         Ok(all) => all,
         Err(error) => return fail_run(format!("cannot read the mail rules: {error}")),
     };
+    all.retain(|_, rules| !rules.old_forwards().is_empty());
+    if all.is_empty() {
+        return;
+    }
+    let additions = match Additions::read(directory).await {
+        Ok(additions) => additions,
+        Err(error) => return fail_run(format!("cannot read the audit log: {error}")),
+    };
     for (owner, rules) in all {
         let Some(owner) = directory.account(owner) else { continue };
-        // The old forwards of a shared mailbox have presumed authors, which a record would replace.
-        let is_reader = !owner.is_shared_mailbox()
-            && !owner.has_left(parts.env.clock.now())
-            && directory.address_of(&owner).is_some();
-        if is_reader && let Err(error) = report(parts, mail, &owner, &rules).await {
-            fail_run(format!("cannot tell {} of the forwards: {error}", owner.name));
+        if let Err(error) = adopt(parts, mail, &owner, (&rules, &additions)).await {
+            fail_run(format!(
+                "cannot record the authors of the forwards of {}: {error}",
+                owner.name
+            ));
         }
     }
 }
 
-async fn report(
+/// Who has last added each address to the scripts of each mailbox.
+#[derive(Default)]
+struct Additions(HashMap<(AccountId, String), Actor>);
+
+impl Additions {
+    async fn read(directory: &Directory) -> Result<Self, ChangeError> {
+        let mut all = Self::default();
+        let is_relevant = |entry: &AuditEntry| added_addresses(entry).next().is_some();
+        directory.scan_audit_log(is_relevant, |entry| all.add_earlier(entry)).await?;
+        Ok(all)
+    }
+
+    fn add_earlier(&mut self, entry: &AuditEntry) {
+        let Some(owner) = entry.details.objects.first().and_then(|object| object.id) else {
+            return;
+        };
+        for address in added_addresses(entry) {
+            self.0.entry((AccountId(owner), address)).or_insert_with(|| entry.actor.clone());
+        }
+    }
+
+    /// Returns the delegate or member who has added an address. An administrator acts for the owner.
+    fn manager(&self, directory: &Directory, owner: AccountId, to: &str) -> Option<AccountId> {
+        match self.0.get(&(owner, to.to_lowercase()))? {
+            Actor::Account(id) if *id != owner && directory.rights(*id) == Rights::None => {
+                Some(*id)
+            }
+            _ => None,
+        }
+    }
+}
+
+fn added_addresses(entry: &AuditEntry) -> impl Iterator<Item = String> {
+    let changes = entry.details.changes.iter().filter(|one| one.field.ends_with("redirects"));
+    let lists = changes.filter_map(|change| match &change.difference {
+        Difference::Edited { added: list, .. } | Difference::Replaced { new: list, .. } => {
+            Some(list)
+        }
+        Difference::Hidden => None,
+    });
+    lists.flat_map(|list| list.split(", ")).filter(|to| !to.is_empty()).map(str::to_lowercase)
+}
+
+async fn adopt(
     parts: &NodeState,
     mail: &Mta,
     owner: &Account,
-    rules: &MailboxRules,
+    (rules, additions): (&MailboxRules, &Additions),
 ) -> Result<(), String> {
-    let addresses = Vec::from_iter(rules.old_forwards()).join("\n");
-    if addresses.is_empty() {
-        return Ok(());
+    let directory = &parts.directory;
+    let is_reader = !owner.is_shared_mailbox()
+        && !owner.has_left(parts.env.clock.now())
+        && directory.address_of(owner).is_some();
+    if is_reader {
+        let addresses = Vec::from_iter(rules.old_forwards()).join("\n");
+        let texts = Catalogue::for_account(directory, &parts.stores, owner.id).await;
+        let text = texts.format(Text::OldForwards, &[("addresses", &addresses)]);
+        let delivery = DeliveryId(owner.id.0.as_u128() ^ DELIVERY_MASK);
+        mail.notify_user(owner, delivery, texts.get(Text::OldForwardsSubject), &text).await?;
     }
-    let texts = Catalogue::for_account(&parts.directory, &parts.stores, owner.id).await;
-    let text = texts.format(Text::OldForwards, &[("addresses", &addresses)]);
-    let delivery = DeliveryId(owner.id.0.as_u128() ^ DELIVERY_MASK);
-    mail.notify_user(owner, delivery, texts.get(Text::OldForwardsSubject), &text).await?;
-    let documents = MailboxDocuments::new(&parts.directory, &parts.stores, owner.id);
-    rules.adopt_old_forwards(documents).await.map_err(|error| error.to_string())
+    let documents = MailboxDocuments::new(directory, &parts.stores, owner.id);
+    let manager_of = |to: &str| additions.manager(directory, owner.id, to);
+    rules.adopt_old_forwards(documents, manager_of).await.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
-    use posthouse_directory::{AccountId, Change};
+    use posthouse_directory::Change;
     use posthouse_filter::rules::StoredScript;
     use posthouse_testkit::{TestNode, actor};
 
@@ -95,6 +151,25 @@ mod tests {
             assert!(notices.iter().all(|one| one.contains("carl@example.test")), "{notices:?}");
             let all = MailboxRules::of_store(&node.directory, &node.stores, store).await.unwrap();
             assert!(all.values().all(|rules| rules.old_forwards().is_empty()), "{name}");
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn forward_that_a_former_delegate_has_added_stops() {
+        let node = TestNode::builder().users(&["anna", "ben"]).start().await;
+        let [anna, ben] = ["anna", "ben"].map(|name| AccountId(node.mailbox(name).0));
+        for owner in [anna, ben] {
+            let documents = MailboxDocuments::new(&node.directory, &node.stores, owner);
+            let forward = "redirect \"dora@example.test\"; redirect \"Carl@example.test\";";
+            // A later edit by the owner leaves the addresses as they are.
+            for (by, text) in [(ben, forward.to_owned()), (owner, format!("{forward} keep;"))] {
+                let script = StoredScript { name: "Custom".into(), text, active: true };
+                documents.change(Actor::Account(by), script.put(owner.0)).await.unwrap();
+            }
+            let store = node.stores.store_of(node.mailbox("anna"));
+            check_store(&node.state(), &node.new_mta(), store).await;
+            let rules = MailboxRules::load(&node.directory, documents).await.unwrap();
+            assert_eq!(rules.in_force()[0].active, owner == ben);
         }
     }
 }

@@ -54,8 +54,8 @@ pub enum RuleChangeError {
     #[error(transparent)]
     Forbidden(#[from] RuleError),
     #[error(
-        "a new forward to an external address needs a fresh sign-in: sign in again without an app \
-         password, or add the rule in webmail"
+        "a new or changed forward to an external address needs a fresh sign-in: sign in again \
+         without an app password, or use the rules of webmail"
     )]
     StaleLogin,
     #[error(transparent)]

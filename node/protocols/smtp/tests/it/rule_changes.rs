@@ -6,7 +6,9 @@ use posthouse_auth::{Identity, Service};
 use posthouse_directory::{
     AccountId, AccountKind, AccountState, Actor, Delegate, Share, ShareAccess, User,
 };
-use posthouse_filter::rules::{Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT};
+use posthouse_filter::rules::{
+    Action, Condition, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT,
+};
 use posthouse_mta::{RuleChange, RuleChangeError, RuleEditor};
 
 use crate::support::TestServer;
@@ -151,5 +153,42 @@ async fn new_external_forward_needs_a_fresh_login_and_is_reported() {
             let inbox = site.inbox(reader).await;
             assert!(matches!(&*inbox, [notice] if notice.contains(named)), "{reader}: {inbox:?}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stale_login_cannot_widen_an_external_forward() {
+    let rule = |name: &str, to: &str, conditions: Vec<Condition>| {
+        let actions = vec![Action::Forward(to.into())];
+        UserRule { name: name.into(), conditions, actions, ..UserRule::default() }
+    };
+    let generate = |rules| UserRules { rules, ..UserRules::default() }.to_script().unwrap();
+    let invoices =
+        Condition { field: "subject".into(), text: "invoice".into(), ..Condition::default() };
+    let narrow = rule("Invoices", "x@far.test", vec![invoices]);
+    let site = TestServer::new().await;
+    let carl = site.add_user("carl", User::default()).await;
+    let editor = |is_fresh_login| RuleEditor::Owner { is_fresh_login };
+    store(&site, carl, editor(true), &generate(vec![narrow.clone()])).await.unwrap();
+    for (text, is_accepted) in [
+        (generate(vec![rule("Invoices", "x@far.test", Vec::new())]), false),
+        ("redirect \"x@far.test\";".to_owned(), false),
+        (generate(vec![narrow, rule("Copy", "ben@example.test", Vec::new())]), true),
+    ] {
+        assert_eq!(store(&site, carl, editor(false), &text).await.is_ok(), is_accepted, "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forward_to_a_member_ends_with_that_membership_whoever_has_written_it() {
+    for text in [TO_BEN.to_owned(), editor_script("To Ben", "ben@example.test")] {
+        let site = TestServer::new().await;
+        let owner = add_desk(&site).await.owner;
+        let ben = Delegate { owner, delegate: AccountId(site.mailbox("ben").0) };
+        site.change(ben.set(true)).await;
+        store(&site, owner, RuleEditor::Administrator, &text).await.unwrap();
+        assert!(is_forwarded(&site, "ben").await, "{text}");
+        site.change(ben.set(false)).await;
+        assert!(!is_forwarded(&site, "ben").await, "{text}");
     }
 }

@@ -96,16 +96,26 @@ pub fn policy_violation(
     ))
 }
 
-/// Returns the addresses to which `script` can forward mail and none of the `stored` scripts can, or
-/// `None` if it computes an address.
+/// Returns the addresses to which `script` can forward other mail than the `stored` scripts do, or
+/// `None` if it computes an address. Any edit of a hand-written script can widen its forwards.
 pub fn added_forwards(stored: &[StoredScript], script: &str) -> Option<Vec<String>> {
     let syntax = Syntax::parse(script).ok()?;
     let redirects = syntax.calls().filter(|call| call.name == "redirect");
     if redirects.flat_map(|call| call.positional(0)).any(|to| !syntax.is_constant(to)) {
         return None;
     }
-    let existing: Vec<_> = stored.iter().flat_map(|one| constant_redirects(&one.text)).collect();
-    Some(constant_redirects(script).into_iter().filter(|to| !existing.contains(to)).collect())
+    // An uploaded script can look generated, and do more than its rules say.
+    let is_genuine = |rules: &UserRules| rules.generate().is_ok_and(|text| text == script);
+    let Some(mut new) = UserRules::from_script(script).filter(is_genuine) else {
+        return Some(constant_redirects(script));
+    };
+    let existing = stored.iter().filter_map(|one| UserRules::from_script(&one.text));
+    let existing: Vec<_> = existing.flat_map(|all| all.rules).collect();
+    new.rules.retain(|rule| !existing.contains(rule));
+    let mut added = constant_redirects(script);
+    let changed = new.forwarding_addresses();
+    added.retain(|to| changed.iter().any(|one| redirect_address(one).is_ok_and(|one| one == *to)));
+    Some(added)
 }
 
 /// Returns the addresses to which a script can redirect mail, except those that it computes.
