@@ -47,6 +47,31 @@ pub fn is_private(calendar: &Calendar<'_>) -> bool {
     calendar.items().any(has_private_class)
 }
 
+/// Returns the private form of an object that `readpst` has converted, or `None` for any other. That
+/// program omitted the privacy. The result has another PRODID, so its owner can make it public.
+pub fn privatise_readpst(calendar: &Calendar<'_>) -> Option<Vec<u8>> {
+    let is_converted = calendar.root().text("PRODID").is_some_and(|id| id.starts_with("LibPST"));
+    if !is_converted || calendar.items().any(|item| item.property("CLASS").is_some()) {
+        return None;
+    }
+    let mut changed = as_private(calendar);
+    changed.tree.set_property("PRODID", crate::PRODID);
+    Some(changed.to_bytes())
+}
+
+/// Returns an event, task or note with the class PRIVATE.
+pub fn as_private<'a>(calendar: &Calendar<'a>) -> Calendar<'a> {
+    let mut changed = calendar.editable();
+    for item in &mut changed.tree.items {
+        if let IcalItem::Component(part) = item
+            && Component(part).is_item()
+        {
+            part.set_property("CLASS", "PRIVATE");
+        }
+    }
+    changed
+}
+
 pub(crate) fn has_private_class(item: Component<'_>) -> bool {
     ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| item.has_value("CLASS", class))
 }

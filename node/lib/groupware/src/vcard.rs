@@ -86,6 +86,12 @@ impl<'a> Card<'a> {
         ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| self.has_class(class))
     }
 
+    pub fn make_private(&mut self) {
+        prepare_for_edit(&mut self.tree);
+        self.tree.remove_property("CLASS");
+        self.tree.set_property("X-CLASS", "PRIVATE");
+    }
+
     pub(crate) fn has_class(&self, class: &str) -> bool {
         // vCard 4 has no CLASS, so a converted card carries it as X-CLASS.
         let mut lines = self.root().properties().filter(|one| one.is("CLASS") || one.is("X-CLASS"));

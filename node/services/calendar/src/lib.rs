@@ -32,6 +32,7 @@ mod private_meetings;
 pub mod property;
 mod proposals;
 mod read;
+mod readpst_events;
 mod room_booking;
 mod scheduling;
 mod screening;

@@ -1,5 +1,6 @@
 //! Makes the attendees' copies of private meetings private. Saving a meeting normally does that, so
-//! this job finds those that an earlier release, a restore or a failure has left.
+//! this job finds those that an earlier release, a restore or a failure has left. It does the
+//! same for the events that `readpst` has imported without their privacy.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -26,7 +27,7 @@ pub async fn run_private_meetings(service: Arc<CalendarService>) {
             job.keep_last_result();
         }
         for organizer in due {
-            match service.hide_copies_of_private_meetings(organizer).await {
+            match check(&service, organizer).await {
                 // The attendee has been warned of the quota, and the next sweep tries again.
                 Ok(()) | Err(CalendarError::Refused(Refusal::OverQuota(_))) => {
                     checked.insert(organizer);
@@ -35,6 +36,12 @@ pub async fn run_private_meetings(service: Arc<CalendarService>) {
             }
         }
     }
+}
+
+async fn check(service: &Arc<CalendarService>, user: AccountId) -> Result<(), CalendarError> {
+    let Some(account) = service.directory.account(user) else { return Ok(()) };
+    let imported = service.hide_readpst_events(&account).await;
+    imported.and(service.hide_copies_of_private_meetings(user).await)
 }
 
 fn due_organizers(service: &CalendarService, checked: &HashSet<AccountId>) -> Vec<AccountId> {

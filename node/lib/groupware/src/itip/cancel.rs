@@ -6,6 +6,7 @@ use super::{
     CalendarOwner, IgnoreReason,
     meeting::{Meeting, MeetingItem},
     object::{DateTimeFormat, component_at, push_override, remove_times},
+    personal::keep_private,
     receive::{dtstamp, is_derived, version_key},
     state,
 };
@@ -59,6 +60,7 @@ pub(super) fn apply_cancel(
         let master = stored.master().map(|master| master.part);
         state::set_attendee_exdates(&mut changed, master, &declined, owner.zones);
     }
+    keep_private(&mut changed.tree, message.calendar);
     ignored.map_or_else(|| Ok(changed.to_bytes()), Err)
 }
 

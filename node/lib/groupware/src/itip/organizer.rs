@@ -15,6 +15,7 @@ use super::{
         FORCE_SEND, add_exdates, build_object, inherit_participants, minimal_component,
         remove_force_send, request_component,
     },
+    personal::with_privacy_of,
 };
 use crate::{
     calendar::{Calendar, MAX_SIZE},
@@ -273,6 +274,12 @@ fn build_message(
             (ItipMethod::Cancel, build_cancel(old?, &[], &ids, to, owner)?)
         }
     };
+    // A cancellation is built from the old version, which may not have been private.
+    let object =
+        match new.filter(|(new, _)| method == ItipMethod::Cancel && is_private(new.calendar)) {
+            Some((new, _)) => with_privacy_of(&Calendar::parse(&object).ok()?, new.calendar),
+            None => object,
+        };
     Some(ItipMessage { method, is_update: true, from, sent_by: None, to: to.to_vec(), object })
 }
 

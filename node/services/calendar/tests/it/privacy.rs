@@ -113,3 +113,33 @@ async fn copies_become_private_with_their_meeting_even_without_a_message() {
     site.service.hide_copies_of_private_meetings(site.anna.id).await.unwrap();
     assert!(is_hidden("earlier").await && !is_hidden("foreign").await);
 }
+
+#[tokio::test]
+async fn events_from_readpst_become_private_once() {
+    let site = Fixture::start().await;
+    let hers = site.annas_calendar().await;
+    let is_private = async |name: &str| {
+        site.get(&hers, name).await.unwrap().row.facts.flags & ObjectMetadata::PRIVATE != 0
+    };
+    let events = [
+        ("a", "LibPST v0.6.76", "", true),
+        ("b", "LibPST v0.6.76", "CLASS:PUBLIC\r\n", false),
+        ("c", "Other", "", false),
+    ];
+    for (name, product, class, _) in events {
+        let text = format!(
+            "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:{product}\r\nBEGIN:VEVENT\r\nUID:{}\r\n\
+             DTSTAMP:20260101T000000Z\r\nDTSTART:20260302T090000Z\r\n{class}END:VEVENT\r\nEND:VCALENDAR\r\n",
+            name.repeat(32)
+        );
+        site.put(&hers, name, text).await.unwrap();
+    }
+    site.service.hide_readpst_events(&site.anna).await.unwrap();
+    for (name, .., expected) in events {
+        assert_eq!(is_private(name).await, expected, "{name}");
+    }
+    let public = text(&site.get(&hers, "a").await.unwrap()).replace("CLASS:PRIVATE\r\n", "");
+    site.put(&hers, "a", public).await.unwrap();
+    site.service.hide_readpst_events(&site.anna).await.unwrap();
+    assert!(!is_private("a").await);
+}

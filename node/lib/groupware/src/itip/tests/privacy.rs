@@ -76,3 +76,16 @@ fn meeting_that_becomes_private_becomes_private_for_every_attendee() {
         assert!(store(Some(&private), &private, ANNA).unwrap().messages.is_empty());
     }
 }
+
+#[test]
+fn attendee_who_is_removed_as_the_meeting_becomes_private_gets_a_private_cancellation() {
+    let open = object(&[event(WEEKLY, &[BEN, CARA])]);
+    let private = object(&[event(&format!("{WEEKLY}\r\nCLASS:PRIVATE"), &[CARA])]);
+    let messages = store(Some(&open), &private, ANNA).unwrap().messages;
+    let cancel = messages.iter().find(|one| one.method == ItipMethod::Cancel).unwrap();
+    assert!(unfolded(&cancel.object).contains("CLASS:PRIVATE"));
+    let update = Calendar::parse(&cancel.object).unwrap();
+    let received = as_user(BEN, |owner| receive(&update, Some(&parse(&open)), ANNA, owner));
+    let ReceiveResult::Store { object, .. } = received else { panic!() };
+    assert!(unfolded(&object).contains("CLASS:PRIVATE"));
+}
