@@ -7,7 +7,7 @@ mod removed;
 mod settings;
 pub(super) mod write;
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
 use posthouse_retention::removal::RemovedMail;
 use posthouse_store::{FolderId, ModSeq};
@@ -56,6 +56,8 @@ struct MailboxContext<'a> {
     live: LiveMailbox<'a>,
     watermark: ModSeq,
     removed: RemovedMail,
+    /// The UIDs of the objects that are private now. Their saved versions may not be.
+    private: HashSet<String>,
 }
 
 fn json_len(value: &impl serde::Serialize) -> usize {
@@ -266,8 +268,9 @@ impl<'a> JobExecution<'a> {
         };
         let live = LiveMailbox::new(&worker.restores.stores, target.mailbox);
         let removed = RemovedMail::load(&worker.restores.directory);
+        let private = if self.is_preview { HashSet::new() } else { live.private_objects().await? };
         let context =
-            MailboxContext { number, repository, point, target, live, watermark, removed };
+            MailboxContext { number, repository, point, target, live, watermark, removed, private };
         let before = self.progress.report.counts;
         if saved.fingerprint.is_none() {
             let owner = browse::mailbox_label(saved);

@@ -1,11 +1,13 @@
 //! Access to the live mailbox that a restore writes to.
 
+use std::collections::HashSet;
+
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
     BodyHash, CallError, CallResult, DetachedStore, FolderId, FolderUse, ItemPage, ItemParts,
-    MailboxClient, MailboxId, ModSeq, ObjectSelector, Property, QuotaUsage, Refusal, RequestId,
-    StoreClient, StoreError, Stores, Uid, UidSet,
+    MailboxClient, MailboxId, ModSeq, ObjectMetadata, ObjectSelector, Property, QuotaUsage,
+    Refusal, RequestId, StoreClient, StoreError, Stores, Uid, UidSet,
 };
 use uuid::Uuid;
 
@@ -195,6 +197,19 @@ impl<'a> LiveMailbox<'a> {
         let mut all: Vec<_> = items.collect();
         all.sort_unstable_by_key(|one| one.uid);
         Ok(all)
+    }
+
+    /// Returns the UIDs of the private events, tasks, notes and contacts in all folders.
+    pub(super) async fn private_objects(&self) -> Result<HashSet<String>, RestoreError> {
+        let mut uids = HashSet::new();
+        for folder in self.client().object_folders(None).await? {
+            let objects = self.client().objects(folder.id, ObjectSelector::All, false).await?;
+            let facts = objects.into_iter().map(|one| one.row.facts);
+            uids.extend(
+                facts.filter(|one| one.flags & ObjectMetadata::PRIVATE != 0).map(|one| one.ident),
+            );
+        }
+        Ok(uids)
     }
 
     /// Returns a body if any item in the mailbox has it.

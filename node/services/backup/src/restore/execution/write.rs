@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
+use posthouse_groupware::{Calendar, Card, sharing};
 use posthouse_store::{
-    FlagChange, Flags, FolderId, FolderUse, Message, NewItem, ObjectPut, ObjectRow, Precondition,
-    Property, UidSet,
+    FlagChange, Flags, FolderId, FolderUse, Message, NewItem, ObjectMetadata, ObjectPut, ObjectRow,
+    Precondition, Property, UidSet,
 };
 use uuid::Uuid;
 
@@ -195,7 +196,7 @@ impl FolderWriter<'_> {
         &self,
         row: &ObjectRow,
         current: Option<&LiveItem>,
-        object: Message,
+        mut object: Message,
     ) -> Result<bool, RestoreError> {
         let (live, folder) = (&self.context.live, self.folder);
         let name = match current.and_then(|current| current.object.as_ref()) {
@@ -209,7 +210,14 @@ impl FolderWriter<'_> {
         if let Some(current) = current {
             remove_object(live, folder, current).await?;
         }
-        let (facts, precondition, mail) = (row.facts.clone(), Precondition::NotExists, Vec::new());
+        let (mut facts, precondition, mail) =
+            (row.facts.clone(), Precondition::NotExists, Vec::new());
+        if facts.flags & ObjectMetadata::PRIVATE == 0 && self.context.private.contains(&facts.ident)
+        {
+            facts.flags |= ObjectMetadata::PRIVATE;
+            object =
+                as_private(self.pair.kind, &object.0).map_or(object, |text| Message(text.into()));
+        }
         let put = ObjectPut {
             folder,
             name,
@@ -222,6 +230,15 @@ impl FolderWriter<'_> {
         };
         was_applied(live.client().put_object(put).await)
     }
+}
+
+fn as_private(kind: FolderKind, text: &[u8]) -> Option<Vec<u8>> {
+    if kind != FolderKind::Contacts {
+        return Some(sharing::as_private(&Calendar::parse(text).ok()?).to_bytes());
+    }
+    let mut card = Card::parse(text).ok()?;
+    card.make_private();
+    Some(card.to_bytes())
 }
 
 /// Returns whether the item was removed, which it is not if it has changed or is a message.

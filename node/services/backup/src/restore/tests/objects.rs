@@ -1,6 +1,8 @@
 //! Tests restoring calendars and address books.
 
-use posthouse_store::{ObjectChange, ObjectKind, ObjectMetadata, Precondition, Property, SpoolId};
+use posthouse_store::{
+    ObjectChange, ObjectKind, ObjectMetadata, ObjectSelector, Precondition, Property, SpoolId,
+};
 
 use super::*;
 
@@ -31,7 +33,17 @@ pub(super) async fn put(
         last: 9,
         flags: ObjectMetadata::MEETING,
     };
-    let (folder, object) = (fixture.folder(fixture.anna, path).await, Message(event(ident, title)));
+    put_object(fixture, path, name, facts, event(ident, title)).await;
+}
+
+async fn put_object(
+    fixture: &RestoreFixture,
+    path: &str,
+    name: &str,
+    facts: ObjectMetadata,
+    text: Bytes,
+) {
+    let (folder, object) = (fixture.folder(fixture.anna, path).await, Message(text));
     let (name, precondition, mail) = (name.into(), Precondition::None, Vec::new());
     change(
         fixture,
@@ -104,4 +116,39 @@ async fn restores_calendars_and_contacts_without_sending_invitations() {
     assert!(format!("{:?}", copy.properties).contains("<transparent/>"), "it keeps nobody busy");
     let spool = fixture.request(Request::Spool { after: SpoolId(0), limit: 9, due: None }).await;
     assert_eq!(spool, Response::Spool(Vec::new()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn object_that_has_become_private_is_restored_as_private() {
+    let card = Bytes::from("BEGIN:VCARD\r\nVERSION:3.0\r\nUID:a\r\nFN:then\r\nEND:VCARD\r\n");
+    for (path, kind, saved) in [
+        ("/cal/calendar", ObjectKind::Event, event("a", "then")),
+        ("/card/contacts", ObjectKind::Contact, card),
+    ] {
+        for mode in [RestoreMode::Beside, RestoreMode::Replace] {
+            let fixture = RestoreFixture::new().await;
+            let mailbox = fixture.restores.stores.mailbox(fixture.anna);
+            mailbox.object_folders_with_defaults(None).await.unwrap();
+            let facts =
+                |flags| ObjectMetadata { ident: "a".into(), kind, first: 0, last: 9, flags };
+            put_object(&fixture, path, "a", facts(0), saved.clone()).await;
+            let point = fixture.world.back_up().await;
+            put_object(&fixture, path, "a", facts(ObjectMetadata::PRIVATE), "now".into()).await;
+            fixture.restore(fixture.restore_request(point, Some(path), mode)).await;
+
+            let mut restored = Vec::new();
+            for folder in mailbox.object_folders(None).await.unwrap() {
+                restored
+                    .extend(mailbox.objects(folder.id, ObjectSelector::All, true).await.unwrap());
+            }
+            assert!(restored.iter().all(|one| one.row.facts.flags == ObjectMetadata::PRIVATE));
+            let texts =
+                restored.iter().map(|one| str::from_utf8(one.content.as_ref().unwrap()).unwrap());
+            let marks: Vec<_> = texts
+                .filter(|text| text.contains(":then"))
+                .map(|text| text.contains("CLASS:PRIVATE"))
+                .collect();
+            assert_eq!(marks, [true], "{path} {mode:?}");
+        }
+    }
 }
