@@ -311,23 +311,23 @@ impl Thresholds {
     }
 }
 
-/// Returns whether the message was classified as spam when it was accepted. A sender cannot forge
-/// the field ([`crate::auth_results::strip_forged`]).
+/// Returns the action and the cause that [`Verdict::header_field`] has recorded. A sender cannot
+/// forge the field ([`crate::auth_results::strip_forged`]).
+fn recorded(message: &[u8]) -> Option<(&str, Option<&str>)> {
+    let field = Header::parse(message).all(VERDICT_FIELD).next()?;
+    let (action, rest) = str::from_utf8(field.value).ok()?.trim().split_once(',')?;
+    Some((action, rest.rsplit_once(";\r\n\tby ").map(|(_, cause)| cause)))
+}
+
+/// Returns whether the message was classified as spam when it was accepted.
 pub fn is_junk(message: &[u8]) -> bool {
-    let header = Header::parse(message);
-    header
-        .all(VERDICT_FIELD)
-        .next()
-        .is_some_and(|field| field.value.trim_ascii().starts_with(b"junk,"))
+    recorded(message).is_some_and(|(action, _)| action == FilterAction::Junk.as_str())
 }
 
 /// Returns whether the allow list decided about the message when it was accepted.
 pub fn is_allow_listed(message: &[u8]) -> bool {
-    let header = Header::parse(message);
-    header.all(VERDICT_FIELD).next().is_some_and(|field| {
-        let value = field.value.trim_ascii();
-        value.starts_with(b"take,") && value.ends_with(b"\tby list")
-    })
+    let cause = DecidedBy::SenderList.header_token();
+    recorded(message) == Some((FilterAction::Accept.as_str(), cause.as_deref()))
 }
 
 #[cfg(test)]
@@ -473,6 +473,22 @@ mod tests {
         let field = "X-Posthouse-Rating: junk, 6.0;\r\n\ta 6.5;\r\n\tmy___rule_ -0.5;\r\n\tby file:x_y.exe\r\n";
         assert_eq!(verdict.header_field(), field);
     }
+
+    #[test]
+    fn header_field_is_read_as_it_was_written() {
+        for (action, decided_by, expected) in [
+            (FilterAction::Accept, DecidedBy::SenderList, (false, true)),
+            (FilterAction::Accept, DecidedBy::Rule("by list".into()), (false, false)),
+            (FilterAction::Accept, DecidedBy::SpamScore, (false, false)),
+            (FilterAction::Junk, DecidedBy::SenderList, (true, false)),
+        ] {
+            let reasons = vec![RuleHit::custom("by", 5, ".")];
+            let field = Verdict { action, points: 5, reasons, decided_by }.header_field();
+            let message = format!("{field}\r\n").into_bytes();
+            assert_eq!((is_junk(&message), is_allow_listed(&message)), expected, "{field}");
+        }
+    }
+
     #[test]
     fn viruses_override_lists_and_rules_which_override_the_score() {
         let sender = SenderAuth {

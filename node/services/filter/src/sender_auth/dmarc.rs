@@ -78,7 +78,8 @@ pub(super) async fn check(
     }
     let without_domain = |outcome, policy| DmarcCheck { outcome, domain: String::new(), policy };
     if domains.len() > MAX_AUTHOR_DOMAINS {
-        return without_domain(AuthResult::Fail, DmarcPolicy::Quarantine);
+        // Any of them may publish this policy, which further authors must not weaken.
+        return without_domain(AuthResult::Fail, DmarcPolicy::Reject);
     }
     let with_author = |domain: &str| {
         let mut single = message.clone();

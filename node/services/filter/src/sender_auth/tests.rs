@@ -327,6 +327,15 @@ async fn dmarc_evaluates_the_domain_that_users_see() {
 }
 
 #[tokio::test]
+async fn many_authors_do_not_weaken_a_policy() {
+    let dns = dns(&[("_dmarc.bank.test", "v=DMARC1; p=reject")]).await;
+    let others: String = (0..5).map(|n| format!(", b@other{n}.test")).collect();
+    let message = MAIL.replace("Anna <anna@good.test>", &format!("a@bank.test{others}"));
+    let found = authenticate_from(&dns, "b@other0.test", &message).await.dmarc;
+    assert_eq!((found.outcome, found.policy), (AuthResult::Fail, DmarcPolicy::Reject));
+}
+
+#[tokio::test]
 async fn slow_name_server_of_one_author_does_not_excuse_the_other() {
     let dns = dns(&[("_dmarc.bank.test", "v=DMARC1; p=reject")]).await;
     let message = MAIL.replace("Anna <anna@good.test>", "b@silent.test, a@bank.test");
