@@ -157,6 +157,8 @@ pub enum SubmissionChange {
     Cancel(DeliveryId),
     /// Hides the submission from its owner. The message is still sent.
     Hide(DeliveryId),
+    /// Like [`Self::Release`], without the spool recipients that have these addresses.
+    ReleaseWithout { id: DeliveryId, addresses: Vec<String> },
 }
 
 /// The submissions of one owner.

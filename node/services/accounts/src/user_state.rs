@@ -84,9 +84,11 @@ pub async fn set_password(
     }
     let actor = &context.caller.actor;
     let mut password = auth.new_password(password).await.must_change(*must_change);
-    if context.caller.rights == Rights::HelpDesk {
+    if context.caller.rights != Rights::Full {
         // The notice comes first, because a client that disconnects cancels the remaining steps.
-        mta.notify_help_desk_reset(&account, &account::actor_name(&context.directory, actor)).await;
+        mta.notify_password_reset(&account, &account::actor_name(&context.directory, actor)).await;
+    }
+    if context.caller.rights == Rights::HelpDesk {
         password = password.one_time();
     }
     auth.reset_password(actor.clone(), &account, &password).await?;

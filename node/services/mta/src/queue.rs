@@ -36,6 +36,7 @@ mod remote_delivery;
 mod retry;
 mod return_path;
 mod rule_rejection;
+mod scheduled_recipients;
 mod screening;
 mod sending_policy;
 mod sent_copy;

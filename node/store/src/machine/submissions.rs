@@ -1,5 +1,7 @@
 //! Holds, releases and cancels submissions, each in a single command.
 
+use std::collections::BTreeSet;
+
 use posthouse_cluster::Timestamp;
 use rusqlite::{Connection, OptionalExtension, Params, Row, params};
 use uuid::Uuid;
@@ -122,18 +124,12 @@ impl ApplyContext<'_> {
                 (envelope, recipients),
                 single_body(bodies)?,
             )?,
-            SubmissionChange::Release(id) => {
-                let held = self.submission(id)?;
-                if held.status != UndoStatus::Pending || held.send_at > self.at {
-                    return Err(Refusal::PreconditionFailed.into());
-                }
-                self.end_hold(&held, UndoStatus::Final)?;
-                id
-            }
+            SubmissionChange::Release(id) => self.release(id, &[])?,
+            SubmissionChange::ReleaseWithout { id, addresses } => self.release(id, &addresses)?,
             SubmissionChange::Cancel(id) => {
                 let held = self.submission(id)?;
                 match held.status {
-                    UndoStatus::Pending => self.end_hold(&held, UndoStatus::Cancelled)?,
+                    UndoStatus::Pending => self.end_hold(&held, UndoStatus::Cancelled, &[])?,
                     UndoStatus::Final => return Err(Refusal::PreconditionFailed.into()),
                     UndoStatus::Cancelled => {}
                 }
@@ -147,6 +143,18 @@ impl ApplyContext<'_> {
             }
         };
         Ok(Response::Submissions(vec![self.submission(id)?]))
+    }
+
+    fn release(
+        &mut self,
+        id: DeliveryId,
+        omitted: &[String],
+    ) -> Result<DeliveryId, OperationError> {
+        let held = self.submission(id)?;
+        if held.status != UndoStatus::Pending || held.send_at > self.at {
+            return Err(Refusal::PreconditionFailed.into());
+        }
+        self.end_hold(&held, UndoStatus::Final, omitted).map(|()| id)
     }
 
     fn submission(&self, id: DeliveryId) -> Result<Submission, OperationError> {
@@ -210,7 +218,7 @@ impl ApplyContext<'_> {
             postcard::to_vec(&payload)?
         ])?;
         if options.hold_until.is_none() {
-            self.end_hold(&self.submission(id)?, UndoStatus::Final)?;
+            self.end_hold(&self.submission(id)?, UndoStatus::Final, &[])?;
         }
         Ok(id)
     }
@@ -247,7 +255,12 @@ impl ApplyContext<'_> {
     }
 
     /// Ends the hold on a submission by spooling or discarding its message.
-    fn end_hold(&mut self, held: &Submission, status: UndoStatus) -> Result<(), OperationError> {
+    fn end_hold(
+        &mut self,
+        held: &Submission,
+        status: UndoStatus,
+        omitted: &[String],
+    ) -> Result<(), OperationError> {
         let id = held.id.0.to_be_bytes();
         let (body, payload): (i64, Vec<u8>) =
             cached(self.db, "SELECT body, parcel FROM submissions WHERE id = ? AND status = 0")?
@@ -256,7 +269,9 @@ impl ApplyContext<'_> {
                 .ok_or(Refusal::NotFound)?;
         if status == UndoStatus::Final {
             let (payload, trailer) = postcard::take_from_bytes::<HeldPayload>(&payload)?;
-            let (envelope, recipients) = payload;
+            let (envelope, mut recipients) = payload;
+            let omitted = BTreeSet::from_iter(omitted);
+            recipients.retain(|to| !omitted.contains(&to.address));
             self.archive_released(trailer, body)?;
             self.enqueue(Some(held.id), &envelope, recipients, body)?;
         } else {

@@ -5,7 +5,8 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
 use posthouse_directory::{
-    AccountId, Change, Delegate, DocumentSpace, MessageRemoval, RemovedMessage, key,
+    AccountId, AccountKind, AliasInfo, Change, Delegate, DocumentSpace, GroupInfo, MailLimits,
+    MessageRemoval, RemovedMessage, SenderRestrictions, User, key,
 };
 use posthouse_filter::rules::sending_lock::set_locked;
 use posthouse_mta::{
@@ -16,7 +17,7 @@ use posthouse_store::{
     EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
     SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService, UndoStatus,
 };
-use posthouse_testkit::eventually;
+use posthouse_testkit::{account, eventually};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -115,6 +116,62 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
     }
     let all = site.stores.submissions(held.owner, Some(4), false).await.unwrap().all;
     assert_eq!((all[0].1.status, site.inbox("ben").await.len()), (UndoStatus::Cancelled, 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn held_message_goes_only_to_those_whom_it_still_reaches_at_its_send_time() {
+    // Each case lists the copies of Carl, Dora and the external recipient, and the sender's notices.
+    for (case, expected) in [
+        ("unchanged", [1, 1, 1, 0]),
+        ("member removed", [1, 0, 1, 0]),
+        ("member removed but addressed", [1, 1, 1, 0]),
+        ("member refuses", [1, 0, 1, 0]),
+        ("group closed", [0, 0, 0, 1]),
+        ("alias removed", [0, 0, 0, 1]),
+        ("sender limited", [0, 0, 0, 1]),
+    ] {
+        let site = TestServer::new().await;
+        site.dns.domain("partner.test", "127.0.0.2");
+        let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+        site.create_mailbox(AccountId(site.mailbox("anna").0), None).await;
+        let carl = site.add_user("carl", User::default()).await;
+        let dora = site.add_user("dora", User::default()).await;
+        let members = GroupInfo { members: vec![carl, dora], ..GroupInfo::default() };
+        let group =
+            site.put_account(account(site.domain, "board", AccountKind::Group(members))).await;
+        let targets = AliasInfo { targets: vec!["friend@partner.test".into()] };
+        let alias =
+            site.put_account(account(site.domain, "agency", AccountKind::Alias(targets))).await;
+        let mut to = vec!["Board@example.test", "agency@example.test"];
+        to.extend(case.ends_with("addressed").then_some("dora@example.test"));
+        let mut request = submission(&site, 1, &to, from_now(DAY));
+        let envelope = Vec::from_iter(to.iter().map(|to| serde_json::json!({"email": to})));
+        request.options.note = serde_json::json!({"envelope": {"rcptTo": envelope}}).to_string();
+        let held = site.mta.submit(request).await.unwrap();
+
+        let closed = SenderRestrictions { only: Some(vec![carl]), ..SenderRestrictions::default() };
+        let limits = MailLimits { own_domain_only: true, message_bytes: None };
+        site.change(match case {
+            "unchanged" => Change::All(Vec::new()),
+            "member refuses" => SenderRestrictions::set(dora, Some(&closed)),
+            "group closed" => SenderRestrictions::set(group, Some(&closed)),
+            "alias removed" => Change::RemoveAccount(alias),
+            "sender limited" => limits.set(AccountId(held.owner.0)),
+            _ => Change::EditMembers { group, add: Vec::new(), remove: vec![dora] },
+        })
+        .await;
+        site.advance_clock(2 * DAY);
+        let status = async || {
+            site.stores.submissions(held.owner, None, false).await.unwrap().all[0].1.status
+        };
+        eventually("the hold ends", status, |status| *status != UndoStatus::Pending).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+        let external = hop.seen.lock().unwrap().messages.len();
+        let (carls, doras, own) =
+            (site.inbox("carl").await, site.inbox("dora").await, site.inbox("anna").await);
+        assert_eq!([carls.len(), doras.len(), external, own.len()], expected, "{case}");
+        assert!(own.iter().all(|notice| notice.contains("Check its recipients")), "{own:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

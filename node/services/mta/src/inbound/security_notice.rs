@@ -10,12 +10,12 @@ use crate::{
 };
 
 impl Mta {
-    /// Tells a user and the full administrators that `by`, a member of the help desk, resets the
-    /// user's password.
-    pub async fn notify_help_desk_reset(&self, user: &Account, by: &str) {
+    /// Tells a user and the full administrators that `by`, who is none of them, resets the user's
+    /// password.
+    pub async fn notify_password_reset(&self, user: &Account, by: &str) {
         let readers: Vec<_> = administrators(&self.directory).chain([user.id]).collect();
         let name = self.name_in_notice(user);
-        let texts = (Text::HelpDeskResetSubject, Text::HelpDeskReset);
+        let texts = (Text::PasswordResetSubject, Text::PasswordReset);
         self.send_security_notice(readers, texts, &[("name", &name), ("by", by)]).await;
     }
 

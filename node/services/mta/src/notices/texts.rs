@@ -106,6 +106,15 @@ texts! {
 
     NotPermittedSubject "scheduled.not_permitted.subject":
         "A scheduled message was not sent", "Eine geplante Nachricht wurde nicht gesendet";
+    RecipientChanged "scheduled.recipient_changed.text":
+        "Your scheduled message was not sent to any recipient. At the scheduled time you were no \
+         longer allowed to write to one of its addresses, or that address led to other people.\n\n\
+         The message is still in your Sent folder. Check its recipients, then send it again.",
+        "Ihre geplante Nachricht wurde an keinen Empfänger gesendet. Zum geplanten Zeitpunkt \
+         durften Sie an eine der Adressen nicht mehr schreiben, oder die Adresse führte zu anderen \
+         Personen.\n\n\
+         Die Nachricht liegt noch im Ordner „Gesendet“. Prüfen Sie die Empfänger, und senden Sie \
+         sie erneut.";
     NotPermitted "scheduled.not_permitted.text":
         "Your scheduled message was not sent to any recipient. At the scheduled time your account \
          was disabled or locked for sending, or you were no longer allowed to use the sender \
@@ -267,15 +276,13 @@ texts! {
          Passwort festlegen, die Sitzungen des Kontos beenden, die Warteschlange und die Regeln \
          des Kontos prüfen und das Konto dann entsperren: posthouse user unlock {name}";
 
-    HelpDeskResetSubject "security.reset.subject":
-        "The help desk has reset the password of {name}",
-        "Der Helpdesk hat das Passwort von {name} zurückgesetzt";
-    HelpDeskReset "security.reset.text":
-        "{by} has given {name} a one-time password. Whoever knows it can choose a new password and \
-         open the mailbox.\n\n\
+    PasswordResetSubject "security.reset.subject":
+        "The password of {name} has been reset", "Das Passwort von {name} wurde zurückgesetzt";
+    PasswordReset "security.reset.text":
+        "{by} has given {name} a new password. Whoever knows it can open the mailbox.\n\n\
          If the user did not ask for this, an administrator should secure the account.",
-        "{by} hat für {name} ein Einmalpasswort vergeben. Wer es kennt, kann ein neues Passwort \
-         wählen und das Postfach öffnen.\n\n\
+        "{by} hat für {name} ein neues Passwort vergeben. Wer es kennt, kann das Postfach \
+         öffnen.\n\n\
          Falls der Benutzer nicht darum gebeten hat, sollte ein Administrator das Konto absichern.";
     LastingAccessSubject "security.lasting_access.subject":
         "Check who still has access to the mail of {name}",

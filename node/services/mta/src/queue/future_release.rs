@@ -1,6 +1,6 @@
 //! Releases messages that their senders have put on hold into the spool at the scheduled time.
 
-use posthouse_directory::AccountId;
+use posthouse_directory::{AccountId, Feature};
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_store::{
     CallError, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient, Submission,
@@ -10,11 +10,22 @@ use posthouse_store::{
 use super::{
     QueueContext,
     local_delivery::STORE_TIMEOUT,
+    scheduled_recipients::{self, RecipientCheck},
     unsent_notice::{UnsentReason, unsent_notice},
 };
 use crate::{mailboxes::deliver_notice, tracking::TrackingEvent};
 
 const REMOVED: &str = "scheduled message cancelled: an administrator has removed it";
+const RECIPIENT_CHANGED: &str =
+    "scheduled message cancelled: a recipient refuses the sender, or has other targets";
+
+/// What happens to a message at its send time.
+enum Release {
+    /// It is spooled, except for the recipients with these addresses.
+    Without(Vec<String>),
+    /// It is cancelled, with this text for message tracking and this notice for its sender.
+    Cancel(&'static str, UnsentReason),
+}
 
 impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
@@ -29,17 +40,21 @@ impl QueueContext {
                 tracing::warn!(target: "warning", %error, "cannot keep a scheduled message for a legal hold");
                 continue;
             }
-            let (hindrance, notice) = match self.directory.is_message_removed(&held.id.log_id()) {
-                true => (Some(REMOVED), UnsentReason::Cancelled),
-                false => (
-                    self.cancel_reason(AccountId(held.owner.0), &held.sender),
-                    UnsentReason::NotPermitted,
-                ),
-            };
-            let change = match hindrance {
-                Some(_) if !self.notify_unsent(&held, notice).await => continue,
-                Some(_) => SubmissionChange::Cancel(held.id),
-                None => SubmissionChange::Release(held.id),
+            let (change, hindrance) = match self.decide_release(replica, &held).await {
+                Ok(Release::Without(addresses)) if addresses.is_empty() => {
+                    (SubmissionChange::Release(held.id), None)
+                }
+                Ok(Release::Without(addresses)) => {
+                    (SubmissionChange::ReleaseWithout { id: held.id, addresses }, None)
+                }
+                Ok(Release::Cancel(_, notice)) if !self.notify_unsent(&held, notice).await => {
+                    continue;
+                }
+                Ok(Release::Cancel(text, _)) => (SubmissionChange::Cancel(held.id), Some(text)),
+                Err(error) => {
+                    tracing::warn!(target: "warning", %error, "cannot check the recipients of a scheduled message");
+                    continue;
+                }
             };
             match (replica.change_submission(change).await, hindrance) {
                 (Ok(_), None) => self.audit_release(&held),
@@ -54,6 +69,34 @@ impl QueueContext {
                 }
                 (Err(CallError::Failed(_)), _) => return,
             }
+        }
+    }
+
+    async fn decide_release(
+        &self,
+        replica: StoreClient<'_>,
+        held: &Submission,
+    ) -> Result<Release, String> {
+        if self.directory.is_message_removed(&held.id.log_id()) {
+            return Ok(Release::Cancel(REMOVED, UnsentReason::Cancelled));
+        }
+        if let Some(text) = self.cancel_reason(AccountId(held.owner.0), &held.sender) {
+            return Ok(Release::Cancel(text, UnsentReason::NotPermitted));
+        }
+        let next = replica.held_submissions(held.created.saturating_sub(1)).await;
+        let next = next.map_err(|error| error.to_string())?;
+        // Otherwise its sender has just cancelled the message, and the store refuses the release.
+        let Some(whole) = next.first().filter(|one| one.submission.id == held.id) else {
+            return Ok(Release::Without(Vec::new()));
+        };
+        let can_omit = self.directory.supports(Feature::PartialRelease);
+        match scheduled_recipients::check(&self.directory, whole)
+            .map_err(|error| error.to_string())?
+        {
+            RecipientCheck::Withdrawn(all) if all.is_empty() || can_omit => {
+                Ok(Release::Without(all))
+            }
+            _ => Ok(Release::Cancel(RECIPIENT_CHANGED, UnsentReason::RecipientChanged)),
         }
     }
 

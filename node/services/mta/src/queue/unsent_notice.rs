@@ -17,6 +17,8 @@ use crate::{
 pub enum UnsentReason {
     /// The owner may not send the message at its send time.
     NotPermitted,
+    /// A recipient address refuses the owner, or leads to other recipients than when it was used.
+    RecipientChanged,
     /// A restore from a backup did not schedule the message again, usually because it was overdue.
     NotRestored,
     /// An administrator cancelled the message.
@@ -30,6 +32,7 @@ impl UnsentReason {
     fn texts(self) -> (Text, Text) {
         match self {
             Self::NotPermitted => (Text::NotPermittedSubject, Text::NotPermitted),
+            Self::RecipientChanged => (Text::NotPermittedSubject, Text::RecipientChanged),
             Self::Cancelled => (Text::NotPermittedSubject, Text::ScheduledCancelled),
             Self::CancelledBy(_) => (Text::NotPermittedSubject, Text::CancelledByColleague),
             Self::NotRestored => (Text::NotRestoredSubject, Text::NotRestored),
@@ -71,12 +74,18 @@ pub async fn unsent_notice(
     NewDelivery { delivery, envelope, local, relay: Vec::new(), message }
 }
 
+/// Returns the addresses that the user has given, if `held` includes its note.
+pub(super) fn envelope_recipients(held: &Submission) -> Vec<String> {
+    let note: Value = serde_json::from_str(&held.note).unwrap_or_default();
+    let recipients = note["envelope"]["rcptTo"].as_array().into_iter().flatten();
+    recipients.filter_map(|one| one["email"].as_str().map(str::to_owned)).collect()
+}
+
 /// Lists the details by which the user recognises the message, one per line.
 fn describe(held: &Submission, texts: &Catalogue) -> String {
     let note: Value = serde_json::from_str(&held.note).unwrap_or_default();
-    let recipients = note["envelope"]["rcptTo"].as_array().into_iter().flatten();
-    let recipients =
-        recipients.filter_map(|one| Some((Text::LabelRecipient, one["email"].as_str()?)));
+    let recipients = envelope_recipients(held);
+    let recipients = recipients.iter().map(|to| (Text::LabelRecipient, to.as_str()));
     let send_at = date_time(held.send_at);
     let subject = note["subject"].as_str().map(|subject| (Text::LabelSubject, subject));
     let details =
