@@ -297,7 +297,6 @@ scenario("a message is forwarded as an attachment and edited as new", async () =
   assert.deepEqual([copy.to.map(({ email }) => email), copy.attachments[0].name, copy.inReplyTo], [["anna@example.test", "bob@example.test"], "order.pdf", null]);
   assert.match(copy.html, /Ten reams/);
   await command("Forward as attachment");
-  await anna.notice("shows its Bcc recipients").waitFor();
   const { attachments } = await savedDraft("Fwd: Order 7/8");
   const [{ size }] = (await anna.call("Email/get", { ids: [id], properties: ["size"] })).list;
   assert.deepEqual(attachments.map((part) => [part.name, part.type, part.size]), [["Order 78.eml", "message/rfc822", size]]);

@@ -81,7 +81,7 @@ pub fn strip_forged(message: &[u8], is_ours: impl Fn(&str) -> bool) -> Option<Ve
     strip_fields(message, forged)
 }
 
-fn strip_fields(message: &[u8], should_strip: impl Fn(&Field<'_>) -> bool) -> Option<Vec<u8>> {
+pub fn strip_fields(message: &[u8], should_strip: impl Fn(&Field<'_>) -> bool) -> Option<Vec<u8>> {
     let header = Header::parse(message);
     if !header.fields().any(|field| should_strip(&field)) {
         return None;

@@ -5,7 +5,11 @@ use posthouse_smtp_proto::{Rejection, Reply};
 
 use super::{Mta, mail::InboundMail};
 use crate::{
-    message::{Instruction, ReceivedField, has_long_line, log_id, with_trace, wrap_long_lines},
+    message::{
+        Instruction, ReceivedField,
+        attached::{may_have_attached_message, strip_attached_bcc},
+        has_long_line, log_id, with_trace, wrap_long_lines,
+    },
     transaction::Peer,
 };
 
@@ -49,6 +53,10 @@ impl Mta {
             return Ok(with_trace(&envelope_sender, delivered_to, &trace, &transaction.message));
         };
         let mut message = self.complete_for_user(mail, user, at)?;
+        if may_have_attached_message(&message) {
+            let strip = move || strip_attached_bcc(&message).unwrap_or(message);
+            message = self.env.blocking(strip).await.map_err(|_| Reply::StoreUnavailable)?;
+        }
         if has_long_line(&message) {
             let shortened = self.env.blocking(move || wrap_long_lines(message)).await;
             message = shortened.map_err(|_| Reply::StoreUnavailable)?;

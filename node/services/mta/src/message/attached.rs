@@ -1,9 +1,9 @@
-//! Removes the internal header fields from messages that a user forwards as attachments.
+//! Removes the internal header fields and Bcc from messages that a user forwards as attachments.
 
 use std::ops::Range;
 
 use memchr::memmem;
-use posthouse_filter::auth_results::{INTERNAL_PREFIX, strip_internal};
+use posthouse_filter::auth_results::{INTERNAL_PREFIX, strip_fields, strip_internal};
 use posthouse_mime::{
     BodyPart, Header, MessageStructure, base64,
     compose::{MimeWriter, TransferEncoding},
@@ -15,6 +15,28 @@ const MAX_ENCODED_DEPTH: usize = 5;
 
 /// Bytes that replace a range of the message.
 type Replacement = (Range<usize>, Vec<u8>);
+/// Returns a message or its header without certain fields, or `None` if it has none of them.
+type Strip = fn(&[u8]) -> Option<Vec<u8>>;
+
+/// Returns whether [`strip_attached_bcc`] may change the message. This is much cheaper than parsing.
+pub(crate) fn may_have_attached_message(message: &[u8]) -> bool {
+    let has_word = |at: usize, word: &[u8]| {
+        message.get(at..at + word.len()).is_some_and(|text| text.eq_ignore_ascii_case(word))
+    };
+    // Base64 has neither of these characters, so the search passes over attachments quickly.
+    memchr::memchr2_iter(b':', b'.', message).any(|at| {
+        let blanks = message[at + 1..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+        has_word(at, b".eml") || has_word(at + 1 + blanks, b"message/")
+    })
+}
+
+/// Like [`strip_attached`], for the fields that name blind copy recipients. A sent message has them.
+pub(crate) fn strip_attached_bcc(message: &[u8]) -> Option<Vec<u8>> {
+    strip_at_depth(
+        message,
+        (|text| strip_fields(text, |one| one.is("Bcc") || one.is("Resent-Bcc")), 0),
+    )
+}
 
 /// Returns whether [`strip_attached`] may change the message. This is much cheaper than parsing.
 pub(crate) fn may_have_attached_fields(message: &[u8]) -> bool {
@@ -31,12 +53,12 @@ pub(crate) fn may_have_attached_fields(message: &[u8]) -> bool {
 /// Returns the message without the internal fields of its attached messages, or `None` if it needs
 /// no change. Content that a signature covers stays as it is. This function is CPU-intensive.
 pub(crate) fn strip_attached(message: &[u8]) -> Option<Vec<u8>> {
-    strip_at_depth(message, 0)
+    strip_at_depth(message, (strip_internal, 0))
 }
 
-fn strip_at_depth(message: &[u8], depth: usize) -> Option<Vec<u8>> {
+fn strip_at_depth(message: &[u8], task: (Strip, usize)) -> Option<Vec<u8>> {
     let mut replacements = Vec::new();
-    find_replacements(message, &MessageStructure::parse(message).root, depth, &mut replacements);
+    find_replacements(message, &MessageStructure::parse(message).root, task, &mut replacements);
     if replacements.is_empty() {
         return None;
     }
@@ -49,7 +71,13 @@ fn strip_at_depth(message: &[u8], depth: usize) -> Option<Vec<u8>> {
     Some([&stripped, message.get(copied..)?].concat())
 }
 
-fn find_replacements(message: &[u8], part: &BodyPart, depth: usize, found: &mut Vec<Replacement>) {
+fn find_replacements(
+    message: &[u8],
+    part: &BodyPart,
+    task: (Strip, usize),
+    found: &mut Vec<Replacement>,
+) {
+    let (strip, depth) = task;
     let header = Header::parse(message.get(header_of(part)).unwrap_or_default());
     let is_signed = header.all("DKIM-Signature").next().is_some()
         || (part.kind == "multipart" && part.subtype == "signed");
@@ -58,19 +86,19 @@ fn find_replacements(message: &[u8], part: &BodyPart, depth: usize, found: &mut 
     }
     if let Some(attached) = &part.message {
         let header = header_of(&attached.root);
-        let kept = message.get(header.clone()).and_then(strip_internal);
+        let kept = message.get(header.clone()).and_then(strip);
         found.extend(kept.map(|kept| (header, kept)));
-        find_replacements(message, &attached.root, depth, found);
+        find_replacements(message, &attached.root, task, found);
     } else if part.children.is_empty()
         && depth < MAX_ENCODED_DEPTH
         && is_message_file(part, &header)
     {
         let body = part.body as usize..part.end as usize;
-        let kept = message.get(body.clone()).and_then(|raw| strip_file(raw, &part.encoding, depth));
+        let kept = message.get(body.clone()).and_then(|raw| strip_file(raw, &part.encoding, task));
         found.extend(kept.map(|kept| (body, kept)));
     }
     for child in &part.children {
-        find_replacements(message, child, depth, found);
+        find_replacements(message, child, task, found);
     }
 }
 
@@ -86,14 +114,15 @@ fn is_message_file(part: &BodyPart, header: &Header<'_>) -> bool {
 }
 
 /// Returns the body of a part that holds a message, stripped and in the same transfer encoding.
-fn strip_file(raw: &[u8], encoding: &str, depth: usize) -> Option<Vec<u8>> {
+fn strip_file(raw: &[u8], encoding: &str, (strip, depth): (Strip, usize)) -> Option<Vec<u8>> {
     let (decoded, encoding) = match encoding {
         "base64" => (base64(raw), TransferEncoding::Base64),
         "quoted-printable" => (decode_quoted_printable(raw), TransferEncoding::QuotedPrintable),
         _ => (raw.to_vec(), TransferEncoding::EightBit),
     };
-    let own = strip_internal(&decoded);
-    let stripped = strip_at_depth(own.as_deref().unwrap_or(&decoded), depth + 1).or(own)?;
+    let own = strip(&decoded);
+    let stripped =
+        strip_at_depth(own.as_deref().unwrap_or(&decoded), (strip, depth + 1)).or(own)?;
     let part = MimeWriter::new().body(encoding, &stripped);
     let (_, body) = part.split_at_checked(memmem::find(&part, b"\r\n\r\n")? + 4)?;
     Some(body.to_vec())
@@ -140,6 +169,26 @@ mod tests {
             assert_eq!(strip_attached(message.as_bytes()), expected, "{template}");
         }
         assert!(!may_have_attached_fields(format!("{RATING}\r\ntext").as_bytes()));
+    }
+
+    #[test]
+    fn attached_messages_and_message_files_lose_bcc() {
+        let sent = |bcc: &str| format!("{RATING}{bcc}Subject: Offer\r\n\r\nBcc: quoted\r\n");
+        for (media_type, encoding) in [
+            ("Message/RFC822", TransferEncoding::EightBit),
+            ("message/global", TransferEncoding::Base64),
+            ("application/octet-stream; name=Offer.EML", TransferEncoding::Base64),
+        ] {
+            let build = |bcc: &str| {
+                let part = MimeWriter::new().field("Content-Type", media_type);
+                let part = part.body(encoding, sent(bcc).as_bytes());
+                multipart("mixed", str::from_utf8(&part).unwrap()).into_bytes()
+            };
+            let message = build("BCC: a@x.test,\r\n b@x.test\r\nResent-Bcc: c@x.test\r\n");
+            assert!(may_have_attached_message(&message), "{media_type}");
+            assert_eq!(strip_attached_bcc(&message), Some(build("")), "{media_type}");
+        }
+        assert!(!may_have_attached_message(sent("").as_bytes()));
     }
 
     #[test]

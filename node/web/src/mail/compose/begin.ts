@@ -74,7 +74,6 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   if (source.isPrivate) draft.isPrivate = true;
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId, hasNewSender: false });
   if (!state && isReply) draft.answers = { accountId, emailId: wish.emailId };
-  if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
   const isForward = wish.kind === "forward" || wish.kind === "attach";
   const keyword = isForward ? "$forwarded" : "$answered";
   if (!isEdited && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
