@@ -177,7 +177,7 @@ replies! {
     /// The account is locked for sending because it far exceeded its limit on external recipients.
     SendingLocked = 550, "5.7.1", "your account is locked for sending because it far exceeded the external recipient limit: contact your administrator";
     /// The recipient domain is not local, and the client has not authenticated.
-    RelayDenied = 550, "5.7.1", "relaying denied";
+    RelayDenied = 550, "5.7.1", "relaying denied; authenticate, or ask for this client to be added to the relay networks";
     /// The From or Sender field contains an address that the user does not own.
     FromNotOwned = 550, "5.7.1", "you are not allowed to use this From or Sender address";
     /// The account is restricted to its own domain, and the address resolves to a recipient in

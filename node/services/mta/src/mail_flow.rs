@@ -6,6 +6,7 @@ use posthouse_directory::{
 };
 use posthouse_filter::rules::{ActiveMailRules, MailScope, is_external, reaches_external};
 use posthouse_mime::Header;
+use posthouse_smtp_proto::Address;
 use posthouse_store::{
     QueuedMailbox, RelayRecipient,
     directive::{Directive, MailOrigin, MailOriginKind},
@@ -63,9 +64,11 @@ pub(crate) enum BounceRoute {
 impl BounceRoute {
     /// The envelope sender may be the forged address of a restricted group, and a returned message
     /// may be one that must not leave. A local user gets it back regardless of the rules, because
-    /// it may be the only copy.
+    /// it may be the only copy. The postmaster stands in for a group that takes no reports, whose
+    /// address a device has used.
     pub(crate) fn new(directory: &Directory, sender: &str, returns_message: bool) -> Self {
-        let is_open = directory.restricted_targets(sender, SenderIdentity::Report) == Ok(None);
+        let remaining = directory.restricted_targets(sender, SenderIdentity::Report);
+        let is_open = remaining == Ok(None);
         if is_open && !(returns_message && directory.screens_generated_mail()) {
             return Self::Direct(None);
         }
@@ -76,7 +79,11 @@ impl BounceRoute {
             return Self::Direct(journaling.directive(directory, sender));
         }
         let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author: None, via: None };
-        let recipients = vec![RelayRecipient::new(sender.to_owned(), None, 0)];
+        let to = match remaining == Ok(Some(Vec::new())) {
+            true => Address::postmaster(&directory.cluster_name()).to_string(),
+            false => sender.to_owned(),
+        };
+        let recipients = vec![RelayRecipient::new(to, None, 0)];
         Self::Screened(Directive::Screen { origin, recipients }.into())
     }
 }

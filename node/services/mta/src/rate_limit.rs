@@ -35,6 +35,10 @@ const MAX_WINDOWS: usize = 50_000;
 const LOCK_FACTOR: u64 = 3;
 /// The counter name for messages forwarded by Sieve scripts.
 const FORWARDED: &str = "passed on";
+/// The counter name for the external recipients of posts to mailing lists.
+const POSTED: &str = "posted";
+/// How many posts fit into the daily limit, however large the list is.
+const MIN_DAILY_POSTS: u64 = 10;
 /// How long a counted forward is remembered, because the queue may retry it for days.
 const FORWARD_DEDUP_MS: u64 = 5 * 24 * HOUR;
 
@@ -141,6 +145,17 @@ impl OutboundLimiter {
         let _ =
             self.insert_if_absent(key, Timestamp(self.env.clock.now().0 + FORWARD_DEDUP_MS)).await;
         true
+    }
+
+    /// Counts the external recipients of a post to a mailing list, and returns whether it is allowed.
+    /// A list can exceed any limit by design, so posts have an allowance of their own.
+    pub(crate) async fn may_post(&self, account: AccountId, count: u64) -> bool {
+        let (limit, length) = (self.directory.integer(key::EXTERNAL_RECIPIENTS_DAILY), 24 * HOUR);
+        let index = self.env.clock.now().0 / length;
+        let window = RateWindow { account, length, index, counter: POSTED };
+        let count = count.min((limit / MIN_DAILY_POSTS).max(1));
+        !sending_lock::is_locked(&self.directory, account)
+            && (limit == 0 || self.acquire(window, limit, count).await)
     }
 
     /// Charges `count` recipients to the hourly and daily windows. Returns the window and limit

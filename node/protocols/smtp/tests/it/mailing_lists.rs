@@ -2,6 +2,7 @@
 
 mod accepted_mail;
 mod other_features;
+mod restrictions;
 
 use std::{collections::HashSet, sync::atomic::Ordering, time::Duration};
 

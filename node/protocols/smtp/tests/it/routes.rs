@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use posthouse_directory::{
     AccountId, AccountKind, Change, DomainId, GroupInfo, LeaverMail, MailLimits, MailingList,
-    PostingRule, SenderRestrictions, User, new_id,
+    PostingRule, ResourceInfo, SenderRestrictions, User, key, new_id,
 };
 use posthouse_filter::rules::{
     Condition, Decision, MailRule, MailScope, MatchType, SenderList, set_mail_rules,
@@ -37,6 +37,10 @@ fn id(site: &TestServer, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
 }
 
+fn owner(site: &TestServer, address: &str) -> AccountId {
+    site.directory.address_owner(address).unwrap().id
+}
+
 async fn add_group(site: &TestServer, name: &str, members: Vec<AccountId>) -> AccountId {
     let group = AccountKind::Group(GroupInfo { members, ..GroupInfo::default() });
     site.put_account(account(site.domain, name, group)).await
@@ -58,6 +62,8 @@ async fn send(site: &TestServer, from: &str, to: &str, fields: &str) {
 #[derive(Clone, Copy, Debug)]
 enum Way {
     ParentGroup,
+    MailingList,
+    Room,
     RoleAddress,
     LeaverForward,
     RuleForward,
@@ -71,6 +77,20 @@ impl Way {
         let (pal, board) = (format!("<{PAL}>"), format!("<{BOARD}>"));
         match self {
             Self::ParentGroup => send(site, &pal, &format!("<{STAFF}>"), "").await,
+            Self::MailingList => {
+                let open = MailingList {
+                    non_member_posts: PostingRule::Allowed,
+                    ..MailingList::default()
+                };
+                site.change(Change::put(owner(site, STAFF), &open)).await;
+                send(site, &pal, &format!("<{STAFF}>"), &format!("From: {PAL}\r\n")).await;
+            }
+            Self::Room => {
+                let room =
+                    ResourceInfo { managers: vec![owner(site, STAFF)], ..ResourceInfo::default() };
+                site.put_account(account(site.domain, "room", AccountKind::Resource(room))).await;
+                send(site, &pal, "<room@example.test>", "").await;
+            }
             Self::RoleAddress => {
                 site.add_alias("abuse", &["board"]).await;
                 send(site, &pal, "<abuse@example.test>", "").await;
@@ -102,6 +122,8 @@ async fn restricted_group_is_closed_by_every_route() {
     // The second column is the user who gets the message in either case, or instead.
     for (way, other) in [
         (Way::ParentGroup, Some("dora")),
+        (Way::MailingList, Some("dora")),
+        (Way::Room, Some("dora")),
         (Way::RoleAddress, Some("anna")),
         (Way::LeaverForward, Some("eve")),
         (Way::RuleForward, Some("dora")),
@@ -235,10 +257,12 @@ async fn article_is_journaled_and_subject_to_internal_rules() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn alias_into_another_domain_obeys_the_block_lists_of_both() {
-    for (is_blocked_in_branch, to) in
-        [(true, &["desk@example.test"][..]), (false, &["desk@example.test", "yan@branch.test"][..])]
-    {
+async fn route_into_another_domain_obeys_the_block_lists_of_both() {
+    for (is_blocked_in_branch, to) in [
+        (true, &["desk@example.test"][..]),
+        (true, &["news@example.test"][..]),
+        (false, &["desk@example.test", "yan@branch.test"][..]),
+    ] {
         let (site, _partner) = start(&[], WELL_BEHAVED).await;
         let branch = DomainId(new_id());
         site.put_domain(branch, "branch.test", &[]).await;
@@ -246,9 +270,12 @@ async fn alias_into_another_domain_obeys_the_block_lists_of_both() {
             site.put_account(account(branch, name, AccountKind::User(User::default()))).await;
         }
         site.add_alias("desk", &["zoe@branch.test"]).await;
+        let news = add_group(&site, "news", vec![owner(&site, "zoe@branch.test")]).await;
+        let open = MailingList { non_member_posts: PostingRule::Allowed, ..MailingList::default() };
+        site.change(Change::put(news, &open)).await;
         let list = SenderList { allow: Vec::new(), block: vec!["good.test".into()] };
-        let owner = if is_blocked_in_branch { branch } else { site.domain };
-        site.change(set_sender_list(owner.0, &list)).await;
+        let domain = if is_blocked_in_branch { branch } else { site.domain };
+        site.change(set_sender_list(domain.0, &list)).await;
         Route::External.send(&site, to, "").await.unwrap();
         site.wait_for_spool(<[_]>::is_empty).await;
         assert_eq!(site.folder("zoe@branch.test", "Junk").await.len(), 1, "{to:?}");
@@ -295,4 +322,29 @@ async fn inbound_rule_for_a_recipient_holds_through_aliases_groups_and_lists() {
     let rules = [MailRule { conditions: for_ben, ..reject.clone() }, reject];
     site.change(set_mail_rules(&rules)).await;
     assert!(Route::External.send(&site, &[STAFF], "").await.unwrap_err().contains("Offers"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn attached_message_shows_its_bcc_to_no_recipient() {
+    let (site, partner) = start(&[], WELL_BEHAVED).await;
+    let forward = format!(
+        "From: {ANNA}\r\nSubject: Fwd\r\nContent-Type: message/rfc822\r\n\r\n\
+         Bcc: lawyer@firm.test\r\nSubject: offer\r\n\r\nprices\r\n"
+    );
+    site.authenticated("anna").await.mail(ANNA, &[BEN, PAL], &forward).await;
+    for copy in [site.wait_for_inbox("ben", 1).await.remove(0), partner.wait(1).await.remove(0)] {
+        assert!(copy.contains("prices") && !copy.contains("lawyer"), "{copy}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postmaster_gets_the_bounce_of_a_device_that_sends_as_a_restricted_group() {
+    let (site, _partner) = start(&[], REFUSING).await;
+    site.set(key::SMTP_SENDING_NETWORKS, "\"127.0.0.1\"").await;
+    let board = add_group(&site, "board", vec![id(&site, "ben")]).await;
+    let closed = SenderRestrictions { authenticated_only: true, ..SenderRestrictions::default() };
+    site.change(SenderRestrictions::set(board, Some(&closed))).await;
+    send(&site, &format!("<{BOARD}>"), "<friend@partner.test>", "").await;
+    assert!(site.wait_for_inbox("anna", 1).await[0].contains("Action: failed"));
+    assert!(site.inbox("ben").await.is_empty());
 }

@@ -97,6 +97,26 @@ pub struct MemberRule {
     pub members: HashSet<String>,
 }
 
+impl MemberRule {
+    /// Returns the candidates that single out any of the input's members.
+    pub fn among(candidates: Vec<&MailRule>, input: &RuleInput<'_>) -> Vec<Self> {
+        let single_out = |rule: &MailRule| {
+            let members = rule.singled_out(input);
+            (!members.is_empty()).then(|| Self { rule: rule.clone(), members })
+        };
+        candidates.into_iter().filter_map(single_out).collect()
+    }
+}
+
+/// How a `recipient` condition that the envelope does not meet regards the members behind it.
+#[derive(Clone, Copy)]
+enum Members {
+    Ignored,
+    Tested,
+    /// A member is assumed to meet the condition.
+    Assumed,
+}
+
 /// Maximum number of rules.
 pub const MAX_RULES: usize = 500;
 
@@ -118,6 +138,13 @@ impl MailRuleResult {
 }
 
 impl MailRule {
+    /// Identifies the rule by its name, which it does not disclose.
+    pub fn id(&self) -> u64 {
+        let mut bytes = [0; 8];
+        blake3::Hasher::new().update(self.name.as_bytes()).finalize_xof().fill(&mut bytes);
+        u64::from_be_bytes(bytes)
+    }
+
     /// Returns an error message if the rule is invalid.
     pub fn validation_error(&self) -> Option<String> {
         if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
@@ -229,7 +256,9 @@ impl MailRule {
 
     /// Returns whether the rule applies to the message for all its recipients.
     fn matches(&self, input: &RuleInput<'_>, groups: &GroupMatches) -> bool {
-        self.meets_conditions(input, groups, !self.can_single_out_members())
+        let members =
+            if self.can_single_out_members() { Members::Ignored } else { Members::Tested };
+        self.meets_conditions(input, groups, members)
     }
 
     /// Evaluates the conditions on the message. Conditions on files count as met, because
@@ -238,7 +267,7 @@ impl MailRule {
         &self,
         input: &RuleInput<'_>,
         groups: &GroupMatches,
-        counts_members: bool,
+        members: Members,
     ) -> bool {
         let mut all = self.conditions.iter();
         // A lenient rule favours the message, and its `group` condition matches only if all users
@@ -256,7 +285,11 @@ impl MailRule {
                 groups.get(&condition.text).is_some_and(|all| *all || !is_lenient)
             }
             _ if input.satisfies(condition) => true,
-            _ => counts_members && !is_lenient && !input.members_meeting(condition).is_empty(),
+            _ => match members {
+                Members::Ignored => false,
+                Members::Tested => !is_lenient && !input.members_meeting(condition).is_empty(),
+                Members::Assumed => condition.tests_members(),
+            },
         };
         !self.disabled
             && !self.conditions.is_empty()
@@ -376,6 +409,11 @@ impl ActiveMailRules {
 
     /// Returns the rules that apply only to some of the input's members, in order.
     pub fn member_rules(&self, input: &RuleInput<'_>, files: &[Attachment]) -> Vec<MemberRule> {
+        MemberRule::among(self.member_candidates(input, files), input)
+    }
+
+    /// Returns the rules that apply to any member who meets their `recipient` conditions, in order.
+    pub fn member_candidates(&self, input: &RuleInput<'_>, files: &[Attachment]) -> Vec<&MailRule> {
         let mut matching = Vec::new();
         for rule in self.rules.iter().filter(|rule| rule.matches_files(files)) {
             if rule.matches(input, &self.groups) {
@@ -383,13 +421,18 @@ impl ActiveMailRules {
                     break;
                 }
             } else if rule.can_single_out_members()
-                && rule.meets_conditions(input, &self.groups, true)
+                && rule.meets_conditions(input, &self.groups, Members::Assumed)
             {
-                matching.push(MemberRule { rule: rule.clone(), members: rule.singled_out(input) });
+                matching.push(rule);
             }
         }
-        matching.retain(|one| !one.members.is_empty());
         matching
+    }
+
+    /// Returns the rules that have one of these [`MailRule::id`]s and can single out members.
+    pub fn with_ids(&self, ids: &[u64]) -> Vec<&MailRule> {
+        let is_named = |rule: &&MailRule| rule.can_single_out_members() && ids.contains(&rule.id());
+        self.rules.iter().filter(is_named).collect()
     }
 
     /// Returns whether a rule needs [`RuleInput::with_members`].

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use posthouse_directory::AccountId;
+use posthouse_directory::{AccountId, ListFunction};
 use posthouse_smtp_proto::Reply;
 
 use super::{Mta, mail::InboundMail, mailing_lists::List};
@@ -45,7 +45,7 @@ impl Mta {
                 Ok(None) => return Ok((message, None)),
                 Err(reason) => return Ok((message, skipped(reason))),
             };
-        if external_only && mail.external.is_empty() {
+        if external_only && mail.external.is_empty() && !self.is_post(mail) {
             return Ok((message, skipped(SkipReason::Internal)));
         }
         let is_anonymous = is_personal && !external_only && self.is_anonymous_post(mail).await?;
@@ -63,6 +63,13 @@ impl Mta {
             Err(reason) => (message, skipped(reason)),
         };
         self.env.blocking(add).await.map_err(|_| Reply::StoreUnavailable)
+    }
+
+    /// Returns whether a recipient is a mailing list, which may have external members.
+    fn is_post(&self, mail: &InboundMail<'_>) -> bool {
+        let mut lists =
+            mail.plan.relay.iter().filter_map(|to| self.directory.list_address(&to.address));
+        lists.any(|to| to.function == ListFunction::Post)
     }
 
     async fn is_anonymous_post(&self, mail: &InboundMail<'_>) -> Result<bool, Reply> {

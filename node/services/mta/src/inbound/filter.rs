@@ -14,7 +14,7 @@ mod reject;
 pub(super) mod reputation;
 mod returned_post;
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{cell::LazyCell, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use posthouse_directory::{
@@ -37,7 +37,10 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{Mta, collected::CollectedMail, mail::InboundMail, recipient::is_report_address};
+use super::{
+    Mta, collected::CollectedMail, mail::InboundMail, mailing_lists::List,
+    recipient::is_report_address,
+};
 use crate::{
     folder_selector::MAX_AUTHORS,
     mail_flow::{belongs_to, member_addresses, tested_addresses},
@@ -391,12 +394,12 @@ impl Mta {
             }
             DeliveryTarget::Remote(_) => false,
         };
-        let targets = || transaction.recipients.iter().flat_map(|to| &to.targets);
         let mut others = self.directory.domains();
-        others.retain(|domain| {
-            addressed.iter().all(|(id, _)| *id != domain.id)
-                && targets().any(|target| is_in(target, domain.id))
-        });
+        others.retain(|domain| addressed.iter().all(|(id, _)| *id != domain.id));
+        let direct = || transaction.recipients.iter().flat_map(|to| &to.targets);
+        let subscribers =
+            LazyCell::new(|| List::local_members(&self.directory, direct().cloned().collect()));
+        others.retain(|domain| direct().chain(&*subscribers).any(|to| is_in(to, domain.id)));
         others.iter().map(|domain| (domain.id, domain.name.clone())).collect()
     }
 

@@ -158,8 +158,8 @@ impl MailingLists {
             Err(error @ (ListError::NoFolder | ListError::NoList))
                 if !wants_bounce && !mail.has_passed(&recipient.address.to_lowercase()) =>
             {
-                let postmaster = [list::postmaster_of(mail.recipient)];
-                self.forward(trigger, &mail, mail.recipient, &postmaster).await?;
+                let postmaster = notices::without_dsn(&[list::postmaster_of(mail.recipient)]);
+                self.forward(trigger, &mail, mail.recipient, postmaster).await?;
                 Ok(format!("to postmaster, because {error}"))
             }
             result => result,

@@ -14,7 +14,9 @@ const LIST: &str = "X-Posthouse-List";
 const LIST_APPROVED: &str = "X-Posthouse-List-Approved";
 const COLLECTED_LATE: &str = "X-Posthouse-Collected-Late";
 const COLLECTED_FOR: &str = "X-Posthouse-Collected-For";
-const FIELDS: [&str; 6] = [SENDER, DISCLAIMER, LIST, LIST_APPROVED, COLLECTED_LATE, COLLECTED_FOR];
+const MEMBER_RULE: &str = "X-Posthouse-Member-Rule";
+const FIELDS: [&str; 7] =
+    [SENDER, DISCLAIMER, LIST, LIST_APPROVED, COLLECTED_LATE, COLLECTED_FOR, MEMBER_RULE];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Instruction {
@@ -33,6 +35,8 @@ pub(crate) enum Instruction {
     CollectedLate,
     /// The user has this address at the provider from which the message was collected.
     CollectedFor { user: AccountId, address: String },
+    /// The post meets the conditions of the mail flow rule with this id, except those on members.
+    MemberRule(u64),
 }
 
 impl Instruction {
@@ -49,6 +53,14 @@ impl Instruction {
         Self::all(header).contains(self)
     }
 
+    /// Returns the user whose disclaimer the external recipients of a message are to get.
+    pub(crate) fn pending_disclaimer(header: &Header<'_>) -> Option<AccountId> {
+        Self::all(header).into_iter().find_map(|one| match one {
+            Self::AddDisclaimer(user) => Some(user),
+            _ => None,
+        })
+    }
+
     fn decode(name: &str, value: &str) -> Option<Self> {
         let (first, rest) = value.split_once(' ').unwrap_or((value, ""));
         let account = || first.parse().ok().map(AccountId);
@@ -63,6 +75,7 @@ impl Instruction {
             }
             (COLLECTED_LATE, _) => Self::CollectedLate,
             (COLLECTED_FOR, _) => Self::CollectedFor { user: account()?, address: rest.to_owned() },
+            (MEMBER_RULE, _) => Self::MemberRule(u64::from_str_radix(value, 16).ok()?),
             _ => return None,
         })
     }
@@ -81,6 +94,7 @@ impl Instruction {
             Self::CollectedFor { user, address } => {
                 (COLLECTED_FOR, format!("{} {address}", user.0))
             }
+            Self::MemberRule(id) => (MEMBER_RULE, format!("{id:x}")),
         }
     }
 
@@ -122,6 +136,7 @@ mod tests {
                 "X-Posthouse-List-Approved: 00000000-0000-0000-0000-000000000007 ab",
             ),
             (CollectedLate, "X-Posthouse-Collected-Late: yes"),
+            (MemberRule(0xab), "X-Posthouse-Member-Rule: ab"),
             (
                 CollectedFor { user: ID, address: "\"a b\"@isp.test".into() },
                 "X-Posthouse-Collected-For: 00000000-0000-0000-0000-000000000007 \"a b\"@isp.test",

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::AccountId;
 use posthouse_mime::Header;
 use posthouse_store::Message;
 
@@ -25,7 +24,8 @@ impl ActiveEntry<'_> {
     pub(super) async fn message_for(&self, domain: &str) -> Result<Arc<Message>, LoadError> {
         let (message, directory) = (self.without_attached_fields().await?, &self.context.directory);
         let is_external = || directory.domain_by_name(domain).is_none();
-        let user = submitting_user(&message.0).filter(|_| is_external());
+        let user =
+            Instruction::pending_disclaimer(&Header::parse(&message.0)).filter(|_| is_external());
         let selected =
             user.and_then(|user| disclaimer::select(directory, user, &message.0).ok()?);
         let Some(selected) = selected else { return Ok(message) };
@@ -50,12 +50,4 @@ impl ActiveEntry<'_> {
         };
         self.context.env.blocking(strip).await.map_err(|_| LoadError::Unavailable)
     }
-}
-
-/// Returns the user who submitted the message, if its disclaimer is pending.
-fn submitting_user(message: &[u8]) -> Option<AccountId> {
-    Instruction::all(&Header::parse(message)).into_iter().find_map(|one| match one {
-        Instruction::AddDisclaimer(user) => Some(user),
-        _ => None,
-    })
 }

@@ -95,7 +95,7 @@ pub(super) struct DomainPolicy {
     pub(super) domain: Option<(DomainId, String)>,
     pub(super) senders: SenderList,
     pub(super) bayes: Option<Arc<BayesTable>>,
-    /// No recipient is in the domain, but an alias or a group leads to one of its mailboxes.
+    /// No recipient is in the domain, but an alias, a group or a list leads to one of its mailboxes.
     pub(super) is_indirect: bool,
 }
 

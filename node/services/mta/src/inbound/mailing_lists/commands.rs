@@ -10,7 +10,7 @@ use super::{
     notices::Notice,
     unavailable,
 };
-use crate::{inbound::quarantine::defang, notices::Text};
+use crate::{inbound::quarantine::defang, mail_flow::may_answer, notices::Text};
 
 impl MailingLists {
     pub(super) async fn command(
@@ -22,6 +22,11 @@ impl MailingLists {
     ) -> Result<String> {
         match (to.function, mail.requester()) {
             (ListFunction::Owner, _) => self.forward_to_moderators(list, trigger, mail).await,
+            (ListFunction::Help | ListFunction::Subscribe | ListFunction::Unsubscribe, _)
+                if !self.may_answer_author(mail) =>
+            {
+                Err(ListError::Ignored("it has a restricted address as its unauthenticated author"))
+            }
             (ListFunction::Unsubscribe, _) => self.request_removal(list, trigger, mail).await,
             (ListFunction::Bounces, author)
                 if author.is_none() || !parse_failures(&mail.message.0).is_empty() =>
@@ -37,6 +42,11 @@ impl MailingLists {
             }
             _ => self.refer_to_moderators(list, trigger, mail, "the list cannot answer it").await,
         }
+    }
+
+    fn may_answer_author(&self, mail: &Incoming<'_>) -> bool {
+        let claimed = mail.author.as_deref().filter(|_| !mail.is_authenticated);
+        claimed.is_none_or(|author| may_answer(&self.mta.directory, author, &mail.message.0))
     }
 
     /// Passes on a command that the list cannot carry out, if a person may have written it.

@@ -2,9 +2,9 @@
 
 use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
 
-use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus, SenderResolution};
+use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, SenderResolution};
 use posthouse_filter::{
-    rules::MemberRule,
+    rules::{MemberRule, is_external},
     sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate},
 };
 use posthouse_smtp_proto::Reply;
@@ -37,7 +37,7 @@ impl MailingLists {
         mail: &Incoming<'_>,
     ) -> Result<String> {
         let trigger = trigger.derive("distribution");
-        let rules = self.mta.list_member_rules(list, mail).await?;
+        let rules = self.mta.list_member_rules(list, mail, |list| list.subscribers(None)).await?;
         let (mta, own) = (self.mta.clone(), list.clone());
         let (original, post, runtime) =
             (mail.envelope.clone(), mail.message.clone(), Handle::current());
@@ -45,18 +45,32 @@ impl MailingLists {
             let mail = Incoming::new(&original, &own.address, &post);
             let decorated = rewrite::decorate(&own, &post.0);
             let build = |replaces_from| {
-                rewrite::with_list_header(&own, &mail, &decorated, trigger.delivery, replaces_from)
+                rewrite::with_list_header(
+                    &own,
+                    &mail,
+                    &decorated,
+                    (trigger.delivery, &rules),
+                    replaces_from,
+                )
             };
             let mut message = build(false);
             if runtime.block_on(mta.fails_dmarc(&own, &mail, &message)) {
                 message = build(true);
             }
-            mta.list_recipients(&own, &mail, &rules).map(|relay| (Message(message.into()), relay))
+            let members = own.subscribers(Some(mta.local_author(&mail).into()))?;
+            let relay = mta.list_recipients(&members, &mail, &rules.for_members, NOTIFY_FAILURE)?;
+            Ok::<_, ListError>((Message(message.into()), relay))
         };
         let (message, relay) = self.mta.env.blocking(prepare).await.map_err(unavailable)??;
         let has_archive = self.mta.directory.contains::<GroupFolder>(list.id);
-        if relay.is_empty() && !has_archive && mail.approval(list.id).is_none() {
-            return self.hold(list, trigger, mail, "no member can receive it").await;
+        if mail.approval(list.id).is_none() {
+            if relay.is_empty() && !has_archive {
+                return self.hold(list, trigger, mail, "no member can receive it").await;
+            }
+            if !self.mta.is_within_author_limit(mail, &relay).await {
+                let reason = "its author may not reach any more external recipients";
+                return self.hold(list, trigger, mail, reason).await;
+            }
         }
         let envelope = Envelope {
             sender: list.service_address("bounces"),
@@ -143,7 +157,16 @@ impl Mta {
         }
     }
 
-    /// Returns the local user who has written a post.
+    /// Counts the external recipients of a post that a local user has submitted.
+    async fn is_within_author_limit(&self, mail: &Incoming<'_>, relay: &[RelayRecipient]) -> bool {
+        let author = self.local_author(mail).filter(|_| is_locally_submitted(&mail.header()));
+        let Some(author) = author else { return true };
+        let external = relay.iter().filter(|to| is_external(&self.directory, &to.address));
+        let count = external.count() as u64;
+        count == 0 || self.outbound_limiter.may_post(author, count).await
+    }
+
+    /// Returns the local user who has written a message to a list.
     fn local_author(&self, mail: &Incoming<'_>) -> Option<AccountId> {
         let author = mail.author.as_deref().filter(|_| mail.is_authenticated);
         let author = author.and_then(|author| self.directory.address_owner(author));
@@ -159,31 +182,31 @@ impl Mta {
         MailOrigin { kind: MailOriginKind::LocalPost, author, via }
     }
 
-    /// Returns the spool recipients of a post, sorted by domain so that batches need few
+    /// Returns the spool recipients for members or moderators, sorted by domain so that batches need few
     /// connections. Delivery restrictions apply as they do to the members of a group.
-    fn list_recipients(
+    pub(super) fn list_recipients(
         &self,
-        list: &List,
+        members: &[String],
         mail: &Incoming<'_>,
         rules: &[MemberRule],
+        notify: u8,
     ) -> Result<Vec<RelayRecipient>> {
         let author = self.local_author(mail);
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
-        for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
+        for member in members {
             let SenderResolution { mut targets, refused_by, via } =
-                self.directory.resolve_for(&member.address, author.into())?;
+                self.directory.resolve_for(member, author.into())?;
             if let Some(tracker) = &self.tracker {
                 tracker.record_group_use(via, self.env.clock.now().0);
             }
             // The queue sends such an address to the other server of a split domain, or bounces it.
             if targets.is_empty() && refused_by.is_empty() {
-                targets.push(DeliveryTarget::Remote(member.address.clone()));
+                targets.push(DeliveryTarget::Remote(member.clone()));
             }
             self.directory.apply_mail_limits(author, &mut targets)?;
-            let ruled = targets
-                .into_iter()
-                .flat_map(|one| self.after_member_rules(rules, &member.address, one));
-            let spooled = ruled.map(|(address, one)| self.list_recipient(&address, one));
+            let ruled =
+                targets.into_iter().flat_map(|one| self.after_member_rules(rules, member, one));
+            let spooled = ruled.map(|(address, one)| self.list_recipient(&address, one, notify));
             recipients.extend(spooled.flatten().filter(|one| seen.insert(one.address.clone())));
         }
         if recipients.len() > 2 * List::MAX_MEMBERS {
@@ -195,19 +218,24 @@ impl Mta {
 
     /// Mailboxes get no Delivered-To field, so that they all share one body. A member who forwards
     /// mail is kept as the original recipient, for the unsubscribe link and for bounces.
-    fn list_recipient(&self, member: &str, target: DeliveryTarget) -> Option<RelayRecipient> {
+    fn list_recipient(
+        &self,
+        member: &str,
+        target: DeliveryTarget,
+        notify: u8,
+    ) -> Option<RelayRecipient> {
         let address = match target {
             DeliveryTarget::Remote(address) => address,
             DeliveryTarget::Mailbox(user) => match self.directory.old_server_address(user) {
                 Some(address) => address,
                 None => {
-                    let (address, notify) = (member.to_owned(), NOTIFY_FAILURE);
+                    let address = member.to_owned();
                     let to = MailboxRecipient { address, notify, delivered_to: None };
                     return self.spool_recipient(MailboxId(user.0), &to);
                 }
             },
         };
         let original = (address != member && member.is_ascii()).then(|| format!("rfc822;{member}"));
-        Some(RelayRecipient::new(address, original, NOTIFY_FAILURE))
+        Some(RelayRecipient::new(address, original, notify))
     }
 }

@@ -1,6 +1,6 @@
 //! Classifies a message for a mailing list and applies the posting rules.
 
-use posthouse_directory::{AccountId, ListFunction, MemberStatus, PostingRule};
+use posthouse_directory::{AccountId, Directory, ListFunction, MemberStatus, PostingRule};
 use posthouse_filter::{auth_results::JUNK_IN_FIELD, verdict::is_junk};
 use posthouse_mime::{Header, MailAddress, decode_words, is_same_organisation};
 use posthouse_smtp_proto::Reply;
@@ -211,14 +211,18 @@ impl<'a> Incoming<'a> {
             && from.is_some_and(|from| from.function == ListFunction::Owner)
     }
 
+    /// Returns the list that has distributed the message. A member's redirect of a post has the
+    /// instruction too, but another envelope sender.
+    pub(super) fn outer_list(&self, directory: &Directory) -> Option<List> {
+        let id = directory.list_address(&self.envelope.sender)?.group;
+        List::load(directory, id).ok().filter(|_| Instruction::ListPost(id).is_in(&self.header()))
+    }
+
     /// Returns whether the post comes from a list that contains `list` and has checked the author.
     /// A list in another domain does not count, because it can have other administrators.
     fn is_vouched_by_outer_list(&self, list: &List) -> bool {
-        let sender = list.directory.list_address(&self.envelope.sender);
-        let outer = sender.and_then(|sender| List::load(&list.directory, sender.group).ok());
-        outer.is_some_and(|outer| {
-            Instruction::ListPost(outer.id).is_in(&self.header())
-                && outer.domain == list.domain
+        self.outer_list(&list.directory).is_some_and(|outer| {
+            outer.domain == list.domain
                 && outer.options.non_member_posts != PostingRule::Allowed
                 && outer.status(&list.address) == Some(MemberStatus::Subscribed)
         })

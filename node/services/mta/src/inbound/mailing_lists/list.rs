@@ -9,6 +9,7 @@ use std::{
 use posthouse_directory::{
     Account, AccountId, AccountKindView, AccountView, Change, DeliveryTarget, Directory,
     DocumentSpace, DomainId, ForwardTo, ListFunction, ListMember, MailingList, MemberStatus,
+    SenderIdentity,
 };
 use posthouse_smtp_proto::Address;
 use posthouse_store::{HeldMessage, HoldReason};
@@ -125,8 +126,8 @@ impl List {
                 continue;
             };
             // An unreadable list distributes nothing.
-            let all = Self::load(directory, id).and_then(|list| list.subscribed_targets());
-            for found in all.unwrap_or_default() {
+            let all = Self::load(directory, id).and_then(|list| list.subscribers(None));
+            for found in all.iter().flatten().flat_map(|to| directory.resolve(to).targets) {
                 match found {
                     DeliveryTarget::Mailbox(_) => mailboxes.push(found),
                     DeliveryTarget::Remote(_) => targets.push(found),
@@ -136,10 +137,12 @@ impl List {
         mailboxes
     }
 
-    pub(super) fn subscribed_targets(&self) -> Result<Vec<DeliveryTarget>> {
-        let members = self.members()?;
-        let subscribed = members.iter().filter(|one| one.status == MemberStatus::Subscribed);
-        Ok(subscribed.flat_map(|one| self.directory.resolve(&one.address).targets).collect())
+    /// Returns the addresses of the subscribed members. With a `sender`, it omits those who belong
+    /// only through a group that refuses that sender.
+    pub(super) fn subscribers(&self, sender: Option<SenderIdentity<'_>>) -> Result<Vec<String>> {
+        let members = self.members_for(sender)?.into_iter();
+        let subscribed = members.filter(|one| one.status == MemberStatus::Subscribed);
+        Ok(subscribed.map(|one| one.address).collect())
     }
 
     pub(super) fn is_moderator(&self, address: &str) -> bool {
@@ -217,7 +220,11 @@ impl List {
 
     /// Returns all addresses that the list knows, in any status, sorted by address.
     pub fn members(&self) -> Result<Vec<ListMember>> {
-        let mut members = self.group_members();
+        self.members_for(None)
+    }
+
+    fn members_for(&self, sender: Option<SenderIdentity<'_>>) -> Result<Vec<ListMember>> {
+        let mut members = self.group_members(sender)?;
         for (_, member) in self.directory.scan::<ListMember>(self.id.0.as_bytes()) {
             let mut member = member?;
             member.address = self.canonical(&member.address);
@@ -235,7 +242,10 @@ impl List {
     }
 
     /// Expands nested groups. A nested mailing list stays one member, so that its rules apply.
-    fn group_members(&self) -> BTreeMap<String, ListMember> {
+    fn group_members(
+        &self,
+        sender: Option<SenderIdentity<'_>>,
+    ) -> Result<BTreeMap<String, ListMember>> {
         let (mut members, mut seen) = (BTreeMap::new(), HashSet::new());
         let mut pending = vec![self.id];
         while let Some(id) = pending.pop() {
@@ -245,6 +255,11 @@ impl List {
             let account = entry.view();
             let is_other_list = || id != self.id && self.directory.contains::<MailingList>(id);
             if matches!(account.kind, AccountKindView::Group(_)) && !is_other_list() {
+                if let Some(sender) = sender.filter(|_| id != self.id)
+                    && !self.directory.accepts_sender(id, sender)?
+                {
+                    continue;
+                }
                 pending.extend(self.directory.current_members(&account));
             } else if account.state.is_in_use()
                 && let Some(address) = self.member_address(&account)
@@ -253,7 +268,7 @@ impl List {
                 members.insert(address.clone(), ListMember { address, name, status });
             }
         }
-        members
+        Ok(members)
     }
 
     /// A contact that stands for a local account has left its address to that account.

@@ -1,5 +1,8 @@
 //! The inbound rules that reject or redirect a post for some local members of a list. They are
 //! evaluated at distribution, because the members can change while a post awaits approval.
+//!
+//! A list replaces the envelope sender and may hide the author. Only the first list can therefore
+//! test a post, and it tells the lists among its members which rules the post meets.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -8,7 +11,7 @@ use std::{
 
 use posthouse_directory::DeliveryTarget;
 use posthouse_filter::{
-    rules::{ActiveMailRules, Decision, MailScope, MemberRule, RuleInput},
+    rules::{ActiveMailRules, Decision, MailRule, MailScope, MemberRule, RuleInput},
     verdict::is_allow_listed,
 };
 use posthouse_mime::Header;
@@ -20,46 +23,77 @@ use crate::{
         filter::{attachment_policy::unpack, received::parse_client},
     },
     mail_flow::{member_address, target_address},
+    message::Instruction,
     queue::dkim::is_locally_submitted,
     transaction::Peer,
 };
 
+/// The rules that a post meets, except for their conditions on members.
+#[derive(Default)]
+pub(super) struct PostRules {
+    ids: Vec<u64>,
+    /// Those that single out members of this list.
+    pub(super) for_members: Vec<MemberRule>,
+}
+
+impl PostRules {
+    /// Returns what the lists among the members need to know.
+    pub(super) fn instructions(&self) -> impl Iterator<Item = Instruction> {
+        self.ids.iter().copied().map(Instruction::MemberRule)
+    }
+}
+
+fn recorded_ids(header: &Header<'_>) -> Vec<u64> {
+    let id = |one| match one {
+        Instruction::MemberRule(id) => Some(id),
+        _ => None,
+    };
+    Instruction::all(header).into_iter().filter_map(id).collect()
+}
+
 impl Mta {
-    /// Returns the rules that single out members for this post.
+    /// Evaluates the rules for a message that the list passes on to the addresses from `members`.
     pub(super) async fn list_member_rules(
         &self,
         list: &List,
         mail: &Incoming<'_>,
-    ) -> Result<Vec<MemberRule>> {
+        members: impl FnOnce(&List) -> Result<Vec<String>> + Send + 'static,
+    ) -> Result<PostRules> {
         if is_locally_submitted(&mail.header()) {
-            return Ok(Vec::new());
+            return Ok(PostRules::default());
         }
         let rules = ActiveMailRules::load_routing(&self.directory, MailScope::Inbound, |_| None)?;
         if !rules.tests_members() {
-            return Ok(Vec::new());
+            return Ok(PostRules::default());
         }
+        let outer = mail.outer_list(&self.directory);
+        let recorded = outer.as_ref().map(|_| recorded_ids(&mail.header()));
         let message = Arc::new(mail.message.0.to_vec());
-        let files = match rules.tests_files() {
+        let files = match outer.is_none() && rules.tests_files() {
             true => unpack(&self.env, &message, true).await,
             false => Vec::new(),
         };
         let client = self.stored_client(&message).unwrap_or_else(|| Ipv4Addr::UNSPECIFIED.into());
         let sender = mail.envelope.sender.clone();
-        let recipients = [list.address.clone()];
+        let recipients: Vec<_> = outer.iter().chain([list]).map(|to| to.address.clone()).collect();
         let own = list.clone();
-        let evaluate = move || -> Result<Vec<MemberRule>> {
-            let mut members = own.subscribed_targets()?;
-            members.retain(|one| matches!(one, DeliveryTarget::Mailbox(_)));
-            let members: Vec<_> =
-                members.iter().filter_map(|one| member_address(&own.directory, one)).collect();
+        let evaluate = move || -> Result<PostRules> {
+            let directory = &own.directory;
+            let targets = members(&own)?.into_iter().flat_map(|to| directory.resolve(&to).targets);
+            let local = targets.filter(|one| matches!(one, DeliveryTarget::Mailbox(_)));
+            let members: Vec<_> = local.filter_map(|one| member_address(directory, &one)).collect();
             let input =
                 RuleInput::new(&message, client, &sender, &recipients).with_members(&members);
-            let mut matching = rules.member_rules(&input, &files);
+            let mut candidates = match &recorded {
+                Some(ids) => rules.with_ids(ids),
+                None => rules.member_candidates(&input, &files),
+            };
             // The allow list takes precedence over a rule that rejects.
             if is_allow_listed(&message) {
-                matching.retain(|one| one.rule.decision != Decision::Reject);
+                candidates.retain(|rule| rule.decision != Decision::Reject);
             }
-            Ok(matching)
+            let ids = candidates.iter().copied().map(MailRule::id).collect();
+            Ok(PostRules { ids, for_members: MemberRule::among(candidates, &input) })
         };
         self.env.blocking(evaluate).await.map_err(unavailable)?
     }

@@ -210,10 +210,14 @@ impl MailingLists {
         if mail.is_spam(list) {
             moderators.retain(|address| list.directory.resolve(address).local_domain);
         }
-        if moderators.is_empty() {
-            moderators.push(postmaster_of(&list.address));
+        let addresses = moderators.clone();
+        let rules = self.mta.list_member_rules(list, mail, |_| Ok(addresses)).await?;
+        // A DSN would disclose the moderators' addresses.
+        let mut permitted = self.mta.list_recipients(&moderators, mail, &rules.for_members, 0)?;
+        if permitted.is_empty() {
+            permitted = without_dsn(&[postmaster_of(&list.address)]);
         }
-        self.forward(trigger, mail, &owner, &moderators).await?;
+        self.forward(trigger, mail, &owner, permitted).await?;
         Ok("forwarded it to the moderators".to_owned())
     }
 
@@ -223,13 +227,13 @@ impl MailingLists {
         trigger: Trigger,
         mail: &Incoming<'_>,
         via: &str,
-        to: &[String],
+        to: Vec<RelayRecipient>,
     ) -> Result<()> {
         let fields = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {via}\r\n", mail.envelope.sender);
         let message = [fields.as_bytes(), strip_delivery_fields(&mail.message.0)].concat();
         let via = Some(via.to_owned());
         let origin = MailOrigin { kind: MailOriginKind::Forward, author: None, via };
-        let relay = screened(&self.mta.directory, origin, without_dsn(to));
+        let relay = screened(&self.mta.directory, origin, to);
         self.spool(trigger, mail.envelope.clone(), relay, message).await
     }
 
@@ -247,7 +251,7 @@ impl MailingLists {
 }
 
 /// A DSN would disclose the moderators' addresses, so none is requested.
-fn without_dsn(to: &[String]) -> Vec<RelayRecipient> {
+pub(super) fn without_dsn(to: &[String]) -> Vec<RelayRecipient> {
     let recipient = |address| RelayRecipient::new(address, None, 0);
     to.iter().cloned().map(recipient).collect()
 }

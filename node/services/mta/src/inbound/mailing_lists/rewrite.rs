@@ -2,7 +2,7 @@
 
 use posthouse_directory::{PostingRule, ReplyToMode, SubscriptionPolicy};
 use posthouse_filter::{
-    auth_results::{self, EXTERNAL_FIELD},
+    auth_results::{self, EXTERNAL_FIELD, JUNK_IN_FIELD},
     subject_tag::{self, SubjectTag},
 };
 use posthouse_mime::{
@@ -12,7 +12,7 @@ use posthouse_mime::{
 };
 use posthouse_store::DeliveryId;
 
-use super::{List, incoming::Incoming};
+use super::{List, incoming::Incoming, member_rules::PostRules};
 use crate::{disclaimer::RenderedDisclaimer, message::Instruction};
 
 /// The field that names each list through which a message has passed.
@@ -61,7 +61,7 @@ pub(super) fn with_list_header(
     list: &List,
     mail: &Incoming<'_>,
     decorated: &[u8],
-    delivery: DeliveryId,
+    (delivery, rules): (DeliveryId, &PostRules),
     replaces_from: bool,
 ) -> Vec<u8> {
     let mut fields = author_fields(list, mail, replaces_from);
@@ -80,10 +80,16 @@ pub(super) fn with_list_header(
     if !mail.values(EXTERNAL_FIELD).is_empty() {
         fields.push((EXTERNAL_FIELD, "yes".to_owned()));
     }
+    fields.extend(mail.values(JUNK_IN_FIELD).into_iter().map(|domain| (JUNK_IN_FIELD, domain)));
     // The members' calendars accept an invitation only if its origin is known.
     if mail.is_from_calendar() && !list.options.hide_sender && !replaces_from {
         fields.push(Instruction::FromCalendar.field());
     }
+    // Local members see the instruction, so it must not identify a hidden author.
+    let author = Instruction::pending_disclaimer(&mail.header());
+    let author = author.map(|user| if list.options.hide_sender { list.id } else { user });
+    let instructions = rules.instructions().chain(author.map(Instruction::AddDisclaimer));
+    fields.extend(instructions.map(|one| one.field()));
     let all = list_fields(list).into_iter().chain(fields);
     let added = all.fold(MimeWriter::new(), |writer, (name, value)| writer.field(name, &value));
     let added = added.verbatim_body(&[]);
