@@ -38,7 +38,7 @@ pub(super) enum CellError {
     State,
     #[error("is not a user, a shared mailbox, a room or equipment: remove the line")]
     Kind,
-    #[error("is unknown and is ignored: use Active or Suspended")]
+    #[error("is unknown: use Active or Suspended")]
     Status,
     #[error("is not a plain size such as 2048 MB or 1.5 GB, so the quota is not set")]
     Size,
@@ -53,7 +53,7 @@ pub(super) enum CellError {
 impl CellError {
     /// Returns whether the account must not be created, because a guess could let somebody sign in.
     pub(super) fn rejects_row(&self) -> bool {
-        matches!(self, Self::State | Self::Kind)
+        matches!(self, Self::State | Self::Status | Self::Kind)
     }
 }
 
@@ -99,7 +99,9 @@ fn is_active(word: &str) -> Option<bool> {
     match word {
         "active" | "enabled" | "aktiv" | "aktiviert" => Some(true),
         "suspended" | "archived" | "disabled" | "inactive" | "blocked" | "locked" | "closed"
-        | "inaktiv" | "deaktiviert" | "gesperrt" => Some(false),
+        | "terminated" | "expired" | "deleted" | "inaktiv" | "deaktiviert" | "gesperrt" => {
+            Some(false)
+        }
         _ => None,
     }
 }
