@@ -23,6 +23,29 @@ fn mail_limits(input: &UserInput) -> MailLimits {
     }
 }
 
+/// Returns the limits of a user. A domain administrator cannot raise the size limit beyond that of
+/// the domain, which only a full administrator can set.
+fn permitted_limits(
+    context: &AdminContext,
+    account: &Account,
+    input: &UserInput,
+) -> Result<MailLimits, AccountError> {
+    let (directory, limits) = (&context.directory, mail_limits(input));
+    if context.caller.domain_scope.is_none() {
+        return Ok(limits);
+    }
+    let present = directory.own_mail_limits(account.id)?.message_bytes;
+    let highest = directory.domain_limits(account.domain)?.message_bytes;
+    match highest.filter(|_| limits.message_bytes > highest.max(present)) {
+        Some(bytes) => {
+            let problem =
+                format!("only a full administrator can exceed the domain's {bytes} bytes");
+            Err(AccountError::invalid("max_message_bytes", problem))
+        }
+        None => Ok(limits),
+    }
+}
+
 /// Returns the domain in which an account is created.
 pub fn domain_of(context: &AdminContext, wanted: Option<Uuid>) -> Result<DomainId, AccountError> {
     let domains = context.directory.domains();
@@ -174,7 +197,7 @@ pub async fn plan(
     account.state = user_state::state(context, &account, input.enabled.unwrap_or(true), "")?;
     restrictions::set_expiry(context, &mut account, input.expires)?;
     let addresses = context.directory.validate_new_account(&account)?;
-    let limits = mail_limits(&input);
+    let limits = permitted_limits(context, &account, &input)?;
     let protocols = input.protocols.clone();
     // The result is not kept, because a restored user gets another id.
     restrictions::protocol_changes(context, &account, &protocols)?;
@@ -302,7 +325,8 @@ pub async fn update(
     let mut account =
         account::build(context, Some(&before), &input.account, AccountKind::User(user))?;
     restrictions::set_expiry(context, &mut account, input.expires)?;
-    let mut changes = account::mail_limit_changes(context, &account, mail_limits(input));
+    let limits = permitted_limits(context, &account, input)?;
+    let mut changes = account::mail_limit_changes(context, &account, limits);
     changes.extend(restrictions::protocol_changes(context, &account, &input.protocols)?);
     changes.extend(sites::changes(context, &account, input.site.as_deref())?);
     let account = account::replace_with(context, &before, account, changes).await?;

@@ -51,6 +51,25 @@ async fn user_limit_binds_all_administrators_and_only_full_ones_raise_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_full_administrator_exceeds_the_size_limit_of_a_domain() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    node.user("clerk", Rights::OwnDomain, node.domain).await;
+    let (mut full, mut clerk) = (node.login("admin").await, node.login("clerk").await);
+    let limit = json!({"name": "example.test", "primary": true, "max_message_bytes": 5_000_000});
+    send(&mut full, "PUT", &format!("domains/{}", node.domain.0), limit, 200).await;
+    let anna = |megabytes: u32| json!({"name": "anna", "max_message_bytes": megabytes * 1_000_000});
+    send(&mut clerk, "POST", "users", anna(6), 422).await;
+    let created = send(&mut clerk, "POST", "users", anna(5), 201).await;
+    let path = format!("users/{}", created["id"].as_str().unwrap());
+    send(&mut clerk, "PUT", &path, anna(6), 422).await;
+    send(&mut full, "PUT", &path, anna(7), 200).await;
+    for (megabytes, status) in [(8, 422), (7, 200), (6, 200)] {
+        send(&mut clerk, "PUT", &path, anna(megabytes), status).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proxy_password_is_encrypted_and_kept_only_for_the_same_server() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
