@@ -197,6 +197,8 @@ kinds! {
         Warning, Shared, AT_ONCE, &[];
     RESTORE_TEST_FAILED: "restore_test_failed", "Restore test failed", "/backup",
         Critical, Shared, AT_ONCE, &[];
+    DIRECTORY_DISABLED: "directory_disabled", "Directory connection disabled", "/sources",
+        Warning, Shared, HOUR, &[];
     DIRECTORY_SYNC_FAILED: "directory_sync_failed", "Directory synchronisation failed", "/sources",
         Critical, Shared, QUARTER_HOUR, &[];
     DIRECTORY_CONFLICT: "directory_conflict", "Directory account conflict", "/sources",

@@ -1,7 +1,10 @@
 //! Tests the findings and the go-live checklist of the status.
 
 use posthouse_alerts::Channel;
-use posthouse_directory::{AccountId, Actor, Change, DocumentSpace, Rights, Share, ShareAccess};
+use posthouse_directory::{
+    Account, AccountId, AccountOrigin, Actor, Change, DocumentSpace, Rights, Share, ShareAccess,
+    SourceId, SourceKind, SourceSpec, new_id,
+};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_filter::rules::{StoredScript, UserRules, WEB_UI_SCRIPT};
 use posthouse_health::findings::scan_mailboxes;
@@ -198,4 +201,24 @@ async fn share_with_anyone_is_reported_where_the_domains_are_separate() {
         node.change(Share::set(anna, Share::ALL, grantee, Some(ShareAccess::Read))).await;
         assert_eq!(has_finding(&node, "share_crosses_domains").await, is_reported);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disabled_connection_is_reported_while_it_has_enabled_users() {
+    let node = TestNode::start().await;
+    let source = SourceId(new_id());
+    let spec = SourceSpec {
+        directory_domain: "ad.example.test".into(),
+        bind_name: "reader".into(),
+        ..SourceSpec::new(source, node.domain, "office", SourceKind::ActiveDirectory)
+    };
+    node.change(Change::PutSource(Box::new(SourceSpec { enabled: false, ..spec.clone() }))).await;
+    assert!(!has_finding(&node, "directory_disabled").await);
+    let id = node.user("carla", Rights::None, node.domain).await;
+    let origin = AccountOrigin::Mapped { source, key: vec![1], dn: "CN=Carla".into() };
+    let carla = Account { origin, ..Account::clone(&node.context.directory.account(id).unwrap()) };
+    node.change(Change::PutAccount(Box::new(carla))).await;
+    assert!(has_finding(&node, "directory_disabled").await);
+    node.change(Change::PutSource(Box::new(spec))).await;
+    assert!(!has_finding(&node, "directory_disabled").await);
 }

@@ -4,7 +4,7 @@ use posthouse_accounts::groups;
 use posthouse_alerts::{Finding, kind};
 use posthouse_auth::membership::{HealthProblem, Membership};
 use posthouse_control::cluster::describe_block;
-use posthouse_directory::{SourceSpec, SourceTls};
+use posthouse_directory::{AccountStateView, SourceSpec, SourceTls};
 
 use crate::Health;
 
@@ -14,6 +14,20 @@ const MAX_CONFLICTS: usize = 5;
 const MAX_GROUPS: usize = 5;
 /// The maximum number of pending blocks that are reported individually.
 const MAX_BLOCKS: usize = 20;
+
+/// Reports a disabled connection whose users are enabled, because nothing ends a leaver's access.
+fn unsynchronised_users(health: &Health, source: &SourceSpec) -> Option<Finding> {
+    health.directory.accounts_of(source.id).iter().find(|entry| {
+        let account = entry.view();
+        account.user().is_some() && account.state == AccountStateView::Enabled
+    })?;
+    let message = format!(
+        "the directory connection {} is disabled, so users who leave keep their app passwords",
+        source.name
+    );
+    let remedy = "Enable or remove the connection under Authentication › Directories.";
+    Some(Finding::new(kind::DIRECTORY_DISABLED, &source.name, message, remedy))
+}
 
 pub(super) fn findings(health: &Health) -> Vec<Finding> {
     let mut all = pending_blocks(health);
@@ -29,6 +43,8 @@ pub(super) fn findings(health: &Health) -> Vec<Finding> {
         all.extend(sync_conflicts(health, source));
         all.extend(incomplete_groups(health, source));
     }
+    let disabled = sources.iter().filter(|source| !source.enabled);
+    all.extend(disabled.filter_map(|source| unsynchronised_users(health, source)));
     for HealthProblem { subject, critical, message, remedy } in
         Membership::new(health.auth.clone(), health.directory.clone()).problems()
     {
