@@ -1,10 +1,10 @@
 //! Removes the secrets that can be part of a setting, and therefore of a log line: the access key
-//! in the name of a DNSBL, and the credentials and the query of a URL.
+//! in the name of a DNSBL, and the credentials, access keys and query of a URL.
 
 use serde_json::Value;
 
 const REDACTED: &str = "[redacted]";
-/// The length from which a DNS label counts as an access key. This rule also finds the keys of
+/// The length from which a DNS label or a segment of a path counts as an access key. This rule also finds the keys of
 /// lists that are no longer configured but still appear in the log.
 const MIN_KEY_CHARS: usize = 24;
 
@@ -55,10 +55,12 @@ impl Redactor {
     }
 
     fn is_key(&self, label: &str) -> bool {
-        let looks_like_key =
-            label.len() >= MIN_KEY_CHARS && label.chars().all(|c| c.is_ascii_alphanumeric());
-        looks_like_key || self.keys.iter().any(|key| key.eq_ignore_ascii_case(label))
+        looks_like_key(label) || self.keys.iter().any(|key| key.eq_ignore_ascii_case(label))
     }
+}
+
+fn looks_like_key(word: &str) -> bool {
+    word.len() >= MIN_KEY_CHARS && word.chars().all(|c| c.is_ascii_alphanumeric())
 }
 
 /// Redacts a word, which may end with its delimiter, if it contains a URL.
@@ -70,6 +72,9 @@ fn redact_url(word: &str) -> String {
         Some((_, host)) => format!("{REDACTED}@{host}"),
         None => rest.to_owned(),
     };
+    // Providers of virus signatures put the access key into the path.
+    let segments = rest.split('/').map(|one| if looks_like_key(one) { REDACTED } else { one });
+    let rest = Vec::from_iter(segments).join("/");
     let delimiter = &word[url.len()..];
     match rest.split_once('?') {
         Some((path, _)) => format!("{scheme}://{path}?{REDACTED}{delimiter}"),
@@ -89,6 +94,10 @@ mod tests {
             ("abcdefghijklmnopqrstuvwxyz.bl.example", "[redacted].bl.example"),
             ("to \"icap://me:p@ss@av:1344/x\" now", "to \"icap://[redacted]@av:1344/x\" now"),
             ("https://example.net/a?token=1\n", "https://example.net/a?[redacted]\n"),
+            (
+                "https://av.test/get/0123456789abcdef01234567/a.hdb",
+                "https://av.test/get/[redacted]/a.hdb",
+            ),
             ("https://example.net/a?user=a@b&key=1", "https://[redacted]"),
         ] {
             assert_eq!(redactor.redact(text), expected);
