@@ -326,6 +326,30 @@ scenario("stored mail is read and answered on a stalled connection", async () =>
   await shot(page, "drafts-stalled");
 });
 
+scenario("stored mail is removed when the session has ended elsewhere", async () => {
+  await resetUsers();
+  const anna = await writer("anna", "anna", { serviceWorkers: "allow" });
+  const { page } = anna;
+  await anna.put("inbox", { subject: "Paper", html: OUTLOOK });
+  await anna.visit();
+  await until(() => hasStoredMessage(page));
+  await page.context().clearCookies();
+  await page.reload();
+  const countRecords = () =>
+    page.evaluate(async () => {
+      const result = (request) =>
+        new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+      const all = await indexedDB.databases();
+      const { name } = all.find((one) => one.name.startsWith("posthouse-mail-"));
+      const database = await result(indexedDB.open(name));
+      const count = (store) => result(database.transaction(store).objectStore(store).count());
+      const counts = await Promise.all(["folders", "lists", "details"].map(count));
+      database.close();
+      return counts;
+    });
+  await expect.poll(countRecords).toEqual([0, 0, 0]);
+});
+
 scenario("a link around an image is in the plain-text part", async () => {
   await resetUsers();
   const anna = await writer("anna", "anna");

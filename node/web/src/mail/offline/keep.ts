@@ -1,5 +1,5 @@
 // Makes the pages work without a connection. Loaded after the first screen.
-import { removeWorker } from "../../shared/worker";
+import { MAIL_PREFIX, removeWorker } from "../../shared/worker";
 import { type Change, version } from "../inbox/data/account";
 import { listings } from "../inbox/data/listing";
 import { arrived, enqueue, waiting, work } from "../inbox/data/queue";
@@ -10,7 +10,7 @@ import { beforeSignOff, forgetting, removeDatabase } from "../shell/sign-off";
 import { reachable, signedOff } from "../shell/state";
 import { keepBodies } from "./bodies";
 import { followNotificationClicks, updatePush } from "./push";
-import { DRAFTS, mayKeep, PREFIX, RECORDS, shelf, storeList } from "./shelf";
+import { DRAFTS, mayKeep, RECORDS, shelf, storeList } from "./shelf";
 
 /** Where the worker looks for the page. */
 const PAGE = "posthouse-page";
@@ -32,7 +32,7 @@ function later(milliseconds: number, work: () => Promise<unknown>): () => void {
 
 /** Of whoever was signed on here before, or all. */
 async function removeOthers() {
-  const isOther = (name = "") => [PREFIX, DRAFTS, RECORDS].some((prefix) => name.startsWith(prefix) && !(mayKeep() && name === prefix + ownAccount()));
+  const isOther = (name = "") => [MAIL_PREFIX, DRAFTS, RECORDS].some((prefix) => name.startsWith(prefix) && !(mayKeep() && name === prefix + ownAccount()));
   for (const { name } of await indexedDB.databases()) if (isOther(name)) await removeDatabase(name!);
   for (const name of await caches.keys()) if (isOther(name)) await caches.delete(name);
 }

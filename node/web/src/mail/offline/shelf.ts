@@ -2,6 +2,7 @@
 import { type DBSchema, type IDBPDatabase, openDB } from "idb";
 
 import { appearance } from "../../shared/appearance";
+import { MAIL_PREFIX } from "../../shared/worker";
 import type { Account, Change, Email, Folder, Thread } from "../inbox/data/account";
 import type { Listing, Window } from "../inbox/data/listing";
 import type { Details } from "../inbox/reading/details";
@@ -22,10 +23,8 @@ interface Shelf extends DBSchema {
 /** Lists that are kept, each with up to a window of rows. */
 const LISTS = 10;
 
-/** Databases and caches of the mail begin so; the account of whoever is signed on follows. */
-export const PREFIX = "posthouse-mail-";
-export const shelfName = () => PREFIX + ownAccount();
-/** The same for the database of drafts. */
+export const shelfName = () => MAIL_PREFIX + ownAccount();
+/** Like `MAIL_PREFIX`, for the database of drafts. */
 export const DRAFTS = "posthouse-drafts-";
 /** The same for the cache of calendars and contacts. */
 export const RECORDS = "posthouse-records-";
