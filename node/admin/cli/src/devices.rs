@@ -28,9 +28,19 @@ const COLUMNS: &[TableColumn<MobileDeviceView>] = &[
     ("LAST SYNC", |view| json!(format_utc(view.last_sync))),
     ("ACCESS", |view| json!(view.access)),
     ("POLICY", |view| json!(view.policy)),
-    ("WIPE", |view| json!(view.wipe.as_ref().map(|wipe| wipe.state))),
+    ("WIPE", wipe_state),
     ("LOOP", |view| json!(view.looping_command)),
 ];
+
+/// A wipe that the device cannot perform would otherwise look pending for ever.
+fn wipe_state(view: &MobileDeviceView) -> serde_json::Value {
+    match &view.wipe {
+        Some(wipe) if wipe.kind == DeviceWipeKind::Account && !view.supports_account_wipe => {
+            json!("unsupported")
+        }
+        wipe => json!(wipe.as_ref().map(|wipe| wipe.state)),
+    }
+}
 
 /// One device of one user.
 #[derive(Debug, Args)]

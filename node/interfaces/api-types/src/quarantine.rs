@@ -42,7 +42,7 @@ pub struct HeldMessageView {
     pub size: u32,
     /// When the message was received.
     pub received: u64,
-    /// When the message is deleted.
+    /// When the message is deleted, unless it still awaits a virus scan.
     pub expires: u64,
     /// The check that caused the message to be held.
     pub reason: HoldReasonKind,

@@ -90,7 +90,7 @@ impl DeviceService {
             changes.push(Change::put(stored_key(key), &access));
         }
         self.directory.change(system_actor(), Change::All(changes)).await?;
-        tracing::info!(target: "security", from = ?device.address, access = access.name(),
+        tracing::info!(target: "security", from = device.address.map(tracing::field::display), access = access.name(),
             "registered {}", self.describe(key.0, &device));
         Ok(true)
     }
@@ -98,7 +98,7 @@ impl DeviceService {
     fn log_device_limit(&self, account: AccountId, device: &Device) {
         let is_repeated = std::mem::replace(&mut self.memory.lock().user(account).at_limit, true);
         if !is_repeated {
-            tracing::warn!(target: "security", from = ?device.address,
+            tracing::warn!(target: "security", from = device.address.map(tracing::field::display),
                 "refused {}: the user has reached activesync.max_devices",
                 self.describe(account, device));
         }

@@ -10453,7 +10453,7 @@ export interface components {
             detail: string;
             /**
              * Format: int64
-             * @description When the message is deleted.
+             * @description When the message is deleted, unless it still awaits a virus scan.
              */
             expires: number;
             /** @description The ID of the copy. */

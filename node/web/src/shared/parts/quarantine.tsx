@@ -84,7 +84,7 @@ export function HeldContent({ held, preview }: { held: Held; preview?: Preview }
   return (
     <Stack gap="xs">
       {columns().slice(1).map(({ title, cell }) => <Text key={title} size="sm" className="wrap"><b>{title}:</b> {cell(held)}</Text>)}
-      <Text size="sm">{t("The message is kept until {time}.", { time: when(held.expires) })}</Text>
+      {held.reason !== "unscanned" && <Text size="sm">{t("The message is kept until {time}.", { time: when(held.expires) })}</Text>}
       {preview && preview.attachments.length > 0 && <Text size="sm" className="wrap"><b>{t("Attachments")}:</b> <bdi>{preview.attachments.join(", ")}</bdi></Text>}
       {preview?.text && <Paper withBorder p="sm"><Text size="sm" dir="auto" className="wrap" style={{ whiteSpace: "pre-wrap" }}>{preview.text}</Text></Paper>}
     </Stack>
