@@ -176,7 +176,9 @@ impl Model {
                 }
                 applies(protocol != Protocol::OutlookMailFirst || self.keeps_early_reply(id))
             }
-            Action::Edit { id, at, field, value, .. } => self.edit(actor, id, at, field, value),
+            Action::Edit { id, at, field, value, .. } => {
+                self.edit((actor, protocol), id, at, field, value)
+            }
             Action::Conceal { id, at } => self.conceal(actor, id, at),
             Action::Answer { id, at, response } => self.answer(actor, id, at, response),
             Action::Rsvp { id, at, response } => {

@@ -32,6 +32,13 @@ impl Object {
         self.lines.iter().find(|line| line.starts_with(name)).map_or("", |line| value(line))
     }
 
+    pub(super) fn participants(&self) -> Vec<String> {
+        let names = ["ORGANIZER", "ATTENDEE"];
+        let lines =
+            self.lines.iter().filter(|line| names.iter().any(|name| line.starts_with(name)));
+        lines.map(|line| value(line).to_owned()).collect()
+    }
+
     fn set(&mut self, name: &str, value: &str) {
         self.lines.retain(|line| !line.starts_with(name));
         self.lines.insert(0, format!("{name}:{value}"));
@@ -165,15 +172,16 @@ impl Dav {
         id: u32,
         change: &dyn Fn(&mut Object, &Wire),
     ) -> Result<String> {
-        let href = self.wire.item(at, id)?;
         let attempt = |client: &Self| {
+            // Another client may have given the object a new name.
+            let href = client.wire.item(at, id)?;
             let mut object = client.objects.get(&href).ok_or(Refusal("no copy".into()))?.clone();
             change(&mut object, &client.wire);
             client.put(&href, &object)
         };
         match attempt(self) {
             Err(Refusal(why)) if why.starts_with("412") => {
-                self.sync(&self.wire.folder(at)?).and_then(|()| attempt(self))
+                self.read(at.kind(), &[at]).and_then(|_| attempt(self))
             }
             result => result,
         }

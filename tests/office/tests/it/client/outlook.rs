@@ -28,6 +28,8 @@ struct Save {
     /// `None` for an item that the add-in takes for new.
     etag: Option<String>,
     sequence: u32,
+    /// The addresses in the stored meeting. An attendee's Outlook does not learn of renames.
+    addresses: Vec<String>,
 }
 
 /// Returns Outlook's identifier in hexadecimal (MS-OXOCAL §2.2.1.27).
@@ -46,8 +48,13 @@ impl Outlook {
     fn plan(&mut self, action: &Action) -> Result<(Save, String)> {
         let (id, at) = imip::target(action);
         let folder = self.dav.wire.folder(at)?;
-        let create =
-            |uid: String| Save { href: format!("{folder}{uid}.ics"), uid, etag: None, sequence: 0 };
+        let create = |uid: String| Save {
+            href: format!("{folder}{uid}.ics"),
+            uid,
+            etag: None,
+            sequence: 0,
+            addresses: Vec::new(),
+        };
         let is_new = self.related.insert(id);
         if let Action::Invite { .. } = action {
             let uid = global_id(&id.to_le_bytes());
@@ -67,9 +74,10 @@ impl Outlook {
                 uid: uid.clone(),
                 etag: Some(stored.etag.clone()),
                 sequence: stored.get("SEQUENCE").parse().unwrap_or(0) + 1,
+                addresses: Vec::new(),
             },
         };
-        Ok((save, uid))
+        Ok((Save { addresses: stored.participants(), ..save }, uid))
     }
 
     fn body(&self, save: &Save, change: &Change) -> String {
@@ -77,7 +85,12 @@ impl Outlook {
         let event = &change.event;
         let mut lines = change.lines(&save.uid);
         lines.push(format!("SEQUENCE:{}", save.sequence));
-        let organizer = wire.address(event.organizer.unwrap());
+        let address = |who| {
+            let stored = save.addresses.iter().find(|one| wire.role(one) == Some(who));
+            let stored = stored.filter(|_| event.organizer != Some(wire.user)).cloned();
+            stored.unwrap_or_else(|| wire.recipient(who, event.topic.unwrap().id))
+        };
+        let organizer = address(event.organizer.unwrap());
         lines.push(format!("ORGANIZER;SCHEDULE-AGENT=CLIENT:mailto:{organizer}"));
         lines.extend(event.attendees.iter().map(|(&who, &response)| {
             // Only the organizer's Outlook tracks the replies of others.
@@ -87,7 +100,7 @@ impl Outlook {
                 Role::Room => "CUTYPE=RESOURCE;PARTSTAT=ACCEPTED".into(),
                 _ => format!("PARTSTAT={status};RSVP=TRUE;SCHEDULE-AGENT=CLIENT"),
             };
-            format!("ATTENDEE;{parameters}:mailto:{}", wire.recipient(who, event.topic.unwrap().id))
+            format!("ATTENDEE;{parameters}:mailto:{}", address(who))
         }));
         let alarm = |minutes| {
             format!("BEGIN:VALARM\r\nACTION:DISPLAY\r\nTRIGGER:-PT{minutes}M\r\nEND:VALARM")

@@ -202,7 +202,7 @@ impl Model {
 
     pub(super) fn edit(
         &mut self,
-        actor: Role,
+        (actor, by): (Role, Protocol),
         id: u32,
         at: Place,
         field: Field,
@@ -224,6 +224,12 @@ impl Model {
         self.check_schedules(actor, at, &event)?;
         if field == Field::Hour {
             event.attendees.values_mut().for_each(|response| *response = Response::Pending);
+        }
+        // A client's own message names no replies, and a room has no copy of what it has declined.
+        if let Some(response @ Response::Declined) = event.attendees.get_mut(&Role::Room)
+            && Protocol::OWN_MAIL.contains(&by)
+        {
+            *response = Response::Pending;
         }
         self.meeting(id).event = event;
         self.request(id);
