@@ -111,7 +111,7 @@ pub struct SubmissionOptions {
     /// The send time. `None` sends the message immediately.
     pub hold_until: Option<Timestamp>,
     /// JSON that is stored for the caller. A notice that the message was not sent quotes its
-    /// fields `subject` and `envelope.rcptTo`.
+    /// fields `subject` and `envelope.rcptTo`. The latter is also resolved again at the send time.
     pub note: String,
 }
 

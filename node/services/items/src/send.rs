@@ -182,13 +182,19 @@ impl Attempt {
         let notify = || ("NOTIFY".to_owned(), Some("SUCCESS,FAILURE,DELAY".to_owned()));
         let parameters = Vec::from_iter(self.options.notifies_success.then(notify));
         let recipient = |address| EnvelopeAddress { address, parameters: parameters.clone() };
+        let mut note = serde_json::to_value(self.note).map_err(ItemError::conversion)?;
+        // The queue checks the recipients of a scheduled message again at its send time.
+        if self.options.hold_until.is_some() {
+            let all = recipients.iter().map(|address| serde_json::json!({"email": address}));
+            note["envelope"] = serde_json::json!({"rcptTo": Vec::from_iter(all)});
+        }
         let mut request = SubmissionRequest {
             options: SubmissionOptions {
                 owner: own_mailbox(session),
                 key: self.key,
                 known: self.known,
                 hold_until: self.options.hold_until,
-                note: serde_json::to_string(&self.note).map_err(ItemError::conversion)?,
+                note: note.to_string(),
             },
             delegate: session.identity.proxy_user.as_ref().map(|user| MailboxId(user.id.0)),
             client: session.client,

@@ -125,6 +125,8 @@ async fn held_message_goes_only_to_those_whom_it_still_reaches_at_its_send_time(
         ("unchanged", [1, 1, 1, 0]),
         ("member removed", [1, 0, 1, 0]),
         ("member removed but addressed", [1, 1, 1, 0]),
+        ("member removed, other one first", [1, 0, 1, 0]),
+        ("member removed, envelope unknown", [0, 0, 0, 1]),
         ("member refuses", [1, 0, 1, 0]),
         ("group closed", [0, 0, 0, 1]),
         ("alias removed", [0, 0, 0, 1]),
@@ -144,7 +146,9 @@ async fn held_message_goes_only_to_those_whom_it_still_reaches_at_its_send_time(
             site.put_account(account(site.domain, "agency", AccountKind::Alias(targets))).await;
         let mut to = vec!["Board@example.test", "agency@example.test"];
         to.extend(case.ends_with("addressed").then_some("dora@example.test"));
+        to.splice(..0, case.ends_with("first").then_some("carl@example.test"));
         let mut request = submission(&site, 1, &to, from_now(DAY));
+        to.retain(|_| !case.ends_with("unknown"));
         let envelope = Vec::from_iter(to.iter().map(|to| serde_json::json!({"email": to})));
         request.options.note = serde_json::json!({"envelope": {"rcptTo": envelope}}).to_string();
         let held = site.mta.submit(request).await.unwrap();

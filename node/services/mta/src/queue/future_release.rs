@@ -1,10 +1,11 @@
 //! Releases messages that their senders have put on hold into the spool at the scheduled time.
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Feature};
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_store::{
-    CallError, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient, Submission,
-    SubmissionChange,
+    CallError, HeldSubmission, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient,
+    Submission, SubmissionChange,
 };
 
 use super::{
@@ -16,6 +17,7 @@ use super::{
 use crate::{mailboxes::deliver_notice, tracking::TrackingEvent};
 
 const REMOVED: &str = "scheduled message cancelled: an administrator has removed it";
+const WITHDRAWN: &str = "scheduled message cancelled for the recipients whom it no longer reaches";
 const RECIPIENT_CHANGED: &str =
     "scheduled message cancelled: a recipient refuses the sender, or has other targets";
 
@@ -34,47 +36,58 @@ impl QueueContext {
         let now = self.env.clock.now();
         let replica = StoreClient::new(store);
         let Ok(due) = replica.due_submissions(now).await else { return };
+        let mut page = Vec::new();
         for held in due {
             let stores = self.stores.with_timeout(STORE_TIMEOUT);
             if let Err(error) = stores.preserve_scheduled(store.id(), &held).await {
                 tracing::warn!(target: "warning", %error, "cannot keep a scheduled message for a legal hold");
                 continue;
             }
-            let (change, hindrance) = match self.decide_release(replica, &held).await {
-                Ok(Release::Without(addresses)) if addresses.is_empty() => {
-                    (SubmissionChange::Release(held.id), None)
-                }
-                Ok(Release::Without(addresses)) => {
-                    (SubmissionChange::ReleaseWithout { id: held.id, addresses }, None)
-                }
-                Ok(Release::Cancel(_, notice)) if !self.notify_unsent(&held, notice).await => {
-                    continue;
-                }
-                Ok(Release::Cancel(text, _)) => (SubmissionChange::Cancel(held.id), Some(text)),
+            let release = match self.decide_release((replica, &mut page), &held).await {
+                Ok(release) => release,
                 Err(error) => {
                     tracing::warn!(target: "warning", %error, "cannot check the recipients of a scheduled message");
                     continue;
                 }
             };
-            match (replica.change_submission(change).await, hindrance) {
-                (Ok(_), None) => self.audit_release(&held),
-                (Ok(_), Some(reason)) => {
-                    let event = TrackingEvent::cancelled(&held, now, reason);
-                    self.tracker.iter().for_each(|tracker| tracker.record(event.clone()));
+            let change = match &release {
+                Release::Without(all) if all.is_empty() => SubmissionChange::Release(held.id),
+                Release::Without(all) => {
+                    SubmissionChange::ReleaseWithout { id: held.id, addresses: all.clone() }
                 }
+                Release::Cancel(_, notice) if !self.notify_unsent(&held, *notice).await => continue,
+                Release::Cancel(..) => SubmissionChange::Cancel(held.id),
+            };
+            match replica.change_submission(change).await {
+                Ok(_) => self.record_release(&held, release, now),
                 // The sender cancelled the message at the last moment.
-                (Err(CallError::Refused(Refusal::PreconditionFailed)), _) => {}
-                (Err(CallError::Refused(refusal)), _) => {
+                Err(CallError::Refused(Refusal::PreconditionFailed)) => {}
+                Err(CallError::Refused(refusal)) => {
                     tracing::warn!(target: "warning", %refusal, "cannot release a scheduled message");
                 }
-                (Err(CallError::Failed(_)), _) => return,
+                Err(CallError::Failed(_)) => return,
             }
         }
     }
 
+    fn record_release(&self, held: &Submission, release: Release, now: Timestamp) {
+        let event = match release {
+            Release::Cancel(text, _) => Some(TrackingEvent::cancelled(held, now, text)),
+            Release::Without(to) => {
+                self.audit_release(held);
+                (!to.is_empty())
+                    .then(|| TrackingEvent { to, ..TrackingEvent::cancelled(held, now, WITHDRAWN) })
+            }
+        };
+        if let Some((tracker, event)) = self.tracker.as_ref().zip(event) {
+            tracker.record(event);
+        }
+    }
+
+    /// `page` keeps the submissions that were last read with their recipients, which never change.
     async fn decide_release(
         &self,
-        replica: StoreClient<'_>,
+        (replica, page): (StoreClient<'_>, &mut Vec<HeldSubmission>),
         held: &Submission,
     ) -> Result<Release, String> {
         if self.directory.is_message_removed(&held.id.log_id()) {
@@ -83,10 +96,12 @@ impl QueueContext {
         if let Some(text) = self.cancel_reason(AccountId(held.owner.0), &held.sender) {
             return Ok(Release::Cancel(text, UnsentReason::NotPermitted));
         }
-        let next = replica.held_submissions(held.created.saturating_sub(1)).await;
-        let next = next.map_err(|error| error.to_string())?;
+        if !page.iter().any(|one| one.submission.id == held.id) {
+            let next = replica.held_submissions(held.created.saturating_sub(1)).await;
+            *page = next.map_err(|error| error.to_string())?;
+        }
         // Otherwise its sender has just cancelled the message, and the store refuses the release.
-        let Some(whole) = next.first().filter(|one| one.submission.id == held.id) else {
+        let Some(whole) = page.iter().find(|one| one.submission.id == held.id) else {
             return Ok(Release::Without(Vec::new()));
         };
         let can_omit = self.directory.supports(Feature::PartialRelease);

@@ -1,7 +1,7 @@
 //! Checks at its send time whether a scheduled message still reaches the recipients that it had when
 //! it was submitted. Members leave groups, aliases change and restrictions are added.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use posthouse_directory::{
     AccountId, DeliveryTarget, Directory, SenderIdentity, UnreadableDocument, name,
@@ -20,30 +20,58 @@ pub(super) enum RecipientCheck {
     Unreachable,
 }
 
+/// The spool addresses, in lower case, and the account ids to which some mail would now go.
+#[derive(Default)]
+struct Reached(HashSet<String>);
+
+impl Reached {
+    fn add(&mut self, directory: &Directory, target: &DeliveryTarget) {
+        let all = match target {
+            DeliveryTarget::Remote(address) => vec![address.clone()],
+            DeliveryTarget::Mailbox(user) => {
+                let own = directory.addresses_of(*user).into_iter();
+                own.chain(directory.old_server_address(*user))
+                    .chain([user.0.simple().to_string()])
+                    .collect()
+            }
+        };
+        self.0.extend(all.iter().map(|address| address.to_lowercase()));
+    }
+
+    /// A user without an address is spooled with the id as the local part.
+    fn contains(&self, address: &str) -> bool {
+        self.0.contains(&address.to_lowercase())
+            || address.split_once('@').is_some_and(|(id, _)| self.0.contains(id))
+    }
+}
+
 pub(super) fn check(
     directory: &Directory,
     held: &HeldSubmission,
 ) -> Result<RecipientCheck, UnreadableDocument> {
-    let mut by_given = BTreeMap::<String, Vec<&String>>::new();
-    for to in &held.recipients {
-        if let Some(given) = given_address(to).filter(|given| !is_role(given)) {
-            by_given.entry(given.to_lowercase()).or_default().push(&to.address);
-        }
-    }
+    let author = AccountId(held.submission.owner.0);
+    let spooled = held.recipients.iter().filter_map(|to| Some((given_address(to)?, &to.address)));
+    let spooled: Vec<_> = spooled.collect();
     // A spool recipient records only the first of the addresses that have led to it.
-    let others = envelope_recipients(&held.submission);
-    let mut reached = redirect_targets(directory)?;
-    for given in by_given.keys().chain(&others) {
-        reached.extend(reached_by(directory, AccountId(held.submission.owner.0), given)?);
+    let envelope = envelope_recipients(&held.submission);
+    let mut given = BTreeSet::from_iter(envelope.iter().map(String::as_str));
+    given.extend(spooled.iter().map(|(given, _)| *given));
+    let (mut all, mut in_vain) = (redirect_targets(directory)?, BTreeSet::new());
+    for address in given {
+        let reached = reached_by(directory, author, address)?;
+        if !spooled.iter().any(|(_, to)| reached.contains(to)) {
+            in_vain.insert(address);
+        }
+        all.0.extend(reached.0);
     }
+    let lost = spooled.iter().filter(|(given, to)| !all.contains(to) && !is_role(given));
     let mut withdrawn = Vec::new();
-    for addresses in by_given.into_values() {
-        let (kept, lost): (Vec<_>, Vec<_>) =
-            addresses.into_iter().partition(|to| reached.contains(&to.to_lowercase()));
-        if kept.is_empty() {
+    for (given, to) in lost {
+        // Without the envelope, it is unknown whether another address leads to the recipient.
+        if in_vain.contains(given) || envelope.is_empty() {
             return Ok(RecipientCheck::Unreachable);
         }
-        withdrawn.extend(lost.into_iter().cloned());
+        withdrawn.push((*to).clone());
     }
     Ok(RecipientCheck::Withdrawn(withdrawn))
 }
@@ -62,38 +90,27 @@ fn is_role(address: &str) -> bool {
     address.rsplit_once('@').is_some_and(|(local, _)| name::is_role(local))
 }
 
-/// Returns the spool addresses to which the author's mail for `given` would now go.
+/// Returns where the author's mail for `given` would now go.
 fn reached_by(
     directory: &Directory,
     author: AccountId,
     given: &str,
-) -> Result<Vec<String>, UnreadableDocument> {
+) -> Result<Reached, UnreadableDocument> {
     let permitted = directory.restricted_targets(given, SenderIdentity::User(author))?;
     let targets = permitted.unwrap_or_else(|| targets_of(directory, given));
     // The queue resolves some addresses itself, such as those of rooms.
-    let own = (!targets.is_empty()).then(|| given.to_lowercase());
-    Ok(targets.iter().flat_map(|to| spellings(directory, to)).chain(own).collect())
+    let mut reached =
+        Reached((!targets.is_empty()).then(|| given.to_lowercase()).into_iter().collect());
+    targets.iter().for_each(|to| reached.add(directory, to));
+    Ok(reached)
 }
 
-/// Returns the spool addresses that mail flow rules put in the place of recipients.
-fn redirect_targets(directory: &Directory) -> Result<HashSet<String>, UnreadableDocument> {
-    let rules =
-        mail_rules(directory)?.into_iter().filter(|rule| rule.decision == Decision::Redirect);
-    let targets =
-        rules.flat_map(|rule| targets_of(directory, &rule_recipient(directory, &rule.address)));
-    Ok(targets.flat_map(|to| spellings(directory, &to)).collect())
-}
-
-/// Returns the addresses under which a target can be spooled, in lower case.
-fn spellings(directory: &Directory, target: &DeliveryTarget) -> Vec<String> {
-    let all = match target {
-        DeliveryTarget::Remote(address) => vec![address.clone()],
-        DeliveryTarget::Mailbox(user) => {
-            let domains = directory.domains().into_iter();
-            let by_id = domains.map(|domain| format!("{}@{}", user.0.simple(), domain.name));
-            let own = directory.addresses_of(*user).into_iter();
-            own.chain(by_id).chain(directory.old_server_address(*user)).collect()
-        }
-    };
-    all.iter().map(|address| address.to_lowercase()).collect()
+/// Returns the targets that mail flow rules put in the place of recipients.
+fn redirect_targets(directory: &Directory) -> Result<Reached, UnreadableDocument> {
+    let mut reached = Reached::default();
+    for rule in mail_rules(directory)?.iter().filter(|rule| rule.decision == Decision::Redirect) {
+        let targets = targets_of(directory, &rule_recipient(directory, &rule.address));
+        targets.iter().for_each(|to| reached.add(directory, to));
+    }
+    Ok(reached)
 }
