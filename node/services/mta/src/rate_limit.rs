@@ -39,8 +39,8 @@ const FORWARDED: &str = "passed on";
 const POSTED: &str = "posted";
 /// How many posts fit into the daily limit, however large the list is.
 const MIN_DAILY_POSTS: u64 = 10;
-/// How long a counted forward is remembered, because the queue may retry it for days.
-const FORWARD_DEDUP_MS: u64 = 5 * 24 * HOUR;
+/// How long a counted forward or post is remembered, because the queue may retry it for days.
+const DEDUP_MS: u64 = 5 * 24 * HOUR;
 
 /// Returns a hash that identifies a message when the client retries it.
 pub(crate) fn fingerprint(recipients: &[String], message: &[u8]) -> u64 {
@@ -131,6 +131,33 @@ impl OutboundLimiter {
     /// External senders trigger forwards, so forwards never lock the account and do not reduce the
     /// user's own allowance.
     pub(crate) async fn may_forward(&self, account: AccountId, delivery: DeliveryId) -> bool {
+        let is_allowed = async { self.charge(account, 1, FORWARDED).await.is_none() };
+        self.count_once(account, delivery, is_allowed).await
+    }
+
+    /// Counts the external recipients of a post to a mailing list, once per `delivery`, and returns
+    /// whether it is allowed. A list can exceed any limit, so posts have an allowance of their own.
+    pub(crate) async fn may_post(
+        &self,
+        account: AccountId,
+        delivery: DeliveryId,
+        count: u64,
+    ) -> bool {
+        let (limit, length) = (self.directory.integer(key::EXTERNAL_RECIPIENTS_DAILY), 24 * HOUR);
+        let index = self.env.clock.now().0 / length;
+        let window = RateWindow { account, length, index, counter: POSTED };
+        let count = count.min((limit / MIN_DAILY_POSTS).max(1));
+        let is_allowed = async { limit == 0 || self.acquire(window, limit, count).await };
+        self.count_once(account, delivery, is_allowed).await
+    }
+
+    /// Awaits `is_allowed` unless the account is locked, or an earlier attempt was allowed.
+    async fn count_once(
+        &self,
+        account: AccountId,
+        delivery: DeliveryId,
+        is_allowed: impl Future<Output = bool>,
+    ) -> bool {
         if sending_lock::is_locked(&self.directory, account) {
             return false;
         }
@@ -138,24 +165,12 @@ impl OutboundLimiter {
         if self.directory.ephemeral(EPHEMERAL_SPACE, &key).is_some() {
             return true;
         }
-        if self.charge(account, 1, FORWARDED).await.is_some() {
+        if !is_allowed.await {
             return false;
         }
-        // If this write fails, a retry counts the forward again.
-        let _ =
-            self.insert_if_absent(key, Timestamp(self.env.clock.now().0 + FORWARD_DEDUP_MS)).await;
+        // If this write fails, a retry is counted again.
+        let _ = self.insert_if_absent(key, Timestamp(self.env.clock.now().0 + DEDUP_MS)).await;
         true
-    }
-
-    /// Counts the external recipients of a post to a mailing list, and returns whether it is allowed.
-    /// A list can exceed any limit by design, so posts have an allowance of their own.
-    pub(crate) async fn may_post(&self, account: AccountId, count: u64) -> bool {
-        let (limit, length) = (self.directory.integer(key::EXTERNAL_RECIPIENTS_DAILY), 24 * HOUR);
-        let index = self.env.clock.now().0 / length;
-        let window = RateWindow { account, length, index, counter: POSTED };
-        let count = count.min((limit / MIN_DAILY_POSTS).max(1));
-        !sending_lock::is_locked(&self.directory, account)
-            && (limit == 0 || self.acquire(window, limit, count).await)
     }
 
     /// Charges `count` recipients to the hourly and daily windows. Returns the window and limit

@@ -67,7 +67,7 @@ impl MailingLists {
             if relay.is_empty() && !has_archive {
                 return self.hold(list, trigger, mail, "no member can receive it").await;
             }
-            if !self.mta.is_within_author_limit(mail, &relay).await {
+            if !self.mta.is_within_author_limit(trigger, mail, &relay).await {
                 let reason = "its author may not reach any more external recipients";
                 return self.hold(list, trigger, mail, reason).await;
             }
@@ -158,12 +158,17 @@ impl Mta {
     }
 
     /// Counts the external recipients of a post that a local user has submitted.
-    async fn is_within_author_limit(&self, mail: &Incoming<'_>, relay: &[RelayRecipient]) -> bool {
+    async fn is_within_author_limit(
+        &self,
+        trigger: Trigger,
+        mail: &Incoming<'_>,
+        relay: &[RelayRecipient],
+    ) -> bool {
         let author = self.local_author(mail).filter(|_| is_locally_submitted(&mail.header()));
         let Some(author) = author else { return true };
         let external = relay.iter().filter(|to| is_external(&self.directory, &to.address));
         let count = external.count() as u64;
-        count == 0 || self.outbound_limiter.may_post(author, count).await
+        count == 0 || self.outbound_limiter.may_post(author, trigger.delivery, count).await
     }
 
     /// Returns the local user who has written a message to a list.
