@@ -173,6 +173,8 @@ async fn stale_login_cannot_widen_an_external_forward() {
     for (text, is_accepted) in [
         (generate(vec![rule("Invoices", "x@far.test", Vec::new())]), false),
         ("redirect \"x@far.test\";".to_owned(), false),
+        (generate(vec![narrow.clone()]).replace("\r\n", "\n"), true),
+        (generate(vec![UserRule { name: "Bills".into(), ..narrow.clone() }]), true),
         (generate(vec![narrow, rule("Copy", "ben@example.test", Vec::new())]), true),
     ] {
         assert_eq!(store(&site, carl, editor(false), &text).await.is_ok(), is_accepted, "{text}");

@@ -4,7 +4,7 @@
 use posthouse_directory::{AccountId, DeliveryTarget, Directory, ListFunction, UserPermissions};
 
 use super::{
-    SieveAction, SieveResult, StoredScript, UserRules, WEB_UI_SCRIPT,
+    SieveAction, SieveResult, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT,
     sieve_actions::redirect_address, sieve_syntax::Syntax,
 };
 
@@ -104,14 +104,20 @@ pub fn added_forwards(stored: &[StoredScript], script: &str) -> Option<Vec<Strin
     if redirects.flat_map(|call| call.positional(0)).any(|to| !syntax.is_constant(to)) {
         return None;
     }
+    // Clients may change the line endings of a script that they download and upload again.
+    let is_same = |text: &str| text.trim_end().lines().eq(script.trim_end().lines());
+    if stored.iter().any(|one| is_same(&one.text)) {
+        return Some(Vec::new());
+    }
     // An uploaded script can look generated, and do more than its rules say.
-    let is_genuine = |rules: &UserRules| rules.generate().is_ok_and(|text| text == script);
+    let is_genuine = |rules: &UserRules| rules.generate().is_ok_and(|text| is_same(&text));
     let Some(mut new) = UserRules::from_script(script).filter(is_genuine) else {
         return Some(constant_redirects(script));
     };
+    let unnamed = |rule: &UserRule| UserRule { name: String::new(), ..rule.clone() };
     let existing = stored.iter().filter_map(|one| UserRules::from_script(&one.text));
-    let existing: Vec<_> = existing.flat_map(|all| all.rules).collect();
-    new.rules.retain(|rule| !existing.contains(rule));
+    let existing: Vec<_> = existing.flat_map(|all| all.rules).map(|rule| unnamed(&rule)).collect();
+    new.rules.retain(|rule| !existing.contains(&unnamed(rule)));
     let mut added = constant_redirects(script);
     let changed = new.forwarding_addresses();
     added.retain(|to| changed.iter().any(|one| redirect_address(one).is_ok_and(|one| one == *to)));
