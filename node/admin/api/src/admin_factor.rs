@@ -102,8 +102,9 @@ pub(crate) fn check_can_change_factors(
     }
     if caller.address.is_some_and(is_public) && can_anybody_administer(context) {
         return Err(problem(
-            "Set up your second factor from a private address, such as in the office or over a VPN. \
-             Otherwise, ask an administrator to remove your role until you have set it up.",
+            "Set up your second factor from a private address, such as over IPv4 in the office or a \
+             VPN. Otherwise, have your address added to the setting admin.networks, or your role \
+             removed until you have set it up.",
         ));
     }
     Ok(())
