@@ -14,6 +14,8 @@ pub(super) struct Change {
     pub(super) is_deleted: bool,
     /// The method of the message that the client sends.
     pub(super) method: Option<&'static str>,
+    /// The addresses in the client's copy, which it keeps when their owners are renamed.
+    pub(super) addresses: Vec<String>,
 }
 
 /// Returns the meeting and the calendar that an action concerns.
@@ -70,7 +72,14 @@ impl Change {
             }
             _ => Some("REQUEST"),
         };
-        Ok(Self { event, is_deleted: matches!(action, Action::Cancel { .. }), method })
+        let is_deleted = matches!(action, Action::Cancel { .. });
+        Ok(Self { event, is_deleted, method, addresses: Vec::new() })
+    }
+
+    /// Returns the address under which the meeting lists a participant.
+    pub(super) fn address(&self, wire: &Wire, who: Role) -> String {
+        let stored = self.addresses.iter().find(|one| wire.role(one) == Some(who));
+        stored.cloned().unwrap_or_else(|| wire.recipient(who, self.event.topic.unwrap().id))
     }
 
     pub(super) fn recipients(&self) -> Vec<Role> {
@@ -102,9 +111,9 @@ impl Change {
         let id = self.event.topic?.id;
         let mut lines = self.lines(uid);
         lines.push("SEQUENCE:0".into());
-        lines.push(format!("ORGANIZER:mailto:{}", wire.address(self.event.organizer?)));
+        lines.push(format!("ORGANIZER:mailto:{}", self.address(wire, self.event.organizer?)));
         for (&who, &response) in &self.event.attendees {
-            let address = wire.recipient(who, id);
+            let address = self.address(wire, who);
             if method != "REPLY" {
                 lines.push(format!("ATTENDEE;RSVP=TRUE:mailto:{address}"));
             } else if who == wire.user {

@@ -28,8 +28,6 @@ struct Save {
     /// `None` for an item that the add-in takes for new.
     etag: Option<String>,
     sequence: u32,
-    /// The addresses in the stored meeting. An attendee's Outlook does not learn of renames.
-    addresses: Vec<String>,
 }
 
 /// Returns Outlook's identifier in hexadecimal (MS-OXOCAL §2.2.1.27).
@@ -45,16 +43,11 @@ impl Outlook {
     }
 
     /// Returns the request for an action, and the UID that Outlook mails.
-    fn plan(&mut self, action: &Action) -> Result<(Save, String)> {
+    fn plan(&mut self, action: &Action, change: &mut Change) -> Result<(Save, String)> {
         let (id, at) = imip::target(action);
         let folder = self.dav.wire.folder(at)?;
-        let create = |uid: String| Save {
-            href: format!("{folder}{uid}.ics"),
-            uid,
-            etag: None,
-            sequence: 0,
-            addresses: Vec::new(),
-        };
+        let create =
+            |uid: String| Save { href: format!("{folder}{uid}.ics"), uid, etag: None, sequence: 0 };
         let is_new = self.related.insert(id);
         if let Action::Invite { .. } = action {
             let uid = global_id(&id.to_le_bytes());
@@ -74,10 +67,10 @@ impl Outlook {
                 uid: uid.clone(),
                 etag: Some(stored.etag.clone()),
                 sequence: stored.get("SEQUENCE").parse().unwrap_or(0) + 1,
-                addresses: Vec::new(),
             },
         };
-        Ok((Save { addresses: stored.participants(), ..save }, uid))
+        change.addresses = stored.participants();
+        Ok((save, uid))
     }
 
     fn body(&self, save: &Save, change: &Change) -> String {
@@ -85,11 +78,7 @@ impl Outlook {
         let event = &change.event;
         let mut lines = change.lines(&save.uid);
         lines.push(format!("SEQUENCE:{}", save.sequence));
-        let address = |who| {
-            let stored = save.addresses.iter().find(|one| wire.role(one) == Some(who));
-            let stored = stored.filter(|_| event.organizer != Some(wire.user)).cloned();
-            stored.unwrap_or_else(|| wire.recipient(who, event.topic.unwrap().id))
-        };
+        let address = |who| change.address(wire, who);
         let organizer = address(event.organizer.unwrap());
         lines.push(format!("ORGANIZER;SCHEDULE-AGENT=CLIENT:mailto:{organizer}"));
         lines.extend(event.attendees.iter().map(|(&who, &response)| {
@@ -142,9 +131,9 @@ impl Outlook {
 
 impl Client for Outlook {
     fn perform(&mut self, action: &Action) -> Result {
-        let change =
+        let mut change =
             Change::new(action, self.dav.read(Kind::Calendar, &[imip::target(action).1])?)?;
-        let (save, uid) = self.plan(action)?;
+        let (save, uid) = self.plan(action, &mut change)?;
         if self.is_mail_first {
             self.mail(&uid, &change)?;
             self.dav.wire.server.settle();
