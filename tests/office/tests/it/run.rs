@@ -63,7 +63,14 @@ pub(crate) fn misses(step: &Step, previous: &Step) -> bool {
         Action::Edit { id, field, .. } => id == edited && field != own,
         _ => false,
     };
-    is_independent && (step.actor, step.protocol) != (previous.actor, previous.protocol)
+    // An answer from Outlook renames the object. These protocols know it by its name, and so tell
+    // the client that it is gone.
+    let is_renamed = matches!(previous.action, Action::Answer { .. })
+        && matches!(previous.protocol, Protocol::Outlook | Protocol::OutlookMailFirst)
+        && matches!(step.protocol, Protocol::Ews | Protocol::ActiveSync | Protocol::ActiveSync14);
+    is_independent
+        && !is_renamed
+        && (step.actor, step.protocol) != (previous.actor, previous.protocol)
 }
 
 /// Returns the steps that the model does not skip.

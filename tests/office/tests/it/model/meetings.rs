@@ -17,8 +17,8 @@ pub(super) struct Meeting {
     event: Event,
     /// The calendars that have the meeting, each with its owner's reminder.
     copies: BTreeMap<Place, Option<u32>>,
-    /// The attendees who accepted, deleted their copy without a reply, and then got a new one. That
-    /// copy has no response, because an organiser cannot accept for an attendee.
+    /// The attendees who replied, deleted their copy, and then got a new one that has no response.
+    /// An organiser cannot accept for an attendee, and a client's own message names no replies.
     asked_again: BTreeSet<Role>,
     is_cancelled: bool,
     has_removed_attendee: bool,
@@ -231,7 +231,14 @@ impl Model {
         {
             *response = Response::Pending;
         }
-        self.meeting(id).event = event;
+        let meeting = self.meeting(id);
+        for (who, response) in &event.attendees {
+            let has_copy = meeting.copies.contains_key(&who.at(Folder::Calendar));
+            if *response == Response::Declined && !has_copy && Protocol::OWN_MAIL.contains(&by) {
+                meeting.asked_again.insert(*who);
+            }
+        }
+        meeting.event = event;
         self.request(id);
         Ok(())
     }
