@@ -12,7 +12,7 @@ use super::{
 use crate::{
     attachment::omit_if_too_large,
     calendar::Calendar,
-    calendar_user::{email_address, find_attendee, partstat},
+    calendar_user::{NEEDS_ACTION, email_address, find_attendee, partstat},
     content_line::{Component, Property},
     permitted::{PARTICIPANT_PARAMETERS, retain_parameters},
 };
@@ -136,10 +136,10 @@ fn restore_replies(
     let (known, mut is_changed) = (from.attendees(), false);
     for (address, line) in attendee_lines(part) {
         let Some(reply) = known.get(&address).copied() else { continue };
-        if !owner.addresses.contains(&address)
-            && reply.parameter(REPLY_STAMP).is_some()
-            && partstat(reply) != partstat(Property(line))
-        {
+        let sent = partstat(Property(line));
+        // A reply that has arrived with an update from the organizer has no stamp.
+        let is_unseen = reply.parameter(REPLY_STAMP).is_some() || sent == NEEDS_ACTION;
+        if !owner.addresses.contains(&address) && is_unseen && partstat(reply) != sent {
             copy_reply(line, reply);
             is_changed = true;
         }

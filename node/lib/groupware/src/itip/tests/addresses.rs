@@ -119,6 +119,15 @@ fn attendees_see_the_replies_of_others_and_a_stale_client_keeps_them() {
 }
 
 #[test]
+fn stale_client_keeps_the_replies_that_an_update_has_brought() {
+    let mut all = Calendars::accepted();
+    all.edit(ANNA, |text| text.replace("Team", "Tea"));
+    assert_eq!(all.view(CARA, BEN)[0], "11T09 Tea A");
+    all.edit(CARA, |text| with_status(text, BEN, "NEEDS-ACTION"));
+    assert_eq!(all.view(CARA, BEN), all.view(ANNA, BEN));
+}
+
+#[test]
 fn recipients_get_a_schedule_status() {
     let text = series(&[BEN, CARA]);
     let (new, messages) = (parse(&text), store(None, &text, ANNA).unwrap().messages);
