@@ -22,7 +22,7 @@ pub use certificate::{ClientCertificate, TestCa};
 pub use channel::{TlsChannel, TlsClientConfig};
 pub use http::{HttpResponse, authorization, http_request};
 pub use kerberos::{Kerberos, KerberosOptions};
-pub use managesieve::try_managesieve_login;
+pub use managesieve::{put_script, try_managesieve_login};
 pub use ntlm::Ntlm;
 pub use scram::Scram;
 pub use simple::{Basic, Bearer, External, Login, Plain, XOauth2};

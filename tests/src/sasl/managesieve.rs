@@ -51,3 +51,15 @@ pub fn try_managesieve_login(
     }
     bail!("the exchange does not end")
 }
+
+/// Signs in with the client certificate of `tls`, and stores a script.
+pub fn put_script(node: &TestNode, tls: &TlsClientConfig, name: &str, text: &str) -> Result<()> {
+    let mut channel = connect(node, tls)?;
+    let put = format!("PUTSCRIPT \"{name}\" {{{}+}}\r\n{text}", text.len());
+    for command in [r#"AUTHENTICATE "EXTERNAL" """#, &put] {
+        channel.send(format!("{command}\r\n").as_bytes())?;
+        let line = channel.line()?;
+        ensure!(line.starts_with("OK"), "{line}");
+    }
+    Ok(())
+}

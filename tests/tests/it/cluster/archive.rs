@@ -30,6 +30,11 @@ fn run_ok(node: &TestNode, args: &[&str]) -> String {
     text
 }
 
+fn sign_in(node: &TestNode, name: &str) -> ApiClient {
+    let tls = tls_config(&node.ca()).unwrap();
+    ApiClient::login_as(node.port("admin"), tls, TIMEOUT, name, PASSWORD).unwrap()
+}
+
 /// Returns the sender, authenticated users, recipients and directions of all archived messages,
 /// oldest first.
 fn archived_messages(node: &TestNode) -> Vec<String> {
@@ -47,21 +52,29 @@ fn archived_messages(node: &TestNode) -> Vec<String> {
 }
 
 #[test]
+fn domain_administrator_cannot_gain_archive_access_by_a_password_reset() {
+    let node = &TestNode::start().unwrap();
+    run_ok(node, &["archive", "on"]);
+    run_ok(node, &["archive", "grant", "anna"]);
+    let clerk = json!({"name": "clerk", "rights": "own_domain", "password": PASSWORD});
+    let created = sign_in(node, "admin").request("POST", "/api/v1/users", Some(&clerk));
+    assert_eq!(created.unwrap().0, 201);
+    let id = node.json(["user", "show", "anna"]).unwrap()["id"].clone();
+    let path = format!("/api/v1/users/{}/password", id.as_str().unwrap());
+    let clerk = sign_in(node, "clerk");
+    let reset = || clerk.request("PUT", &path, Some(&json!({"password": PASSWORD}))).unwrap().0;
+    assert_eq!(reset(), 403);
+    run_ok(node, &["archive", "revoke", "anna"]);
+    assert_eq!(reset(), 204);
+}
+
+#[test]
 fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     let mut cluster = TestCluster::start(2).unwrap();
     cluster.move_mailbox("bob", 2).unwrap();
     let (one, two) = (cluster.node(1), cluster.node(2));
     assert!(cluster.deliver(1, "anna", "before").unwrap().starts_with("250"));
-    let web = |name| {
-        ApiClient::login_as(
-            one.port("admin"),
-            tls_config(&one.ca()).unwrap(),
-            TIMEOUT,
-            name,
-            PASSWORD,
-        )
-        .unwrap()
-    };
+    let web = |name| sign_in(one, name);
     run_ok(one, &["archive", "on"]);
     run_ok(one, &["archive", "grant", "chen"]);
     // This waits until the rules have reached the other node.
@@ -105,17 +118,8 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     assert!(run(one, &["archive", "search", "--by", "admin"]).1.contains("permission to search"));
     assert_eq!(one.json(["audit", "for words \"pump\""]).unwrap()[0]["who"], "chen@example.test");
 
-    // A domain administrator cannot gain archive access by resetting the password of a user who has
-    // it.
-    let clerk = json!({"name": "clerk", "rights": "own_domain", "password": PASSWORD});
-    assert_eq!(admin.request("POST", "/api/v1/users", Some(&clerk)).unwrap().0, 201);
-    let id = one.json(["user", "show", "chen"]).unwrap()["id"].clone();
-    let (clerk, path) = (web("clerk"), format!("/api/v1/users/{}/password", id.as_str().unwrap()));
-    let reset = || clerk.request("PUT", &path, Some(&json!({"password": PASSWORD}))).unwrap().0;
-    assert_eq!(reset(), 403);
     run_ok(one, &["archive", "revoke", "chen"]);
     assert_eq!(status(&chen, "/api/v1/archive/messages"), 403);
-    assert_eq!(reset(), 204);
     run_ok(one, &["archive", "grant", "chen", "--domain", "example.test"]);
 
     let refusal = run(one, &["archive", "keep", "10"]).1;

@@ -98,7 +98,7 @@ pub(super) struct UserCredentials {
     origin: Origin,
     pub(super) app_password: String,
     ccache: String,
-    certificate: TlsClientConfig,
+    pub(super) certificate: TlsClientConfig,
     calendar_path: String,
     /// A web session and a passkey, for users who have a password.
     web: Option<(ApiClient, Passkey)>,

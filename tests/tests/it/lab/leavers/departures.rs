@@ -11,6 +11,7 @@ use posthouse_tests::{
     load::ApiClient,
     nemesis::faketime_wrapper,
     node::PASSWORD,
+    sasl::put_script,
     wire::{Smtp, tls_config},
 };
 use serde_json::{Value, json};
@@ -111,24 +112,20 @@ async fn depart(office: &Office, name: &str, departure: Departure) -> Result<()>
     Ok(())
 }
 
-fn set_up_routes(office: &Office, name: &str, password: &str) -> Result<()> {
+fn set_up_routes(office: &Office, credentials: &UserCredentials) -> Result<()> {
+    let (name, password) = (credentials.name, &credentials.app_password);
     let user = Client::with_password(&office.node, name, "example.test", password)?;
-    let set_rules = |targets: &[String]| -> Result<()> {
-        let forward = |to: &String| json!({ "do": "forward", "with": to });
-        let rule = json!({ "actions": targets.iter().map(forward).collect::<Vec<_>>() });
-        let rules = json!({ "rules": [rule], "away": { "enabled": true, "text": "Away" } });
-        user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
-        Ok(())
-    };
     user.cli("alias add home.USER alias.USER@remote.example")?;
-    // An app password cannot add an external forward, so an administrator introduces the addresses.
-    set_rules(&[format!("script.{name}@remote.example"), format!("home.{name}@example.test")])?;
+    let forward = json!({ "do": "forward", "with": format!("rule.{name}@remote.example") });
+    let away = json!({ "enabled": true, "text": "Away" });
+    let rules = json!({ "rules": [{ "actions": [forward] }], "away": away });
+    user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
     let script = format!(
         r#"require "include"; redirect "script.{name}@remote.example";
            redirect "home.{name}@example.test"; include "Rules";"#
     );
-    user.activate_script(&script)?;
-    set_rules(&[format!("rule.{name}@remote.example")])?;
+    // An app password cannot add an external forward, and some users have no other password.
+    put_script(&office.node, &credentials.certificate, "Custom", &script)?;
     let scripts = user.records("SieveScript")?;
     let custom = scripts.iter().find(|one| one["name"] == "Custom").context("no script")?;
     user.jmap("SieveScript/set", json!({ "onSuccessActivateScript": custom["id"] }))?;
@@ -191,7 +188,7 @@ fn no_credential_or_outbound_route_survives_any_departure() {
         for &(name, origin, departure) in USERS {
             create(&office, name, origin).await.context(name)?;
             let user = UserCredentials::issue(&office, name, origin).await.context(name)?;
-            set_up_routes(&office, name, &user.app_password).context(name)?;
+            set_up_routes(&office, &user).context(name)?;
             checks.merge(check_access(&office, &user, true));
             depart(&office, name, departure).await.context(name)?;
             write_to(&office, name)?;
