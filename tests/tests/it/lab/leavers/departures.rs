@@ -116,16 +116,18 @@ fn set_up_routes(office: &Office, credentials: &UserCredentials) -> Result<()> {
     let (name, password) = (credentials.name, &credentials.app_password);
     let user = Client::with_password(&office.node, name, "example.test", password)?;
     user.cli("alias add home.USER alias.USER@remote.example")?;
-    let forward = json!({ "do": "forward", "with": format!("rule.{name}@remote.example") });
-    let away = json!({ "enabled": true, "text": "Away" });
-    let rules = json!({ "rules": [{ "actions": [forward] }], "away": away });
-    user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
     let script = format!(
         r#"require "include"; redirect "script.{name}@remote.example";
            redirect "home.{name}@example.test"; include "Rules";"#
     );
     // An app password cannot add an external forward, and some users have no other password.
     put_script(&office.node, &credentials.certificate, "Custom", &script)?;
+    // The rule below would forward the postmaster's notice of that script from an administrator.
+    wait(TIMEOUT, || remote_recipients(office))?;
+    let forward = json!({ "do": "forward", "with": format!("rule.{name}@remote.example") });
+    let away = json!({ "enabled": true, "text": "Away" });
+    let rules = json!({ "rules": [{ "actions": [forward] }], "away": away });
+    user.cli(&format!("rules set USER {}", user.file("rules.json", &rules.to_string())?))?;
     let scripts = user.records("SieveScript")?;
     let custom = scripts.iter().find(|one| one["name"] == "Custom").context("no script")?;
     user.jmap("SieveScript/set", json!({ "onSuccessActivateScript": custom["id"] }))?;
@@ -146,6 +148,16 @@ fn write_to(office: &Office, name: &str) -> Result<()> {
     Ok(())
 }
 
+/// Returns the recipients in the held queue, and fails while a local one is among them.
+fn remote_recipients(office: &Office) -> Result<BTreeSet<String>> {
+    let queue = office.cli("queue list")?;
+    let entries = queue.as_array().context("no queue")?.iter();
+    let recipients = entries.flat_map(|entry| entry["recipients"].as_array().unwrap());
+    let all = recipients.map(|to| scim::text(to, "address")).collect::<Result<BTreeSet<_>>>()?;
+    ensure!(all.iter().all(|to| to.ends_with("@remote.example")), "{queue}");
+    Ok(all)
+}
+
 /// Lets the scheduled messages fall due, and returns the external recipients in the held queue.
 fn outbound_recipients(office: &mut Office) -> Result<BTreeSet<String>> {
     let offset = office.node.scratch().join("clock");
@@ -154,14 +166,9 @@ fn outbound_recipients(office: &mut Office) -> Result<BTreeSet<String>> {
     office.node.options_mut().command_prefix = faketime_wrapper(&offset);
     office.node.spawn()?;
     wait(TIMEOUT, || {
-        let queue = office.cli("queue list")?;
-        let entries = queue.as_array().context("no queue")?.iter();
-        let recipients = entries.flat_map(|entry| entry["recipients"].as_array().unwrap());
-        let all =
-            recipients.map(|to| scim::text(to, "address")).collect::<Result<BTreeSet<_>>>()?;
+        let all = remote_recipients(office)?;
         // Messages are released in order, and this one was scheduled last.
-        ensure!(all.contains("scheduled.stays@remote.example"), "{queue}");
-        ensure!(all.iter().all(|to| to.ends_with("@remote.example")), "{queue}");
+        ensure!(all.contains("scheduled.stays@remote.example"), "{all:?}");
         Ok(all)
     })
 }
