@@ -26,7 +26,7 @@ use crate::{
     control::{PROGRESS_SPACE, REQUEST_SPACE, put_document},
     credentials::SourceCredentials,
     ledger::hash,
-    plan::{StoredPlan, StoredUser, key, stored_plans, stored_user, stored_users},
+    plan::{StoredPlan, StoredUser, key, stored_plan, stored_plans, stored_user, stored_users},
     progress::StoredProgress,
     run::OpenedSource,
     target::{RunError, TargetMailbox},
@@ -165,7 +165,10 @@ impl MigrationScheduler {
                 for task in due.1.drain(..free.min(due.1.len())) {
                     let (account, trigger, stage) = (task.account, task.trigger, task.user.stage);
                     let is_wanted = self.is_still_wanted(id, &plan, account, (trigger, stage));
-                    if running.contains_key(&account) || !is_wanted || *task.plan != plan {
+                    // A request can be newer than `plans`, and must not run with former settings.
+                    let is_current = stored_plan(&self.migrations.directory, id)
+                        .is_ok_and(|now| now.as_ref() == Some(&*task.plan));
+                    if running.contains_key(&account) || !is_wanted || !is_current {
                         continue;
                     }
                     self.throttle.set_migrating(MailboxId(account), true);
