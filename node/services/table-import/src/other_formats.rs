@@ -140,32 +140,31 @@ fn parse_list_table(text: &str) -> Option<Result<ImportTable, String>> {
             members: addresses(&cell(Some(members)).to_lowercase()),
         }
     };
-    let used = [Some(members), address, name, extra_addresses, description];
+    let used = [Some(members), address, name, extra_addresses, description, column(ACTIVE)];
     let unused = header.record.fields.iter().enumerate();
     let unused = unused.filter(|(at, title)| !used.contains(&Some(*at)) && !title.is_empty());
     let unknown_columns = unused.map(|(_, title)| title.clone()).collect();
     Some(source.rows_below(&header).map(|records| {
+        let (inactive, active): (Vec<_>, Vec<_>) =
+            records.iter().partition(|record| is_inactive(record, column(ACTIVE)));
         let accounts = ImportedAccounts {
             users: Vec::new(),
-            lists: accounts::merge_lists(records.iter().map(list).collect()),
-            warnings: Vec::from_iter(column(ACTIVE).and_then(|at| inactive_warning(&records, at))),
+            lists: accounts::merge_lists(active.into_iter().map(list).collect()),
+            warnings: Vec::from_iter(inactive_note(&inactive)),
         };
         ImportTable { unknown_columns, ..table(accounts) }
     }))
 }
 
-/// Returns a warning if the table marks some lines as inactive, because every imported group and
-/// alias receives mail.
-fn inactive_warning(records: &[csv::Record], column: usize) -> Option<String> {
-    let is_inactive =
-        |cell: &String| ["0", "f", "false", "no", "nein"].contains(&&*cell.to_lowercase());
-    let inactive =
-        records.iter().filter(|record| record.fields.get(column).is_some_and(is_inactive));
-    let lines: Vec<_> = inactive.map(|record| record.line.to_string()).collect();
+fn is_inactive(record: &csv::Record, column: Option<usize>) -> bool {
+    let cell = column.and_then(|at| record.fields.get(at));
+    cell.is_some_and(|cell| ["0", "f", "false", "no", "nein"].contains(&&*cell.to_lowercase()))
+}
+
+/// Names the lines that are left out, because a group or an alias cannot be disabled.
+fn inactive_note(records: &[&csv::Record]) -> Option<String> {
+    let lines: Vec<_> = records.iter().map(|record| record.line.to_string()).collect();
     (!lines.is_empty()).then(|| {
-        format!(
-            "These lines are marked as inactive but will receive mail unless you remove them: {}.",
-            lines.join(", ")
-        )
+        format!("These lines are marked as inactive and are not imported: {}.", lines.join(", "))
     })
 }

@@ -36,10 +36,11 @@ fn rows(report: &Value) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn preview_names_lines_ignored_columns_and_missing_targets() {
     let (_node, mut admin) = started().await;
-    let table = "address,goto,active\na,anna,1\na,bob,1\na,admin,1\noff,anna,0\nbad name,anna,1\n";
+    let table =
+        "address,goto,active,note\na,anna,1\na,bob,1\na,admin,1\noff,anna,0\nbad name,anna,1\n";
     for (text, expected, remark) in [
-        (table, "2 a new, 5 off new, 6 bad name bad", r#""unknown_columns":["active"]"#),
-        (table, "2 a new, 5 off new, 6 bad name bad", "unless you remove them: 5."),
+        (table, "2 a new, 6 bad name bad", r#""unknown_columns":["note"]"#),
+        (table, "2 a new, 6 bad name bad", "are not imported: 5."),
         ("Alias,Target\na,ana@example.test\n", "2 a bad", "ana@example.test does not exist"),
         ("Alias;Ziel\na;b\nb;anna+x, zoe@far.test\n", "2 a new, 3 b new", r#""notes":[]"#),
         ("Alias,Target\na,anna\na,bob,admin\n", "2 a bad", "line 3 has more fields"),
