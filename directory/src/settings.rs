@@ -711,7 +711,6 @@ settings! {
     /// Whether the SMTP, IMAP and POP3 greetings name the product.
     GREETING_PRODUCT_NAME = "sessions.product_name_in_greeting", SettingType::Bool, "true";
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
-    /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";
     /// Percentage of a quota from which the user is warned by email.
     QUOTA_WARNING_PERCENT = "mailbox.quota_warning_percent", integer(1, 99), "90";

@@ -180,10 +180,7 @@ pub async fn plan(
     let user = User {
         person: account::validate_person(&input.person)?,
         rights: input.rights.into(),
-        quota_bytes: match input.quota_bytes {
-            Some(bytes) => account::quota_bytes(context, bytes),
-            None => default_quota(context),
-        },
+        quota_bytes: input.quota_bytes.and_then(|bytes| account::quota_bytes(context, bytes)),
         quota_items: input.quota_items.filter(|items| *items > 0),
         store: Some(sites::new_store(context, input.site.as_deref())?),
         ..User::default()
@@ -332,11 +329,6 @@ pub async fn update(
     let account = account::replace_with(context, &before, account, changes).await?;
     create_mailbox(context, &account).await?;
     Ok(account)
-}
-
-fn default_quota(context: &AdminContext) -> Option<u64> {
-    let bytes = context.directory.integer(posthouse_directory::key::QUOTA_BYTES);
-    (bytes > 0).then_some(bytes)
 }
 
 /// Returns the store for new mailboxes. A store that this node leads is preferred, because it is
