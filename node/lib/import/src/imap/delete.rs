@@ -2,7 +2,7 @@
 
 use super::{
     ImapSession, ImapSource,
-    codec::{ImapCommand, ImapResponse, StatusKind, StatusResponse},
+    codec::{ImapCommand, ImapResponse, ImapValue, StatusKind, StatusResponse},
     folders,
     messages::{self, ExamineResult},
 };
@@ -45,14 +45,32 @@ impl ImapSession {
             return Err(SourceError::FolderUnreadable(reason.into()));
         };
         let set = uids.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
-        let expunge = match self.connection.has_capability("UIDPLUS") {
-            true => format!("UID EXPUNGE {set}"),
-            false => "EXPUNGE".to_owned(),
+        let mark = ImapCommand::new(&format!("UID STORE {set} +FLAGS.SILENT (\\Deleted)"));
+        require_ok(self.connection.execute(mark, |_| Ok(())).await?)?;
+        let expunge = if self.connection.has_capability("UIDPLUS") {
+            format!("UID EXPUNGE {set}")
+        } else if self.has_other_deleted(&uids).await? {
+            return Ok(());
+        } else {
+            "EXPUNGE".to_owned()
         };
-        for command in [format!("UID STORE {set} +FLAGS.SILENT (\\Deleted)"), expunge] {
-            require_ok(self.connection.execute(ImapCommand::new(&command), |_| Ok(())).await?)?;
-        }
-        Ok(())
+        require_ok(self.connection.execute(ImapCommand::new(&expunge), |_| Ok(())).await?)
+    }
+
+    /// Returns whether EXPUNGE would also erase messages that were not collected.
+    async fn has_other_deleted(&mut self, own: &[u32]) -> Result<bool, SourceError> {
+        let mut has_other = false;
+        let handle = |response: ImapResponse| {
+            if let ImapResponse::Data(values) = response
+                && values.first().is_some_and(|word| word.is("SEARCH"))
+            {
+                has_other |=
+                    values.iter().filter_map(ImapValue::number).any(|it| !own.contains(&it));
+            }
+            Ok(())
+        };
+        require_ok(self.connection.execute(ImapCommand::new("UID SEARCH DELETED"), handle).await?)?;
+        Ok(has_other)
     }
 }
 
