@@ -11,7 +11,7 @@ use posthouse_api_types::{
     MessageCopyView, MessageRemovalInput, MessageRemovalPreview, MessageRemovalState,
     MessageRemovalView, MessageSelectionInput, RemovedMessageView,
 };
-use posthouse_directory::{Change, MessageRemoval, RemovedMessage};
+use posthouse_directory::{Change, MessageRemoval, RemovalProgress, RemovedMessage};
 use posthouse_retention::removal::{self, CopyPreview};
 use posthouse_store::Flags;
 use uuid::Uuid;
@@ -102,7 +102,8 @@ async fn preview_message_removal(
 /// Moves messages and their events from all mailboxes to recoverable items that only
 /// administrators see, and optionally blocks senders.
 ///
-/// The removal runs in the background, and waits for stores that are unreachable.
+/// The removal runs in the background, and waits for stores that are unreachable. If an earlier
+/// removal already covers the messages, that one is repeated and returned.
 #[operation(POST "/message-removals", Full, tag = "mail",
     responses((status = 202, body = MessageRemovalView)))]
 async fn create_message_removal(
@@ -112,18 +113,29 @@ async fn create_message_removal(
 ) -> Result<(StatusCode, Json<MessageRemovalView>), Problem> {
     let messages = selection::resolve(&context, input.messages).await?;
     let (blocked, block_changes) = blocking::block(&context.directory, input.block)?;
-    let id = posthouse_directory::new_id();
-    let text =
-        format!("requested the message removal {id} from all mailboxes: {}", describe(&messages));
-    let by = caller.account.as_ref().map(|account| accounts::qualified_name(&context, account));
-    let removal = MessageRemoval {
-        messages,
-        blocked,
-        by: by.unwrap_or_else(|| "command line".to_owned()),
-        at: context.directory.clock_status().stamp().0,
-        is_undone: false,
+    let covers = |removal: &MessageRemoval| {
+        !removal.is_undone && messages.iter().all(|message| removal.names(&message.log_id))
     };
-    let mut changes = vec![Change::put(id, &removal), Change::Audit(text)];
+    let earlier = removal::list(&context.directory).into_iter().find(|(_, it)| covers(it));
+    let described = describe(&messages);
+    let (id, mut removal) = earlier.unwrap_or_else(|| {
+        let by = caller.account.as_ref().map(|account| accounts::qualified_name(&context, account));
+        let removal = MessageRemoval {
+            messages,
+            blocked: Vec::new(),
+            by: by.unwrap_or_else(|| "command line".to_owned()),
+            at: context.directory.clock_status().stamp().0,
+            is_undone: false,
+        };
+        (posthouse_directory::new_id(), removal)
+    });
+    removal.blocked.retain(|entry| !blocked.contains(entry));
+    removal.blocked.extend(blocked);
+    let progress = context.directory.removal_progress(id, &removal);
+    let progress = RemovalProgress { is_finished: false, ..progress };
+    let text = format!("requested the message removal {id} from all mailboxes: {described}");
+    let mut changes =
+        vec![Change::put(id, &removal), Change::put(id, &progress), Change::Audit(text)];
     changes.extend(block_changes);
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok((StatusCode::ACCEPTED, Json(view(&context, id, removal))))
