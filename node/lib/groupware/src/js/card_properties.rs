@@ -16,6 +16,8 @@ use crate::{
     vcard_version::{convert_to_v4, set_type_parameters, type_parameters},
 };
 
+/// vCard has a `LABEL` parameter only for postal addresses.
+const LABEL: &str = "X-LABEL";
 const CONTEXTS: (&str, EnumMapping) = ("contexts", &[("work", "WORK"), ("private", "HOME")]);
 const FEATURES: (&str, EnumMapping) = (
     "features",
@@ -85,21 +87,23 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
     MapProperty {
         property: "emails",
         lines: &["EMAIL"],
-        read: |line| Some(with_types(line, single_value(line, "address")?, &[CONTEXTS])),
+        read: |line| Some(with_types(line, labelled_value(line, "address")?, &[CONTEXTS])),
         write: |line, old, new| {
             set_value(line, escape_text(uri(&new["address"])?));
+            set_parameter(line, LABEL, text(&new["label"])?);
             write_types(line, (old, new), &[CONTEXTS])
         },
     },
     MapProperty {
         property: "phones",
         lines: &["TEL"],
-        read: |line| Some(with_types(line, single_value(line, "number")?, &[CONTEXTS, FEATURES])),
+        read: |line| Some(with_types(line, labelled_value(line, "number")?, &[CONTEXTS, FEATURES])),
         write: |line, old, new| {
             if old["number"] != new["number"] {
                 write_text(line, &new["number"])?;
                 set_parameter(line, "VALUE", "");
             }
+            set_parameter(line, LABEL, text(&new["label"])?);
             write_types(line, (old, new), &[CONTEXTS, FEATURES])
         },
     },
@@ -182,6 +186,12 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
 
 fn single_value(line: Property<'_>, name: &str) -> Option<Value> {
     Some(line.text()).filter(|text| !text.trim().is_empty()).map(|text| json!({ name: text }))
+}
+
+fn labelled_value(line: Property<'_>, name: &str) -> Option<Value> {
+    let mut entry = single_value(line, name)?;
+    set_non_empty(&mut entry, "label", line.parameter(LABEL));
+    Some(entry)
 }
 
 fn with_kind(mut entry: Value, kind: &str) -> Value {
