@@ -1,6 +1,9 @@
 //! Removes a user. The mailbox is retained, deleted or transferred into a folder of another user.
 
+use std::sync::Arc;
+
 use posthouse_api_types::{MailboxTransferView, RemovalView};
+use posthouse_calendar::{CalendarError, CalendarService};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, Directory, MailboxTransfer,
     SourceState,
@@ -79,6 +82,7 @@ pub(crate) fn check_not_being_removed(
 /// recreate the account.
 pub async fn remove_user(
     context: &AdminContext,
+    calendar: &Arc<CalendarService>,
     id: Uuid,
     removal: &RemovalParams,
 ) -> Result<Option<RemovalView>, AccountError> {
@@ -115,6 +119,7 @@ pub async fn remove_user(
         return Ok(Some(view));
     }
     if !stays {
+        cancel_meetings(calendar, &account).await?;
         aliases::remove_external_forwards(context, &account).await?;
     }
     if let Some(transfer) = transfer {
@@ -135,6 +140,22 @@ pub async fn remove_user(
     }
     remove(context, &account, removal.remove_mailbox).await?;
     Ok(None)
+}
+
+/// Nobody could change or cancel a meeting after its organiser is gone.
+async fn cancel_meetings(
+    calendar: &Arc<CalendarService>,
+    account: &Arc<Account>,
+) -> Result<(), AccountError> {
+    match calendar.cancel_future_meetings(account).await {
+        Err(CalendarError::Failed(error)) => Err(CallError::Failed(error).into()),
+        Err(error) => {
+            tracing::warn!(target: "warning", user = %account.name, %error,
+                "some meetings of a deleted user cannot be cancelled");
+            Ok(())
+        }
+        Ok(()) => Ok(()),
+    }
 }
 
 /// Returns whether the account would be recreated by the next change in its external directory.

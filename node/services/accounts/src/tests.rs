@@ -2,7 +2,7 @@
 
 use posthouse_api_types::{AccountInput, AccountStateInput, UserInput};
 use posthouse_directory::{DomainId, Rights, User, new_id};
-use posthouse_testkit::{TestNode, actor};
+use posthouse_testkit::{TestNode, actor, allow_all_recipients};
 
 use crate::{
     AccountError, AdminContext, Administrator, Conflict,
@@ -25,12 +25,15 @@ fn context(node: &TestNode, domain_scope: Option<DomainId>) -> AdminContext {
 async fn new_user_has_a_mailbox_that_is_retained_after_removal() {
     let node = TestNode::builder().start().await;
     let admin = context(&node, None);
+    let calendar = node.calendar_service(allow_all_recipients());
     let input = UserInput { account: AccountInput::named("anna"), ..UserInput::default() };
     let anna = users::create(&admin, input, &[]).await.unwrap().id;
     node.deliver(node.mailbox("anna"), b"Subject: Welcome\r\n\r\nHello\r\n").await;
     assert_eq!(node.inbox("anna").await.len(), 1);
 
-    assert!(remove_user(&admin, anna.0, &RemovalParams::default()).await.unwrap().is_none());
+    assert!(
+        remove_user(&admin, &calendar, anna.0, &RemovalParams::default()).await.unwrap().is_none()
+    );
     assert!(node.directory.account(anna).is_none());
     assert!(node.directory.retained_mailbox(anna).unwrap().is_some());
 }
@@ -55,13 +58,14 @@ async fn domain_administrator_is_limited_by_domain_and_rights() {
 async fn transfer_prevents_the_removal_of_both_users() {
     let node = TestNode::builder().users(&["anna", "ben"]).start().await;
     let admin = context(&node, None);
+    let calendar = node.calendar_service(allow_all_recipients());
     let anna = node.mailbox("anna").0;
     let ben = node.mailbox("ben").0;
     let transfer = RemovalParams { mail_to: Some(ben), ..RemovalParams::default() };
-    assert!(remove_user(&admin, anna, &transfer).await.unwrap().is_some());
+    assert!(remove_user(&admin, &calendar, anna, &transfer).await.unwrap().is_some());
 
     for (user, expected) in [(anna, Conflict::BeingRemoved), (ben, Conflict::TransferTarget)] {
-        let error = remove_user(&admin, user, &RemovalParams::default()).await.err();
+        let error = remove_user(&admin, &calendar, user, &RemovalParams::default()).await.err();
         assert!(
             matches!(error, Some(AccountError::Conflict { kind, .. }) if kind == expected),
             "{error:?}"

@@ -251,6 +251,7 @@ impl Model {
     /// Nothing remains that the next account with this role or name could inherit.
     fn remove(&mut self, who: Role) -> Result {
         applies(self.is_user(who) && !self.holds.contains(&who))?;
+        self.call_off_meetings_of(who);
         self.names.remove(&who);
         self.disabled.remove(&who);
         self.members.retain(|pair| pair.1 != who);

@@ -231,7 +231,8 @@ async fn remove_user(
     PathParams(id): PathParams<Uuid>,
     Params(removal): Params<RemovalParams>,
 ) -> Result<Response, Problem> {
-    Ok(match removal::remove_user(&context.admin(&caller), id, &removal).await? {
+    let admin = context.admin(&caller);
+    Ok(match removal::remove_user(&admin, &context.calendar, id, &removal).await? {
         Some(view) => Json(view).into_response(),
         None => StatusCode::NO_CONTENT.into_response(),
     })

@@ -319,6 +319,15 @@ impl Model {
         self.notify_attendees(id, |_| Content::OtherScheduling);
     }
 
+    pub(super) fn call_off_meetings_of(&mut self, who: Role) {
+        for (id, at) in self.all_events().into_iter().filter(|(_, at)| at.mailbox == who) {
+            let meeting = &self.meetings[&id];
+            if meeting.event.organizer == Some(who) && !meeting.is_cancelled {
+                self.call_off(id, at);
+            }
+        }
+    }
+
     pub(super) fn remove_calendar(&mut self, actor: Role, at: Place) -> Result {
         applies(self.manages(actor, at) && at.folder == Folder::Projects)?;
         self.shares.retain(|(place, _), _| *place != at);
