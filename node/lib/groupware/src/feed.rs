@@ -35,9 +35,9 @@ pub struct Feed {
     pub skipped: usize,
 }
 
-/// An event that has no UID yet.
+/// An event that has no UID yet. It is kept as text, because a tree is many times larger.
 struct FeedEvent {
-    calendar: Calendar<'static>,
+    text: Vec<u8>,
     title_and_start: String,
 }
 
@@ -57,16 +57,31 @@ impl FeedEvent {
             part.set_property("TRANSP", "TRANSPARENT");
             part.replace_property("DTSTAMP", &[], &format_utc(now));
         }
-        Some(Self { calendar: calendar.into_owned(), title_and_start })
+        Some(Self { text: calendar.to_bytes(), title_and_start })
     }
 
-    fn with_uid(mut self, uid: &str) -> Vec<u8> {
-        let parts = components_mut(&mut self.calendar.tree);
-        for part in parts.filter(|part| Component(part).is_item()) {
-            part.set_property("UID", uid);
+    /// Returns the UID, and the event with it.
+    fn with_uid(self, is_unique: bool) -> Option<(String, Vec<u8>)> {
+        let mut calendar = Calendar::parse(&self.text).ok()?;
+        let uid = match is_unique {
+            true => derived_uid(self.title_and_start.as_bytes()),
+            false => derived_uid(&canonical_content(calendar.root())),
+        };
+        for part in components_mut(&mut calendar.tree).filter(|part| Component(part).is_item()) {
+            part.set_property("UID", &uid);
         }
-        self.calendar.to_bytes()
+        Some((uid, calendar.to_bytes()))
     }
+}
+
+/// Counts the events of a feed without parsing it. Changed occurrences belong to their series.
+pub fn count_events(text: &[u8]) -> usize {
+    let count = |start: &[u8]| {
+        let begins =
+            |line: &&[u8]| line.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start));
+        text.split(|byte| *byte == b'\n').filter(begins).count()
+    };
+    count(b"BEGIN:VEVENT").saturating_sub(count(b"RECURRENCE-ID"))
 }
 
 fn derived_uid(content: &[u8]) -> String {
@@ -80,20 +95,14 @@ fn derived_uid(content: &[u8]) -> String {
 /// and start, or from all its content if another event has the same title and start.
 pub fn read(text: &[u8], zones: &TimeZones, now: i64) -> Result<Feed, InvalidObjectError> {
     let objects = ics_file::read(text, zones, derived_uid)?.0.objects;
+    let count = objects.len();
     let readable: Vec<_> =
-        objects.iter().filter_map(|object| FeedEvent::parse(object, zones, now)).collect();
-    let skipped = objects.len() - readable.len();
+        objects.into_iter().filter_map(|object| FeedEvent::parse(&object, zones, now)).collect();
+    let skipped = count - readable.len();
     let mut events = BTreeMap::new();
     for group in group_by(readable, |event| event.title_and_start.clone()) {
         let is_unique = group.len() == 1;
-        for event in group {
-            let uid = match is_unique {
-                true => derived_uid(event.title_and_start.as_bytes()),
-                false => derived_uid(&canonical_content(event.calendar.root())),
-            };
-            let text = event.with_uid(&uid);
-            events.insert(uid, text);
-        }
+        events.extend(group.into_iter().filter_map(|event| event.with_uid(is_unique)));
     }
     Ok(Feed { events: events.into_values().collect(), skipped })
 }

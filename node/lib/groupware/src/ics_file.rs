@@ -1,5 +1,6 @@
 //! Splits and joins iCalendar files with many objects, for import and export.
 
+mod definition;
 mod properties;
 mod repair;
 mod split;

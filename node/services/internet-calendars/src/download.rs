@@ -144,6 +144,9 @@ fn parse(
 ) -> Result<Feed, FeedError> {
     let file = text_file::read(response.body(), declared_charset(response), host);
     let text = file.map_err(|_| FeedError::NotCalendar)?.text;
+    if feed::count_events(text.as_bytes()) > MAX_EVENTS {
+        return Err(FeedError::TooManyEvents);
+    }
     let feed = feed::read(text.as_bytes(), zones, now).map_err(|error| match error {
         InvalidObjectError::Truncated(_) => FeedError::Incomplete,
         InvalidObjectError::TooLarge | InvalidObjectError::TooManyLines => FeedError::TooLarge,

@@ -54,6 +54,8 @@ impl InternetCalendars {
             self.save(key, version, None).await?;
             return Ok(());
         };
+        // The last refresh never ended, and this feed may be the reason why its node stopped.
+        subscription.failures += u32::from(subscription.is_claimed);
         subscription.attempted = self.now();
         subscription.is_claimed = true;
         if !self.save(key, version, Some(&subscription)).await? {

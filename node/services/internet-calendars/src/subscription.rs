@@ -64,17 +64,21 @@ impl Subscription {
 
     /// Returns whether a node is refreshing the calendar.
     pub(crate) fn is_running(&self, now: Timestamp) -> bool {
-        self.is_claimed && !self.is_due(now)
+        self.is_claimed && self.since_attempt(now) < CLAIM_TIME
     }
 
     pub(crate) fn is_due(&self, now: Timestamp) -> bool {
         let delay = match self.failures {
-            _ if self.is_claimed => CLAIM_TIME,
+            0 if self.is_claimed => CLAIM_TIME,
             0 => REFRESH_INTERVAL,
             failures => RETRY.delay(failures - 1),
         };
-        // An attempt in the far future was dated by a wrong clock, and must not stop the refreshes.
-        Duration::from_millis(now.0.abs_diff(self.attempted.0)) >= delay
+        self.since_attempt(now) >= delay
+    }
+
+    /// An attempt in the far future was dated by a wrong clock, and must not stop the refreshes.
+    fn since_attempt(&self, now: Timestamp) -> Duration {
+        Duration::from_millis(now.0.abs_diff(self.attempted.0))
     }
 
     /// Returns whether the refreshes have been failing for a day.

@@ -4,7 +4,12 @@ use std::collections::{BTreeMap, HashMap};
 
 use ical::tree::{cst::IcalCst, line::IcalLine};
 
-use super::{FILE_LIMIT_FACTOR, MAX_FILE_SIZE, properties::CalendarProperties, repair, used_tzids};
+use super::{
+    FILE_LIMIT_FACTOR, MAX_FILE_SIZE,
+    definition::{Definition, period},
+    properties::CalendarProperties,
+    repair, used_tzids,
+};
 use crate::{
     calendar::{BOM, InvalidObjectError, parse_trees},
     content_line::{Component, EditProperties, join_split_characters},
@@ -19,7 +24,7 @@ use crate::{
 struct SourceCalendar<'c> {
     root: Component<'c>,
     /// The VTIMEZONE components, by TZID.
-    definitions: HashMap<String, Component<'c>>,
+    definitions: HashMap<String, Definition>,
 }
 
 /// A repaired VEVENT, VTODO or VJOURNAL.
@@ -41,7 +46,8 @@ impl Item<'_> {
 impl<'c> SourceCalendar<'c> {
     fn new(root: Component<'c>) -> Self {
         let zones = root.components().filter(|part| part.is("VTIMEZONE"));
-        Self { root, definitions: zones.map(|zone| (trimmed_text(zone, "TZID"), zone)).collect() }
+        let definitions = zones.map(|zone| (trimmed_text(zone, "TZID"), Definition::new(zone)));
+        Self { root, definitions: definitions.collect() }
     }
 
     fn items(&'c self, zones: &TimeZones, warnings: &mut Vec<FileWarning>) -> Vec<Item<'c>> {
@@ -89,7 +95,7 @@ pub fn read(
             // Each object gets its own copy of the time zones, so the output can be much larger
             // than the file.
             size += object.len();
-            if size > 4 * MAX_FILE_SIZE {
+            if size > MAX_FILE_SIZE + 3 * text.len() {
                 return Err(InvalidObjectError::TooLarge);
             }
             file.objects.push(object);
@@ -150,7 +156,7 @@ fn build_object(
     let product = product.map_or_else(|| crate::PRODID.into(), |line| line.value().into_owned());
     tree.push_line(IcalLine::text("PRODID", product));
     for definition in definitions.values() {
-        let text = definition.0.to_bytes();
+        let text = definition.for_period(period(items.iter().map(Item::component)));
         if let Some(Ok(zone)) = (text.len() <= MAX_DEFINITION_SIZE).then(|| IcalCst::parse(&text)) {
             tree.push_component(zone.into_static());
         }
