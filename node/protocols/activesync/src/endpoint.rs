@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     Router,
-    body::{Body, to_bytes},
+    body::Body,
     extract::{Request, State},
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
@@ -125,7 +125,8 @@ async fn read_body(session: &Session, body: Body) -> Result<Option<Element>> {
         _ => 0,
     };
     let limit = usize::try_from(message).unwrap_or(0) + MAX_BODY;
-    let bytes = to_bytes(body, limit).await.map_err(|_| Error::Status(status::INVALID_CONTENT))?;
+    let bytes = posthouse_memory::receive(body.into_data_stream(), limit).await;
+    let bytes = bytes.map_err(|_| Error::Status(status::INVALID_CONTENT))?;
     if bytes.is_empty() {
         return Ok(None);
     }

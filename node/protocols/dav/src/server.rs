@@ -31,7 +31,7 @@ use std::{ops::Deref, sync::Arc, time::Duration};
 
 use axum::{
     Router,
-    body::{Body, Bytes, to_bytes},
+    body::{Body, Bytes},
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse, Response},
@@ -229,7 +229,8 @@ async fn read_body(headers: &HeaderMap, body: Body, limit: usize) -> Result<Byte
     if length.and_then(|length| length.parse::<usize>().ok()).is_some_and(|length| length > limit) {
         return Err(DavError::RequestTooLarge);
     }
-    to_bytes(body, limit).await.map_err(|_| DavError::RequestTooLarge)
+    let bytes = posthouse_memory::receive(body.into_data_stream(), limit).await;
+    bytes.map_err(|_| DavError::RequestTooLarge)
 }
 
 /// Builds a 207 Multi-Status response.

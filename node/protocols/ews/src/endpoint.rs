@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     Router,
-    body::{Body, to_bytes},
+    body::Body,
     extract::{Request, State},
     http::{Method, StatusCode, header},
     response::{IntoResponse, Response},
@@ -92,7 +92,7 @@ async fn read_envelope(session: &Session, body: Body) -> Result<Element> {
     // Base64 with line breaks enlarges a message by less than half.
     let limit = usize::try_from(message + message / 2).unwrap_or(0) + MAX_BODY;
     let too_large = || format!("The request is incomplete or larger than {limit} bytes.");
-    let bytes = to_bytes(body, limit).await;
+    let bytes = posthouse_memory::receive(body.into_data_stream(), limit).await;
     let bytes = bytes.map_err(|_| Error::new("ErrorMessageSizeExceeded", too_large()))?;
     let is_small = bytes.len() <= MAX_INLINE_BYTES;
     let parse = move || Element::parse_up_to(&bytes, limit);

@@ -21,6 +21,7 @@ mod idle_timeout;
 mod kdc_proxy;
 mod layers;
 pub mod login;
+mod memory;
 mod mta_sts;
 pub mod negotiate;
 pub mod outlook;

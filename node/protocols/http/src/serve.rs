@@ -37,6 +37,7 @@ use crate::{
     forwarded::forwarded_client,
     http2::{normalise, reset_if_required},
     idle_timeout::TimeoutStream,
+    memory::within_budget,
     resolve_deferred,
     unread_body::keep_connection,
 };
@@ -192,7 +193,8 @@ impl Connection {
         });
         let service = service
             .map_err(|never: Infallible| -> h2::Error { match never {} })
-            .and_then(async |response| reset_if_required(resolve_deferred(response).await));
+            .and_then(async |response| reset_if_required(resolve_deferred(response).await))
+            .map_future(within_budget);
         let connection =
             builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
         tokio::pin!(connection);

@@ -19,7 +19,6 @@ use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
 use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::codec::limits;
@@ -49,13 +48,9 @@ pub struct ImapServices {
 pub struct ImapContext {
     pub(crate) services: ImapServices,
     pub(crate) notifier: Arc<ChangeNotifier>,
-    pub(crate) append_memory: Arc<Semaphore>,
     pub(crate) timeouts: limits::Timeouts,
     pub(crate) keepalive: idle::KeepaliveSchedule,
 }
-
-/// The number of bytes that one permit of the APPEND memory semaphore represents.
-pub(crate) const MEMORY_UNIT: usize = 1024;
 
 impl ImapContext {
     /// Creates the context and starts watching store events for all sessions. Must be called within
@@ -76,9 +71,8 @@ impl ImapContext {
         keepalive_interval: Duration,
     ) -> Arc<Self> {
         let notifier = ChangeNotifier::start(&services.env, services.stores.events());
-        let append_memory = Arc::new(Semaphore::new(limits::MAX_APPEND_MEMORY / MEMORY_UNIT));
         let keepalive = idle::KeepaliveSchedule::new(keepalive_interval);
-        Arc::new(Self { services, notifier, append_memory, timeouts, keepalive })
+        Arc::new(Self { services, notifier, timeouts, keepalive })
     }
 }
 

@@ -15,10 +15,8 @@ use posthouse_mailbox::news::NewsService;
 use posthouse_mta::Mta;
 use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::session::MEMORY_UNITS;
 use connection::NntpConnection;
 
 /// The state shared by all NNTP connections.
@@ -28,7 +26,6 @@ pub struct NntpContext {
     mta: Arc<Mta>,
     tls: ServerTls,
     limiter: ConnectionLimiter,
-    memory: Arc<Semaphore>,
 }
 
 impl NntpContext {
@@ -40,8 +37,7 @@ impl NntpContext {
         tls: ServerTls,
     ) -> Arc<Self> {
         let news = NewsService { directory, stores };
-        let memory = Arc::new(Semaphore::new(MEMORY_UNITS as usize));
-        Arc::new(Self { news, auth, mta, tls, limiter: ConnectionLimiter::new(), memory })
+        Arc::new(Self { news, auth, mta, tls, limiter: ConnectionLimiter::new() })
     }
 }
 

@@ -4,8 +4,6 @@
 mod articles;
 mod groups;
 
-use std::sync::Arc;
-
 use posthouse_directory::AccountId;
 use posthouse_mailbox::{
     MailboxError,
@@ -13,16 +11,10 @@ use posthouse_mailbox::{
 };
 use posthouse_mime::utc;
 use posthouse_store::Refusal;
-use tokio::sync::Semaphore;
 
 use crate::codec::Command;
 
 pub use posthouse_auth::client::ClosedError;
-
-/// The number of bytes that one permit of the memory semaphore represents.
-pub(crate) const MEMORY_UNIT: usize = 1024;
-/// The number of permits for the articles that all connections hold in memory, which is 512 MiB.
-pub(crate) const MEMORY_UNITS: u32 = 512 << 10;
 
 const AUTHENTICATION_REQUIRED: Failure = Failure::Response("480 authentication required");
 const HELP: &[&str] = &[
@@ -79,7 +71,6 @@ pub struct NntpSession<S> {
     /// Whether the access rules allow this client to read without authentication.
     pub allows_anonymous: bool,
     news: NewsService,
-    memory: Arc<Semaphore>,
     user: Option<AccountId>,
     /// The argument of the preceding AUTHINFO USER.
     login_name: Option<String>,
@@ -92,13 +83,12 @@ pub struct NntpSession<S> {
 }
 
 impl<S: ResponseSink> NntpSession<S> {
-    pub fn new(sink: S, news: NewsService, memory: Arc<Semaphore>) -> Self {
+    pub fn new(sink: S, news: NewsService) -> Self {
         Self {
             sink,
             is_tls: false,
             allows_anonymous: false,
             news,
-            memory,
             user: None,
             login_name: None,
             group: None,

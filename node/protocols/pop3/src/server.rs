@@ -17,7 +17,6 @@ use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
 use posthouse_net::{ListenSocket, ServerFuture};
 use posthouse_store::Stores;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::codec::limits;
@@ -45,12 +44,8 @@ pub struct Pop3Services {
 pub struct Pop3Context {
     pub(crate) services: Pop3Services,
     pub(crate) locks: Arc<MaildropLocks>,
-    pub(crate) message_memory: Arc<Semaphore>,
     pub(crate) timeouts: limits::Timeouts,
 }
-
-/// The number of bytes that one permit of the message memory semaphore represents.
-pub(crate) const MEMORY_UNIT: usize = 1024;
 
 impl Pop3Context {
     pub fn new(services: Pop3Services) -> Arc<Self> {
@@ -64,8 +59,7 @@ impl Pop3Context {
         lock_config: LockConfig,
     ) -> Arc<Self> {
         let locks = MaildropLocks::new(&services, lock_config);
-        let message_memory = Arc::new(Semaphore::new(limits::MAX_MESSAGE_MEMORY / MEMORY_UNIT));
-        Arc::new(Self { services, locks, message_memory, timeouts })
+        Arc::new(Self { services, locks, timeouts })
     }
 }
 

@@ -10,10 +10,10 @@ mod reply;
 #[cfg(test)]
 mod tests;
 
-use std::future::Future;
-
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use posthouse_mailbox::{MailboxView, MailboxWriter};
+use posthouse_memory::{Share, WORKING};
 use posthouse_store::StoreTransport;
 
 use maildrop::{Maildrop, MaildropMessage};
@@ -28,13 +28,8 @@ use crate::{
 
 /// The services that a session depends on. The session reads through the [`StoreTransport`].
 pub trait SessionBackend: StoreTransport + Send {
-    /// A reservation of memory for a message, which is released when dropped.
-    type MemoryPermit: Send;
     /// Returns the writer through which the authenticated user changes a mailbox.
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a>;
-    /// Waits until `bytes` of memory are available. Returns `None` on timeout.
-    fn reserve_memory(&self, bytes: u32)
-    -> impl Future<Output = Option<Self::MemoryPermit>> + Send;
 }
 
 /// The action that the connection must take after a command.
@@ -202,22 +197,18 @@ impl<P: SessionBackend> Pop3Session<P> {
     ) -> Result<(), CommandError> {
         let maildrop = self.maildrop.as_mut().ok_or(CommandError::new("log in first"))?;
         let message = *maildrop.message(number)?;
-        let permit = self.backend.reserve_memory(message.size).await;
-        let mut permit = Some(permit.ok_or(CommandError::temporary(
-            "too many messages are being downloaded; try again later",
-        ))?);
+        let mut share = WORKING.reserve(message.size as usize).await;
         let mut content = maildrop.body(&self.backend, message).await?;
         if let Some(lines) = lines {
             content.truncate(top(&content, lines).len());
             if content.len() <= WRITE_CHUNK {
                 // A short result is copied, so that the whole message does not stay in memory while
                 // the client reads.
-                content = Bytes::copy_from_slice(&content);
-                permit.take();
+                (content, share) = (Bytes::copy_from_slice(&content), Share::default());
             }
         }
         out.stream.set_message_deadline(Some(content.len()));
-        let sent = send_message(&content, out).await;
+        let sent = send_message(content, share, out).await;
         out.stream.set_message_deadline(None);
         Ok(sent?)
     }
@@ -242,14 +233,18 @@ impl<P: SessionBackend> Pop3Session<P> {
 
 /// Sends a message as a multi-line response.
 async fn send_message<W: ResponseStream>(
-    message: &[u8],
+    message: Bytes,
+    share: Share,
     out: &mut ResponseOutput<W>,
 ) -> Result<(), ClosedError> {
     out.writer.ok(format_args!("{} octets", message.len()));
     let mut stuffer = DotStuffer::default();
-    for chunk in message.chunks(WRITE_CHUNK / 4) {
-        stuffer.push(chunk, &mut out.writer);
-        out.flush_if_full().await?;
+    let mut pieces = posthouse_memory::send(stream::iter([Ok(message)]), share);
+    while let Some(piece) = pieces.next().await {
+        for chunk in piece.map_err(|_| ClosedError)?.chunks(WRITE_CHUNK / 4) {
+            stuffer.push(chunk, &mut out.writer);
+            out.flush_if_full().await?;
+        }
     }
     stuffer.finish(&mut out.writer);
     out.flush_if_full().await

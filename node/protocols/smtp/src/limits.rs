@@ -27,8 +27,8 @@ pub const LIMITS: &[Limit] = &[
     limit("failed authentication attempts per connection", session::MAX_AUTH_FAILURES as u64, ""),
     limit("commands without a message per connection", session::MAX_COMMANDS as u64, ""),
     limit(
-        "memory for incoming messages, all connections",
-        server::MAX_BUFFERED_BYTES as u64,
+        "memory for messages being received by all protocols",
+        posthouse_memory::RECEIVING_BYTES as u64,
         "bytes",
     ),
     limit(

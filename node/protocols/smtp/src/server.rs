@@ -4,7 +4,6 @@
 mod auth;
 mod connection;
 mod greeting_delay;
-mod memory_budget;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -16,9 +15,6 @@ use posthouse_smtp_proto::Reply;
 use tokio_util::sync::CancellationToken;
 
 use crate::session::ListenerMode;
-use memory_budget::MemoryBudget;
-
-pub(crate) use memory_budget::MAX_BUFFERED_BYTES;
 
 /// Timeouts for SMTP clients (RFC 5321 §4.5.3.2).
 #[derive(Clone, Copy, Debug)]
@@ -60,12 +56,11 @@ impl Default for Timeouts {
 pub struct SmtpContext {
     mta: Arc<Mta>,
     timeouts: Timeouts,
-    budget: Arc<MemoryBudget>,
 }
 
 impl SmtpContext {
     pub fn new(mta: Arc<Mta>, timeouts: Timeouts) -> Self {
-        Self { mta, timeouts, budget: Arc::default() }
+        Self { mta, timeouts }
     }
 }
 

@@ -26,6 +26,7 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// Reads the bytes of a message.
 pub async fn read(session: &ItemSession, folder: &MailFolder, item: &Item) -> Result<Bytes> {
+    posthouse_memory::charge(item.size as usize).await;
     Ok(session.store_client(folder.mailbox()).body(item.body).await?)
 }
 

@@ -37,9 +37,6 @@ pub const MAX_MAILBOX_NAME: usize = 4 * 1024;
 pub const MAX_PART_DEPTH: usize = 100;
 /// The maximum time without input in the middle of a command.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(60);
-/// The memory in bytes that all connections together may use for literals larger than
-/// [`MAX_LITERAL`].
-pub const MAX_APPEND_MEMORY: usize = 512 << 20;
 /// The interval between keepalive responses during IDLE. Routers drop inactive connections, and the
 /// cheapest ones do so after 5 minutes.
 pub const IDLE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(4 * 60);
@@ -105,8 +102,8 @@ pub const LIMITS: &[LimitSpec] = &[
         "connection closed",
     ),
     row(
-        "memory for large messages being appended, all connections, bytes",
-        MAX_APPEND_MEMORY as u64,
+        "memory for messages being received by all protocols, bytes",
+        posthouse_memory::RECEIVING_BYTES as u64,
         "waits, then NO [LIMIT] or BYE",
     ),
 ];

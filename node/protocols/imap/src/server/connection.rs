@@ -7,15 +7,11 @@ use posthouse_auth::{
     client::{Client, ClientStream},
 };
 use posthouse_directory::key;
-use tokio::{
-    sync::OwnedSemaphorePermit,
-    time::{Instant, timeout},
-};
+use posthouse_memory::{RECEIVING, Share};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    ImapContext, MEMORY_UNIT, backend::StoreBackend, notifier::FolderWatch, transport::Transport,
-};
+use super::{ImapContext, backend::StoreBackend, notifier::FolderWatch, transport::Transport};
 use crate::{
     codec::{
         self, CommandLimits, Frame, FrameError, Framer, InvalidCommandError, ParseError,
@@ -32,7 +28,7 @@ pub(super) struct ImapConnection {
     pub(super) client: Client,
     pub(super) folder_watch: Option<FolderWatch>,
     pub(super) idling: bool,
-    memory_permit: Option<OwnedSemaphorePermit>,
+    memory: Share,
 }
 
 impl ImapConnection {
@@ -47,7 +43,7 @@ impl ImapConnection {
             client,
             folder_watch: None,
             idling: false,
-            memory_permit: None,
+            memory: Share::default(),
         }
     }
 
@@ -91,7 +87,7 @@ impl ImapConnection {
         self.out.writer.status("*", "OK", Some(&format!("CAPABILITY {capabilities}")), &greeting);
         while let Some(raw) = self.read_command(stop).await? {
             let keep_open = self.handle_command(&raw, stop).await?;
-            self.memory_permit = None;
+            self.memory = Share::default();
             if !keep_open {
                 break;
             }
@@ -141,18 +137,8 @@ impl ImapConnection {
     }
 
     async fn reserve_memory(&mut self, bytes: usize) -> bool {
-        let units = u32::try_from(bytes.div_ceil(MEMORY_UNIT)).unwrap_or(u32::MAX);
-        let memory_permit = self.context.append_memory.clone().acquire_many_owned(units);
-        match timeout(limits::MEMORY_TIMEOUT, memory_permit).await {
-            Ok(Ok(permit)) => {
-                match &mut self.memory_permit {
-                    Some(held) => held.merge(permit),
-                    None => self.memory_permit = Some(permit),
-                }
-                true
-            }
-            _ => false,
-        }
+        let share = timeout(limits::MEMORY_TIMEOUT, RECEIVING.reserve(bytes)).await;
+        share.map(|share| self.memory.merge(share)).is_ok()
     }
 
     /// Tells the client why its command was rejected. Returns whether the connection stays open.

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use posthouse_mailbox::FlagUpdate;
+use posthouse_memory::{in_request, take_share};
 use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure};
 
 use super::{
@@ -120,7 +121,8 @@ impl<P: SessionBackend> ImapSession<P> {
                     self.load_items(chunk, plan.parts, plan.changed_since).await?;
                 chunk = rest;
                 let seen = self.set_seen(&plan, &mut items).await?;
-                if let Some(error) = self.fetch_items(&plan, &items, &seen, out).await? {
+                if let Some(error) = in_request(self.fetch_items(&plan, &items, &seen, out)).await?
+                {
                     last_error = Some(error);
                 }
             }
@@ -151,6 +153,7 @@ impl<P: SessionBackend> ImapSession<P> {
                 Err(error @ CommandError::No(..)) => last_error = Some(error),
                 other => other?,
             }
+            drop(take_share());
             out.flush_if_full().await?;
         }
         Ok(last_error)

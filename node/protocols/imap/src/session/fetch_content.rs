@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::join_all, stream};
+use posthouse_memory::{LARGE_BYTES, charge};
 use posthouse_store::{CallError, Item, Message, Refusal, Request};
 
 use super::{CommandError, ImapSession, SessionBackend};
@@ -10,8 +11,6 @@ use super::{CommandError, ImapSession, SessionBackend};
 const GROUP_SIZE: usize = 32;
 /// The number of groups that are loaded concurrently.
 const PREFETCHED_GROUPS: usize = 3;
-/// If a batch has a larger message, nothing is prefetched, which bounds the memory of a session.
-const MAX_PREFETCHED_SIZE: u32 = 8 << 20;
 
 /// What a FETCH needs of each message.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,7 +59,8 @@ impl<P: SessionBackend> ImapSession<P> {
         items: &[Item],
     ) -> impl Stream<Item = Loaded> + Send {
         let needed = if content == Content::Nothing { &[] } else { items };
-        let is_huge = needed.iter().any(|item| item.size > MAX_PREFETCHED_SIZE);
+        // A session has a share of the memory budget for one message at a time.
+        let is_huge = needed.iter().any(|item| item.size as usize >= LARGE_BYTES);
         let loads: Vec<_> = content
             .groups(needed)
             .into_iter()
@@ -94,7 +94,10 @@ impl<P: SessionBackend> ImapSession<P> {
         let client = self.client(self.require_selected()?.0);
         let loaded = match content == Content::Header && content.is_large(item) {
             true => client.header(item.body).await,
-            false => client.body(item.body).await,
+            false => {
+                charge(item.size as usize).await;
+                client.body(item.body).await
+            }
         };
         match loaded {
             Err(CallError::Refused(Refusal::NotFound)) => Ok(None),

@@ -3,7 +3,9 @@
 use std::future::Future;
 
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use posthouse_auth::client::ClosedError;
+use posthouse_memory::take_share;
 
 use crate::codec::{ResponseWriter, limits::WRITE_CHUNK};
 
@@ -53,15 +55,19 @@ impl<W: ResponseStream> ResponseOutput<W> {
         if self.writer.len() >= FLUSH_THRESHOLD { self.flush().await } else { Ok(()) }
     }
 
-    /// Appends a literal. A large literal is sent immediately, without being copied.
+    /// Appends a literal. A large literal is sent immediately.
     pub async fn literal(&mut self, bytes: Bytes, binary: bool) -> Result<(), ClosedError> {
         self.writer.literal_header(bytes.len(), binary);
         if bytes.len() < WRITE_CHUNK {
             self.writer.bytes(&bytes);
             return self.flush_if_full().await;
         }
+        let mut pieces = posthouse_memory::send(stream::iter([Ok(bytes)]), take_share());
         self.flush().await?;
-        self.send(bytes).await
+        while let Some(piece) = pieces.next().await {
+            self.send(piece.map_err(|_| ClosedError)?).await?;
+        }
+        Ok(())
     }
 
     async fn send(&mut self, mut bytes: Bytes) -> Result<(), ClosedError> {

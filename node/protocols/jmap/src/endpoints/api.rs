@@ -4,11 +4,12 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use axum::{
     Json,
-    body::{Body, to_bytes},
+    body::Body,
     extract::State,
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_memory::in_same_request;
 use serde_json::{Value, json};
 
 use super::{METHOD_GROUPS, push_subscription, session::CORE};
@@ -43,10 +44,10 @@ pub(super) async fn handle_request(
     };
     // The request runs in its own task so that a client disconnect cannot interrupt it halfway, for
     // example after a message has been sent but before it is moved out of Drafts.
-    let task = tokio::spawn(posthouse_store::Actor::current().scope(async move {
+    let task = tokio::spawn(in_same_request(posthouse_store::Actor::current().scope(async move {
         let _permit = permit;
         process_request(context, viewer, request).await
-    }));
+    })));
     match task.await {
         Ok(response) => Json(response).into_response(),
         Err(_) => problem_response(StatusCode::INTERNAL_SERVER_ERROR, "the request failed"),
@@ -68,7 +69,7 @@ async fn read_request(
     if !kind.trim().eq_ignore_ascii_case("application/json") {
         return Err(RequestError::NotJson);
     }
-    let bytes = to_bytes(body, limits::MAX_SIZE_REQUEST).await;
+    let bytes = posthouse_memory::receive(body.into_data_stream(), limits::MAX_SIZE_REQUEST).await;
     let request = Request::parse(&bytes.map_err(|_| RequestError::Limit("maxSizeRequest"))?)?;
     let known = context.capabilities();
     match request.using.iter().find(|name| !known.contains_key(*name)) {

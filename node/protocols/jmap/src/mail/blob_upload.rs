@@ -9,7 +9,7 @@ use axum::{
     http::{HeaderMap, HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use futures_util::StreamExt;
+use posthouse_memory::{ReceiveError, receive};
 use serde_json::json;
 
 use super::{
@@ -39,18 +39,15 @@ pub(super) async fn upload(
     }
     let busy = |_| HttpError::Limit(StatusCode::TOO_MANY_REQUESTS, "maxConcurrentUpload");
     let _permit = acquire_permit(&context, &viewer, "uploads").await.map_err(busy)?;
-    let (mut bytes, mut chunks) = (Vec::new(), body.into_data_stream());
-    while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|_| {
-            HttpError::Status(StatusCode::BAD_REQUEST, "the upload was interrupted".into())
-        })?;
-        if bytes.len() + chunk.len() > max {
-            return Err(too_large());
+    let bytes = receive(body.into_data_stream(), max).await.map_err(|error| match error {
+        ReceiveError::TooLarge => too_large(),
+        ReceiveError::Interrupted => HttpError::Status(StatusCode::BAD_REQUEST, error.to_string()),
+        ReceiveError::Buffer(_) => {
+            HttpError::Status(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
         }
-        bytes.extend_from_slice(&chunk);
-    }
+    })?;
     let size = bytes.len();
-    let id = blobs::store(&context, &viewer, bytes.into()).await.map_err(MethodError::from)?;
+    let id = blobs::store(&context, &viewer, bytes).await.map_err(MethodError::from)?;
     let kind = text(header::CONTENT_TYPE).unwrap_or(DEFAULT_MEDIA_TYPE);
     let response = json!({ "accountId": account.id(), "blobId": id, "type": kind, "size": size });
     Ok((StatusCode::CREATED, Json(response)).into_response())

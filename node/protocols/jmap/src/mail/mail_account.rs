@@ -170,6 +170,7 @@ impl MailAccount {
 
     /// Returns the raw message, or `None` if it has been deleted in the meantime.
     pub(crate) async fn message_bytes(&self, email: &Email) -> Result<Option<Bytes>, MethodError> {
+        posthouse_memory::charge(email.size as usize).await;
         self.body(self.account.mailbox(), email.body).await
     }
 

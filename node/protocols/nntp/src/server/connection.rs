@@ -33,8 +33,7 @@ pub(super) struct NntpConnection {
 
 impl NntpConnection {
     pub(super) fn new(context: Arc<NntpContext>, client: Client, stream: ClientStream) -> Self {
-        let (news, memory) = (context.news.clone(), context.memory.clone());
-        let mut session = NntpSession::new(Transport::new(stream), news, memory);
+        let mut session = NntpSession::new(Transport::new(stream), context.news.clone());
         session.is_tls = client.origin().tls;
         Self { context, session, stop: client.stop_token(), client }
     }

@@ -3,12 +3,13 @@
 use bytes::Buf as _;
 use posthouse_directory::key;
 use posthouse_mailbox::news::Newsgroup;
+use posthouse_memory::{RECEIVING, Share};
 use posthouse_mta::{AuthenticatedUser, PostTarget};
 use posthouse_smtp_proto::{DataError, DataReader, Rejection, Reply};
-use tokio::{sync::OwnedSemaphorePermit, time::Instant};
+use tokio::time::Instant;
 
 use super::{NntpContext, connection::NntpConnection, transport::transfer_timeout};
-use crate::session::{ClosedError, MEMORY_UNIT};
+use crate::session::ClosedError;
 
 impl NntpConnection {
     pub(super) async fn post(&mut self) -> Result<(), ClosedError> {
@@ -18,7 +19,7 @@ impl NntpConnection {
         let user = context.mta.session_user(&*account.ok_or(ClosedError)?, None);
         let limit = directory.integer(key::MESSAGE_SIZE_LIMIT);
         let limit = user.max_message_size.map_or(limit, |own| own.min(limit));
-        let mut memory = Vec::new();
+        let mut memory = Share::default();
         let article = self.receive_article(limit, &mut memory).await?;
         // The transfer can take minutes, so the user's access is checked again.
         if let Some(cause) = self.client.current_end_reason() {
@@ -45,21 +46,18 @@ impl NntpConnection {
     async fn receive_article(
         &mut self,
         limit: u64,
-        memory: &mut Vec<OwnedSemaphorePermit>,
+        memory: &mut Share,
     ) -> Result<Result<Vec<u8>, DataError>, ClosedError> {
         let (mut reader, started) = (DataReader::new(limit), Instant::now());
-        let (mut received, mut reserved) = (0_usize, 0);
+        let mut received = 0_usize;
         loop {
             let input = &mut self.session.sink.input;
             let (used, is_complete) = reader.feed(input);
             input.advance(used);
             received = received.saturating_add(used).min(limit as usize);
-            let missing = reader.buffered_len().div_ceil(MEMORY_UNIT).saturating_sub(reserved);
-            match self.context.memory.clone().try_acquire_many_owned(missing as u32) {
-                Ok(permit) => memory.extend((missing > 0).then_some(permit)),
-                Err(_) => reader.drop_content(),
+            if !RECEIVING.try_resize(memory, reader.buffered_len()) {
+                reader.drop_content();
             }
-            reserved += missing;
             if is_complete {
                 return Ok(reader.finish());
             }

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use posthouse_mailbox::news::{Article, Newsgroup};
+use posthouse_memory::{Share, WORKING};
 use posthouse_mime::decode_words;
 use posthouse_store::{Item, UidSet};
-use tokio::{sync::OwnedSemaphorePermit, time::timeout};
+use tokio::time::timeout;
 
-use super::{Failure, MEMORY_UNIT, MEMORY_UNITS, NntpSession, ResponseSink};
+use super::{Failure, NntpSession, ResponseSink};
 use crate::codec::{ArticlePart, HeaderQuery, Selection};
 
 /// The fields of an overview line, as LIST OVERVIEW.FMT names them (RFC 3977 §8.4).
@@ -32,7 +33,7 @@ struct Cursor {
 struct LoadedArticle {
     number: u32,
     article: Article,
-    _memory: OwnedSemaphorePermit,
+    _memory: Share,
 }
 
 impl<S: ResponseSink> NntpSession<S> {
@@ -67,9 +68,8 @@ impl<S: ResponseSink> NntpSession<S> {
             }
             let Some(item) = cursor.page.pop() else { return Ok(None) };
             // The stored message, the article and its dot-stuffed form can be in memory together.
-            let units = (item.size.div_ceil(MEMORY_UNIT as u32) * 3).min(MEMORY_UNITS);
-            let memory = timeout(MEMORY_TIMEOUT, self.memory.clone().acquire_many_owned(units));
-            let Ok(Ok(_memory)) = memory.await else {
+            let memory = timeout(MEMORY_TIMEOUT, WORKING.reserve(3 * item.size as usize));
+            let Ok(_memory) = memory.await else {
                 return Err(Failure::Response("403 the server is busy; try again later"));
             };
             if let Some(mut article) = self.news.article(&cursor.group, &item).await? {

@@ -13,8 +13,6 @@ pub const MAX_MESSAGES: usize = 500_000;
 /// The inactivity timeout after login, unless a lower timeout is configured. It is the 10-minute
 /// minimum of RFC 1939 §3, because an idle client keeps the mailbox locked.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
-/// The memory in bytes that all connections together may use for messages that are being sent.
-pub const MAX_MESSAGE_MEMORY: usize = 512 << 20;
 
 /// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
@@ -73,10 +71,5 @@ pub const LIMITS: &[LimitSpec] = &[
         "minimum download rate of a message, bytes per second (plus 60 seconds)",
         MIN_TRANSFER_RATE,
         "connection closed",
-    ),
-    row(
-        "memory for messages being sent, all connections, bytes",
-        MAX_MESSAGE_MEMORY as u64,
-        "waits, then -ERR [SYS/TEMP]",
     ),
 ];

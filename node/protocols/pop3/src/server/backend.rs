@@ -7,10 +7,9 @@ use parking_lot::Mutex;
 use posthouse_directory::AccountId;
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
 use posthouse_store::{Actor, Request, Response, StoreError, StoreTransport};
-use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
-use super::{MEMORY_UNIT, Pop3Context};
-use crate::{codec::limits, session::SessionBackend};
+use super::Pop3Context;
+use crate::session::SessionBackend;
 
 /// Sends requests to the leader of the store, and waits for a new leader if there is none.
 pub(crate) struct StoreBackend(Arc<Pop3Context>, Mutex<Actor>);
@@ -39,20 +38,11 @@ impl StoreTransport for StoreBackend {
 }
 
 impl SessionBackend for StoreBackend {
-    type MemoryPermit = OwnedSemaphorePermit;
-
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
         let services = &self.0.services;
         let backend =
             MailboxBackend::Node { directory: &services.directory, stores: &services.stores };
         let user = self.1.lock().account.unwrap_or(view.mailbox());
         MailboxWriter::new(backend, view, posthouse_directory::Actor::Account(AccountId(user.0)))
-    }
-
-    async fn reserve_memory(&self, bytes: u32) -> Option<Self::MemoryPermit> {
-        let units =
-            (bytes as usize).div_ceil(MEMORY_UNIT).min(limits::MAX_MESSAGE_MEMORY / MEMORY_UNIT);
-        let memory = self.0.message_memory.clone().acquire_many_owned(u32::try_from(units).ok()?);
-        timeout(limits::MEMORY_TIMEOUT, memory).await.ok()?.ok()
     }
 }

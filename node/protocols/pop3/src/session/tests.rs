@@ -28,8 +28,6 @@ struct FakeInbox {
     is_down: bool,
     /// The modifying requests received, each as the first word of its `Debug` output.
     changes: Vec<String>,
-    /// The available memory in bytes.
-    free_memory: u32,
 }
 
 impl FakeStore {
@@ -41,7 +39,6 @@ impl FakeStore {
             items: items.collect(),
             is_down: false,
             changes: vec![],
-            free_memory: 1_000_000,
         };
         Self { state: Mutex::new(state) }
     }
@@ -133,15 +130,9 @@ impl StoreTransport for &FakeStore {
 }
 
 impl SessionBackend for &FakeStore {
-    type MemoryPermit = ();
-
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
         let backend = MailboxBackend::Simulated { store: self };
         MailboxWriter::new(backend, view, Actor::Account(view.owner.id))
-    }
-
-    async fn reserve_memory(&self, bytes: u32) -> Option<()> {
-        (bytes <= self.state.lock().free_memory).then_some(())
     }
 }
 
@@ -363,10 +354,7 @@ fn unavailable_store_and_memory_shortage_are_temporary_errors() {
     let store = FakeStore::with_messages(&["one", "two"]);
     let mut test = TestSession::open(&store);
     test.take_output();
-    store.state.lock().free_memory = 2;
-    assert!(test.command("RETR 1").starts_with("-ERR [SYS/TEMP]"));
     store.state.lock().is_down = true;
-    store.state.lock().free_memory = 100;
     assert!(test.command("RETR 1").starts_with("-ERR [SYS/TEMP]"));
     test.command("DELE 1");
     let response = test.command("QUIT");

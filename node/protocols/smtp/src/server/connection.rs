@@ -8,6 +8,7 @@ use posthouse_auth::{
     Service, SessionEndReason, SessionWatch, TlsSessionInfo,
 };
 use posthouse_directory::key;
+use posthouse_memory::{RECEIVING, Share};
 use posthouse_mta::{Accepted, Peer, Recipient, SenderKind};
 use posthouse_net::{ClientSocket, Endpoints, Route, Stream};
 use posthouse_smtp_proto::{RcptTo, Rejection, Reply};
@@ -17,7 +18,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{SmtpContext, greeting_delay, memory_budget::MemoryReservation};
+use super::{SmtpContext, greeting_delay};
 use crate::session::{
     ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig, SessionLimits,
 };
@@ -34,7 +35,7 @@ pub(super) struct SmtpConnection {
     peer: Peer,
     tls: Option<TlsSessionInfo>,
     pub(super) session: Session,
-    reservation: MemoryReservation,
+    memory: Share,
     pub(super) permit: ConnectionPermit,
     pub(super) registered: RegisteredConnection,
 }
@@ -79,7 +80,6 @@ pub(super) async fn run(
         return;
     }
     let peer = Peer { address, local, helo: String::new(), extended: false, tls };
-    let reservation = MemoryReservation::new(context.budget.clone());
     let session = Session::new(session_config(&context, mode, &peer));
     let mut connection = SmtpConnection {
         context,
@@ -89,7 +89,7 @@ pub(super) async fn run(
         peer,
         tls: facts,
         session,
-        reservation,
+        memory: Share::default(),
         permit,
         registered,
     };
@@ -186,9 +186,9 @@ impl SmtpConnection {
                 since = Instant::now();
                 expected = self.session.expects();
             }
-            if !self.reservation.set(self.session.buffered_len()) {
+            if !RECEIVING.try_resize(&mut self.memory, self.session.buffered_len()) {
                 self.session.drop_message();
-                self.reservation.set(self.session.buffered_len());
+                RECEIVING.try_resize(&mut self.memory, self.session.buffered_len());
             }
             match self.read(&mut stream, &mut buffer, since, &stop).await? {
                 Some(0) => return Ok(()),

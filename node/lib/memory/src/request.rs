@@ -1,0 +1,54 @@
+//! The share of one request or command.
+//!
+//! A request waits only for its first large message. Otherwise requests that need several could
+//! wait for each other.
+
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
+
+use crate::{Share, WORKING};
+
+/// The size from which content is charged to the budget.
+pub const LARGE_BYTES: usize = 2 << 20;
+/// A message can be in memory as it is stored, decoded, encoded again and within a response.
+const COPIES: usize = 4;
+
+tokio::task_local! {
+    static SHARE: Arc<Mutex<Share>>;
+}
+
+/// Runs a request, whose share is released at its end unless [`take_share`] has taken it.
+pub fn in_request<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    SHARE.scope(Arc::default(), work)
+}
+
+/// Lets a task that the current request spawns use the share of that request.
+pub fn in_same_request<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    SHARE.scope(SHARE.try_with(Arc::clone).unwrap_or_default(), work)
+}
+
+/// Waits until the current request may work on a message of this size. It has no effect outside a
+/// request.
+pub async fn charge(bytes: usize) {
+    if bytes < LARGE_BYTES {
+        return;
+    }
+    let Ok(shared) = SHARE.try_with(Arc::clone) else { return };
+    // The future is boxed, because every caller would otherwise reserve space for it.
+    Box::pin(async {
+        let mut share = shared.lock().await;
+        match share.bytes() {
+            0 => *share = WORKING.reserve(bytes * COPIES).await,
+            held => drop(WORKING.try_resize(&mut share, held + bytes * COPIES)),
+        }
+    })
+    .await;
+}
+
+/// Takes the share of the current request, for a response that is still to be sent.
+pub fn take_share() -> Share {
+    let taken =
+        SHARE.try_with(|share| share.try_lock().map(|mut it| std::mem::take(&mut *it)).ok());
+    taken.ok().flatten().unwrap_or_default()
+}
