@@ -102,6 +102,7 @@ impl TestNode {
             submission,
             shutdown: self.stop.child_token(),
             watchers: Default::default(),
+            answered: Default::default(),
         };
         service.start()
     }

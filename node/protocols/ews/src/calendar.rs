@@ -7,6 +7,7 @@ mod original;
 mod parse;
 mod render;
 mod sending;
+mod series_cache;
 mod time_zones;
 mod write;
 
@@ -20,6 +21,7 @@ use posthouse_items::{ObjectFolder, objects::OwnerContext};
 use posthouse_store::{Object, ObjectSelector};
 pub(crate) use render::render;
 pub(crate) use sending::Sending;
+pub(crate) use series_cache::SeriesCache;
 pub(crate) use time_zones::{get_server_time_zones, header_zone};
 pub(crate) use write::{create, delete, update, with_unsent_mark};
 
@@ -39,8 +41,15 @@ fn parsed<T>(
     context: &OwnerContext,
     work: impl FnOnce(&Event<'_>) -> Result<T>,
 ) -> Result<T> {
-    let calendar = Calendar::parse(content).map_err(AppointmentError::from)?;
-    let event = Event::new(&calendar, context.model())?;
+    with_event(&Calendar::parse(content).map_err(AppointmentError::from)?, context, work)
+}
+
+fn with_event<T>(
+    calendar: &Calendar<'_>,
+    context: &OwnerContext,
+    work: impl FnOnce(&Event<'_>) -> Result<T>,
+) -> Result<T> {
+    let event = Event::new(calendar, context.model())?;
     if event.has_start() { work(&event) } else { Err(AppointmentError::InvalidTimes.into()) }
 }
 
@@ -51,9 +60,12 @@ async fn read<T: Send + 'static>(
     work: impl FnOnce(&ObjectItem, &Event<'_>) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let (context, item) = (OwnerContext::new(session, &item.folder), item.clone());
-    let is_cheap = are_cheap([&item.object]);
+    let (is_cheap, series) = (are_cheap([&item.object]), session.series.clone());
     let work = move |service: &CalendarService| {
         let context = context.for_object(service, item.folder.view.owner, &item.object);
+        if item.occurrence.is_some() && !is_cheap {
+            return with_event(&*series.get(&item)?, &context, |event| work(&item, event));
+        }
         let content = item.folder.view.visible_content(&item.object);
         parsed(&content, &context, |event| work(&item, event))
     };

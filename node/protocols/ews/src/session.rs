@@ -19,6 +19,7 @@ pub(crate) struct Session {
     /// The SOAP header of the request.
     pub(crate) header: Option<Element>,
     pub(crate) read_ahead: ReadAhead,
+    pub(crate) series: crate::calendar::SeriesCache,
     mail_folders: FolderCache<MailFolder>,
     object_folders: FolderCache<ObjectFolder>,
 }
@@ -35,9 +36,9 @@ impl Session {
     pub(crate) fn new(server: Arc<Ews>, identity: Identity, client: IpAddr) -> Self {
         let items =
             ItemSession { service: server.items.clone(), identity, client, salt: Uuid::nil() };
-        let (mail_folders, object_folders) = Default::default();
+        let (mail_folders, object_folders, series) = Default::default();
         let read_ahead = ReadAhead::default();
-        Self { server, items, header: None, read_ahead, mail_folders, object_folders }
+        Self { server, items, header: None, read_ahead, series, mail_folders, object_folders }
     }
 
     pub(crate) fn version(&self) -> Version {

@@ -49,6 +49,7 @@ pub struct ItemService {
     /// Cancelled when the node stops. Waiting requests then end, and return to another node.
     pub shutdown: CancellationToken,
     pub watchers: wait::Watchers,
+    pub answered: send::AnsweredRequests,
 }
 
 impl ItemService {

@@ -56,20 +56,21 @@ pub fn set_texts(reply: &mut OutOfOffice, internal: Option<String>, external: Op
     }
 }
 
-/// Stores a reply with as many of its HTML versions as its script can hold. Word adds markup that
-/// the user cannot remove, so a refusal would leave the user without a reply.
+/// Stores a reply. If it is too large, the styles and comments that Word adds are removed first,
+/// because the user cannot remove them.
 pub fn with_fitting_html<T>(
     reply: OutOfOffice,
     store: impl Fn(OutOfOffice) -> Result<T, OutOfOfficeError>,
 ) -> Result<T, OutOfOfficeError> {
-    // An empty string removes an HTML version.
-    let plain_outside = OutOfOffice { outside_html: Some(String::new()), ..reply.clone() };
-    let plain = OutOfOffice { html: Some(String::new()), ..plain_outside.clone() };
-    for formatted in [reply, plain_outside] {
-        match store(formatted) {
-            Err(OutOfOfficeError::InvalidText(_)) => {}
-            result => return result,
+    match store(reply.clone()) {
+        Err(OutOfOfficeError::InvalidText(_)) => {
+            let mut cleaner = ammonia::Builder::default();
+            cleaner.add_generic_attributes(["style"]);
+            let clean =
+                |html: &Option<String>| html.as_deref().map(|it| cleaner.clean(it).to_string());
+            let (html, outside_html) = (clean(&reply.html), clean(&reply.outside_html));
+            store(OutOfOffice { html, outside_html, ..reply })
         }
+        result => result,
     }
-    store(plain)
 }

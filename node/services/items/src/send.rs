@@ -18,6 +18,7 @@ use posthouse_store::{
     Submission, SubmissionError, SubmissionOptions, SubmissionRequest,
 };
 
+pub use self::repetition::AnsweredRequests;
 use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
 use crate::{ItemError, ItemSession, MailFolder, Result, mail::compute};
 
@@ -49,6 +50,8 @@ pub struct Attempt {
     /// The earlier submissions with the same key.
     known: Vec<DeliveryId>,
     verdict: Verdict,
+    /// When the request began, if it has no id.
+    anonymous_since: Option<Timestamp>,
     options: SendOptions,
     reports_refusals: bool,
     copy_flags: Flags,
@@ -87,7 +90,9 @@ impl Attempt {
         let (earlier, now): (Vec<_>, _) = (earlier.collect(), session.service.env.clock.now());
         if client_id.is_empty() {
             let new = || session.service.env.random.u128() as u64;
-            note.client_id = recent_client_id(note, &earlier, now).unwrap_or_else(new);
+            let recent = recent_client_id(note, &earlier, now);
+            let unanswered = recent.filter(|id| !session.service.answered.contains(*id));
+            note.client_id = unanswered.unwrap_or_else(new);
         }
         let verdict = classify(note, fingerprint.meeting.is_some(), &earlier, now);
         let known = found.iter().map(|one| one.id).collect();
@@ -96,6 +101,7 @@ impl Attempt {
             note,
             known,
             verdict,
+            anonymous_since: client_id.is_empty().then_some(now),
             options: SendOptions::default(),
             reports_refusals: false,
             copy_flags: Flags::default(),
@@ -156,6 +162,7 @@ impl Attempt {
         let hash = compute(session, &message, |bytes| BodyHash(blake3::hash(bytes).into())).await?;
         let mut flags = self.copy_flags.clone();
         flags.system |= Flags::SEEN;
+        let anonymous_since = self.anonymous_since;
         let submission = match self.verdict {
             Verdict::Repeats(id) => id,
             Verdict::New => {
@@ -163,7 +170,11 @@ impl Attempt {
             }
             Verdict::OverLimit => return Err(ItemError::TooManyMeetingMessages),
         };
-        save_copy(session, submission, sender, message, flags, copy).await.map(|()| hash)
+        save_copy(session, submission, sender, message, flags, copy).await?;
+        if let Some(began) = anonymous_since {
+            session.service.answered.add(client_id, began, session.service.env.clock.now());
+        }
+        Ok(hash)
     }
 
     /// The submission service checks the sender and removes Bcc. If another node accepts the same

@@ -57,6 +57,7 @@ pub(super) fn router(
         submission: components.mta.clone(),
         shutdown: stop.child_token(),
         watchers: Default::default(),
+        answered: Default::default(),
     }
     .start();
     let ews = Ews::new(items.clone(), api.devices.clone(), auth.clone());

@@ -285,12 +285,14 @@ async fn settings_are_stored_in_the_shared_reply() {
     let external = "<html><body>We are <i>closed</i></body></html>";
     set(settings("Enabled", "All", html, external)).await;
     assert_eq!(get_settings(&server.anna).await.texts("Message"), [html, external]);
+    let from_word = format!("<style>{}</style><p><b>Away</b></p>", "p {margin: 0}".repeat(5000));
+    let reply = set(settings("Enabled", "All", &from_word, &from_word)).await;
+    assert_eq!((&*reply.text, reply.html.as_deref()), ("Away", Some("<p><b>Away</b></p>")));
     let large = format!("<p>Away</p>{}", "<i></i>".repeat(5000));
-    let reply = set(settings("Enabled", "All", &large, &large)).await;
-    assert_eq!((&*reply.text, &*reply.outside, reply.html), ("Away", "", None));
 
     for (settings, code) in [
         (scheduled + &period("Duration", (end, start)), "ErrorInvalidScheduledOofDuration"),
+        (settings("Enabled", "All", &large, &large), "ErrorInvalidUserOofSettings"),
         (settings("Enabled", "Known", "a", "b"), "ErrorInvalidUserOofSettings"),
     ] {
         assert_eq!(set_settings(&server.anna, &settings).await, code);

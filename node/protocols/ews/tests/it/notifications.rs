@@ -70,6 +70,7 @@ impl Site {
             submission: first.submission.clone(),
             shutdown: shutdown.clone(),
             watchers: Default::default(),
+            answered: Default::default(),
         };
         let ews = Ews::new(service.start(), server.devices.clone(), server.auth.clone());
         let router = posthouse_ews::router(Arc::new(ews));

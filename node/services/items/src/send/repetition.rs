@@ -5,6 +5,8 @@
 //! client and the content, or by the client and the event for iMIP, and the note of each records how
 //! it was requested.
 
+use parking_lot::Mutex;
+use posthouse_cache::Cache;
 use posthouse_cluster::Timestamp;
 use posthouse_store::DeliveryId;
 use serde::{Deserialize, Serialize};
@@ -13,6 +15,8 @@ const HOUR_MILLIS: u64 = 3_600_000;
 const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
 /// The time in which a client repeats a request after its timeout or a failover.
 const RETRY_MILLIS: u64 = 180_000;
+/// No client has given up on a request that is answered within this time.
+const PROMPT_MILLIS: u64 = 10_000;
 /// The maximum number of messages in a day from one client about one event to the same recipients.
 const MAX_MEETING_MESSAGES: usize = 20;
 
@@ -39,6 +43,24 @@ pub(super) enum Verdict {
     Repeats(DeliveryId),
     /// The client has sent too many messages about this event.
     OverLimit,
+}
+
+/// The requests without an id that this node has answered while the client still waited. The same
+/// message after such a request is sent on purpose.
+#[derive(Default)]
+pub struct AnsweredRequests(Mutex<Cache<u64, (), 4_096>>);
+
+impl AnsweredRequests {
+    /// A request whose connection is lost is cancelled before it gets here.
+    pub(super) fn add(&self, client_id: u64, began: Timestamp, now: Timestamp) {
+        if now.0.saturating_sub(began.0) < PROMPT_MILLIS {
+            self.0.lock().insert(client_id, ());
+        }
+    }
+
+    pub(super) fn contains(&self, client_id: u64) -> bool {
+        self.0.lock().get(&client_id).is_some()
+    }
 }
 
 /// Returns the client id for a request that has none, if the same message has just been submitted.
@@ -126,6 +148,14 @@ mod tests {
         assert_eq!(id_for(note(0, 0, 1), RETRY_MILLIS - 1), Some(7));
         assert_eq!(id_for(note(0, 0, 1), RETRY_MILLIS), None);
         assert_eq!(id_for(note(0, 2, 1), 0), None);
+    }
+
+    #[test]
+    fn only_a_prompt_answer_counts_as_received() {
+        let answered = AnsweredRequests::default();
+        answered.add(1, Timestamp(5), Timestamp(4 + PROMPT_MILLIS));
+        answered.add(2, Timestamp(5), Timestamp(5 + PROMPT_MILLIS));
+        assert_eq!([1, 2, 3].map(|id| answered.contains(id)), [true, false, false]);
     }
 
     #[test]
