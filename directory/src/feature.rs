@@ -45,6 +45,8 @@ pub enum Feature {
     SingleBayesModel,
     /// The [`crate::SourceAccess`] of mapped users.
     SourceAccess,
+    /// The [`crate::Standby`] of a restored cluster.
+    Standby,
     /// The rules of a sync for former addresses of groups and hosted addresses of contacts.
     SyncAddressRules,
     /// The [`crate::SyncOmissions`] of a source.
@@ -108,6 +110,7 @@ impl DocumentSpace {
             Self::RuleAuthor => Some(Feature::RuleAuthors),
             Self::DeletedDeviceUser => Some(Feature::DevicesOutliveUser),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
+            Self::Standby => Some(Feature::Standby),
             Self::RemovedEvent => Some(Feature::PreservedItems),
             _ => None,
         }

@@ -61,6 +61,7 @@ mod site;
 mod source;
 mod source_access;
 mod source_attributes;
+mod standby;
 mod state_encoding;
 mod store_site;
 mod submit;
@@ -148,6 +149,7 @@ pub use source_access::{PasswordSet, SourceAccess, SourcePassword};
 pub use source_attributes::{
     Forward, ForwardTo, SenderIdentity, SenderRestrictions, SourceAttributes,
 };
+pub use standby::Standby;
 pub use store_site::{Branch, StoreSite};
 pub use sync_omissions::{
     ExchangeDynamicGroup, GroupProblem, SkipReason, SkippedAccount, SyncOmissions,

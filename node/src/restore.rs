@@ -7,13 +7,13 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use posthouse_backup::{
-    BackupError, Repository, ScheduledMessages,
+    BackupError, Repository, RestoredQueue, SavedQueue,
     file::{BackupHeader, BackupTotals, FullRestore},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
 use posthouse_control::start;
 use posthouse_datadir::{DataDirectory, NodeConfig, write_file};
-use posthouse_directory::RestoredCluster;
+use posthouse_directory::{RestoredCluster, Standby};
 use posthouse_jobs::NodeState;
 use posthouse_mta::queue::{UnsentReason, unsent_notice};
 use posthouse_provisioning::{
@@ -114,6 +114,8 @@ pub(crate) struct RestoreSummary {
     /// The time at which the backup started.
     pub(crate) at: Timestamp,
     pub(crate) contents: BackupTotals,
+    /// The number of queued messages, which wait for the takeover.
+    pub(crate) queued: u64,
     /// The data that was missing or corrupt in the restore point.
     pub(crate) lost: Vec<String>,
 }
@@ -193,7 +195,7 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     let mut file = fs::File::create(&database)?;
     backup.read_directory(|part| io::Write::write_all(&mut file, part)).await?;
     drop(file);
-    let scheduled = ScheduledMessages::extract(&database).await?;
+    let queue = SavedQueue::extract(&database).await?;
     let prepared = prepare_data_dir(layout, &start).await?;
     let (host, site) = (start.host.clone(), start.site.clone());
     let config = NodeConfig { id: prepared.node, host, site, ..config.clone() };
@@ -203,8 +205,8 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
         Some(store) => {
             async {
                 let contents = backup.restore_mailboxes(Some(&store), on_progress).await?;
-                restore_scheduled(scheduled, &open.parts, &store, &start.host).await?;
-                anyhow::Ok(contents)
+                let queued = restore_queue(queue, &open.parts, &store, &start.host).await?;
+                anyhow::Ok((contents, queued))
             }
             .await
         }
@@ -215,7 +217,7 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     let durable = open.parts.directory.group().checkpoint().await;
     let stopped = open.node.shutdown().await;
     open.links.stop().await;
-    let contents = contents?;
+    let (contents, queued) = contents?;
     durable.context("cannot write the restored data")?;
     stopped.context("cannot write the restored data")?;
     config.save(&layout.data)?;
@@ -224,19 +226,21 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     for what in &lost {
         tracing::error!(target: "error", "not restored because it is missing or damaged: {what}");
     }
-    Ok(RestoreSummary { host, domain, at, contents, lost })
+    Ok(RestoreSummary { host, domain, at, contents, queued, lost })
 }
 
-/// Schedules the saved messages again, and notifies the owner of each one that is skipped.
-async fn restore_scheduled(
-    scheduled: ScheduledMessages,
+/// Restores the queue and returns its length. The owner of a scheduled message that is skipped is
+/// notified.
+async fn restore_queue(
+    queue: SavedQueue,
     parts: &NodeState,
     store: &Store,
     host: &str,
-) -> Result<()> {
+) -> Result<u64> {
     let now = parts.env.clock.now();
     let NodeState { directory, stores, .. } = parts;
-    for skipped in scheduled.restore(store, now).await? {
+    let RestoredQueue { queued, skipped } = queue.restore(directory, store).await?;
+    for skipped in skipped {
         let notice =
             unsent_notice(directory, stores, host, now, &skipped, UnsentReason::NotRestored).await;
         // The store refuses the notice if the mailbox is full or its owner was deleted.
@@ -248,7 +252,7 @@ async fn restore_scheduled(
             result => result?,
         }
     }
-    Ok(())
+    Ok(queued)
 }
 
 /// Writes the files that the node needs before it can be opened.
@@ -261,7 +265,8 @@ async fn prepare_data_dir(layout: &DataDirectory, start: &BackupHeader) -> Resul
     let key = Zeroizing::new(start.vault_key.clone());
     posthouse_auth::seed_vault(&layout.auth(), &key).map_err(anyhow::Error::msg)?;
     let env = Environment::real();
-    let (cluster, at) = (env.random.u128(), env.clock.now());
+    let (cluster, standby) =
+        (env.random.u128(), Standby { backup: start.at, restored: env.clock.now() });
     let (folder, host, site) = (layout.domain(), start.host.clone(), start.site.clone());
     let initialize = move || {
         posthouse_directory::init_cluster_from_backup(
@@ -269,7 +274,7 @@ async fn prepare_data_dir(layout: &DataDirectory, start: &BackupHeader) -> Resul
             (&host, &site),
             DISCARDED_SECRETS,
             cluster,
-            at,
+            standby,
         )
     };
     let prepared = env.blocking(initialize).await.map_err(anyhow::Error::msg)?;

@@ -82,6 +82,8 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     let stored = NodeConfig::load(data).unwrap_or_default();
     NodeConfig { trial_level: arguments.max_level, ..stored }.check_level()?;
     let layout = DataDirectory::create(data)?;
+    posthouse_memory::set_spill_folder(layout.data.clone());
+    posthouse_net::descriptors::raise_limit();
     posthouse_alerts::PANICS.persist(layout.panics());
     restore::clean_up_interrupted(&layout)?;
     let mut config = NodeConfig::load(&layout.data)?;

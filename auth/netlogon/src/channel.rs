@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use posthouse_net::egress;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -129,7 +130,7 @@ impl SecureChannel {
         address.set_port(
             port.ok_or(ProtocolError::Malformed("no TCP endpoint is registered for Netlogon"))?,
         );
-        let stream = TcpStream::connect(address).await?;
+        let stream = egress::connect(address).await?;
         let mut rpc = RpcConnection::bind(stream, Association::new(None), &NETLOGON, &[]).await?;
         let mut error = ProtocolError::Malformed("the machine account has no password");
         for secret in secrets {
@@ -153,7 +154,7 @@ impl SecureChannel {
 
     /// Opens a connection that is sealed with the session key.
     pub(crate) async fn connect(&self) -> Result<SealedConnection, ProtocolError> {
-        let stream = TcpStream::connect(self.address).await?;
+        let stream = egress::connect(self.address).await?;
         let association = Association::new(Some(SealContext::new(self.key.clone(), Side::Client)));
         let auth_message = self.account.auth_message();
         let rpc = RpcConnection::bind(stream, association, &NETLOGON, &auth_message).await?;

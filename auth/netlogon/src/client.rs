@@ -2,6 +2,7 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
+use posthouse_net::egress;
 use tokio::{
     net::TcpStream,
     sync::{Mutex, MutexGuard},
@@ -277,7 +278,7 @@ async fn open_after_delay(
 }
 
 async fn connect(controller: &DomainController) -> Result<TcpStream, String> {
-    let connecting = TcpStream::connect((controller.host.as_str(), controller.port));
+    let connecting = egress::connect((controller.host.as_str(), controller.port));
     match timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(connected) => connected.map_err(|error| error.to_string()),
         Err(_) => Err("the connection attempt timed out".to_owned()),

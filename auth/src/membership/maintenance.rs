@@ -97,7 +97,8 @@ impl Membership {
         days > 0 && until <= self.now().0
     }
 
-    async fn maintain_account(&self, source: SourceId) -> Result<(), MembershipError> {
+    /// Performs the most urgent maintenance of one account, if it needs any.
+    pub async fn maintain_account(&self, source: SourceId) -> Result<(), MembershipError> {
         let _lease = self.lease().await?;
         let Some(member) =
             self.machine_account(source).filter(|member| self.needs_maintenance(member))

@@ -152,7 +152,8 @@ impl UnboundConnection {
 
     async fn sealed_bind(&mut self, name: &str, password: &str) -> Result<Ldap, SourceError> {
         let (ticket, _) = self.request_ticket(name, password).await?;
-        let stream = connect_tcp(&self.controller).await?;
+        // The gate has admitted the first connection to this server.
+        let stream = posthouse_net::egress::read_only(connect_tcp(&self.controller)).await?;
         let bound = timeout(BIND_TIMEOUT, sealing::bind(stream, ticket)).await;
         let bound = bound.map_err(|_| self.unreachable("the LDAP bind timed out"))?;
         bound.map_err(|cause| self.kerberos_error(&cause))

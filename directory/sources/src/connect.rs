@@ -4,6 +4,7 @@ use std::{io, time::Duration};
 
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, Scope, StdStream, ldap_escape};
 use posthouse_directory::{SourceKind, SourceSpec, SourceTls};
+use posthouse_net::egress;
 use tokio::{net::TcpStream, time::timeout};
 
 pub(crate) use crate::result_codes::code;
@@ -119,9 +120,10 @@ pub(crate) fn spawn_driver(connection: LdapConnAsync) {
 
 /// Connects to the first address of a server that accepts the connection.
 pub async fn connect_tcp(controller: &Controller) -> Result<TcpStream, SourceError> {
+    egress::admit()?;
     let mut cause = "the host has no IP address".to_owned();
     for address in resolve(controller).await? {
-        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
+        match timeout(CONNECT_TIMEOUT, egress::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => cause = format!("{address}: {error}"),
             Err(_) => cause = format!("{address}: connection timed out"),

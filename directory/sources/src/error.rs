@@ -1,6 +1,7 @@
 //! Errors from reading a source, with their remedies.
 
 use futures_util::FutureExt;
+use posthouse_net::egress::OnStandby;
 
 use crate::{cert_error::ServerCertError, options::OptionsError, result_codes::SignInRefusal};
 
@@ -8,6 +9,8 @@ use crate::{cert_error::ServerCertError, options::OptionsError, result_codes::Si
 /// what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SourceError {
+    #[error(transparent)]
+    OnStandby(#[from] OnStandby),
     /// No servers are configured, and DNS lists none.
     #[error("no domain controllers of {domain} were found: {cause}")]
     NoControllers { domain: String, cause: String },
@@ -103,6 +106,7 @@ impl SourceError {
     /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
+            Self::OnStandby(_) => OnStandby::REMEDY,
             Self::NoControllers { .. } => {
                 "Check the directory's DNS domain name, such as ad.example.com, and that this \
                  node's DNS server can resolve it, or specify the domain controllers."
@@ -206,6 +210,7 @@ impl SourceError {
             | Self::AdminLimit { .. }
             | Self::Referral { .. }
             | Self::BadMapping(_)
+            | Self::OnStandby(_)
             | Self::TooLarge(_) => false,
         }
     }

@@ -3,9 +3,9 @@
 use std::{net::SocketAddr, time::Duration};
 
 use posthouse_directory::SourceSpec;
+use posthouse_net::egress;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     time::timeout,
 };
 
@@ -64,8 +64,12 @@ pub(crate) async fn send_to_hosts(
 
 async fn exchange(address: SocketAddr, message: &[u8], limit: usize) -> std::io::Result<Vec<u8>> {
     let timed_out = |_| std::io::Error::from(std::io::ErrorKind::TimedOut);
-    let mut stream =
-        timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await.map_err(timed_out)??;
+    // The other port is that of the service that changes passwords.
+    if address.port() != crate::KDC_PORT {
+        egress::check().map_err(std::io::Error::other)?;
+    }
+    let connecting = egress::read_only(egress::connect(address));
+    let mut stream = timeout(CONNECT_TIMEOUT, connecting).await.map_err(timed_out)??;
     let response = async {
         stream.write_all(message).await?;
         let mut length = [0; 4];

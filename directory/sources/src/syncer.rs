@@ -239,7 +239,8 @@ impl Syncer {
 async fn run_scheduler(inner: std::sync::Weak<SyncerInner>) {
     loop {
         let Some(inner) = inner.upgrade() else { return };
-        if !inner.is_leader() {
+        // A password from a backup may be outdated, and could lock the original's service account.
+        if !inner.is_leader() || inner.directory.is_on_standby() {
             inner.reset_listings();
         } else {
             for spec in inner.directory.ldap_sources() {

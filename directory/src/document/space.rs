@@ -266,6 +266,8 @@ document_spaces! {
     RuleAuthor: "rule author", "author of a mail rule", Account;
     /// A [`crate::DeletedDeviceUser`]. Key: the former account id.
     DeletedDeviceUser: "deleted device user", "record of a deleted user's devices", Nothing;
+    /// The [`crate::Standby`] of a restored cluster. Key: the nil UUID.
+    Standby: "standby", "standby after a restore", Nothing;
 }
 
 impl DocumentSpace {

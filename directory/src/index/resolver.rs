@@ -297,7 +297,7 @@ impl<'a> Resolver<'a> {
                 format!("alias {} → {}", alias.name, audit::format_list(&info.targets)),
             );
             for target in &info.targets {
-                if self.resolution.targets.len() >= MAX_TARGETS {
+                if self.resolution.targets.len() >= MAX_TARGETS && self.resolution.limit.is_some() {
                     break;
                 }
                 match parse_address(target, alias.domain, self.index) {

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     AccountKind, Actor, AuditDetails, AuditEntry, DocumentSpace, MembershipState, NodeInfo,
-    StoreId, StoreInfo,
+    Standby, StoreId, StoreInfo,
 };
 
 /// Deletes the state that belongs to the old cluster: its log position, stores, invitations,
@@ -54,7 +54,7 @@ pub const BACKUP_FILE: &str = DATABASE_FILE;
 /// Atomically converts the directory backup in `folder` into the directory of a new cluster, which
 /// has one store and one node with the given `host` and `site`. The nodes of the old cluster are
 /// removed permanently, and the secrets named in `secrets` are deleted. `cluster` is the new
-/// cluster's random id. This function blocks.
+/// cluster's random id. It begins on standby. This function blocks.
 ///
 /// The caller must start the group with `bootstrap` and take a checkpoint before another node
 /// joins, because the contents of the file are not in any log.
@@ -67,8 +67,9 @@ pub fn init_cluster_from_backup(
     (host, site): (&str, &str),
     secrets: &[&str],
     cluster: u128,
-    at: Timestamp,
+    standby: Standby,
 ) -> Result<RestoredCluster, MachineError> {
+    let at = standby.restored;
     let mut file = Database::open(&folder.join(DATABASE_FILE), schema::MIGRATIONS)?;
     check_level(file.connection())?;
     super::replay::backfill(file.connection())?;
@@ -89,6 +90,7 @@ pub fn init_cluster_from_backup(
     rows::put(&db, "store", mailboxes::store_key(store)?, &info)?;
     assign_all_mailboxes(&db, store)?;
     metadata::put(&db, MetadataKey::ClusterId, cluster)?;
+    begin_standby(&db, standby)?;
     let actor = Actor::System(RESTORE_ACTOR.into());
     let entry = AuditEntry { sequence: 0, at, actor, text, details: AuditDetails::default() };
     db.execute("insert into audit (data) values (?)", [schema::encode(&entry)?])?;
@@ -116,6 +118,16 @@ pub fn lost_audit_entries(copy: &Path, current: &Path) -> Result<Vec<AuditEntry>
     }
     lost.reverse();
     Ok(lost)
+}
+
+fn begin_standby(db: &Transaction<'_>, standby: Standby) -> Result<(), MachineError> {
+    let value = serde_json::to_string(&standby);
+    let value = value.map_err(|error| MachineError::Corrupt(error.to_string()))?;
+    db.execute(
+        "insert into document values (?, ?, ?) on conflict do update set value = excluded.value",
+        params![DocumentSpace::Standby.key(), Standby::KEY.as_bytes(), value],
+    )?;
+    Ok(())
 }
 
 fn node_key(id: u64) -> Result<i64, MachineError> {

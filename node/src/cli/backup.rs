@@ -24,7 +24,7 @@ A backup job (`plan`) creates incremental restore points on a schedule; `create`
 Examples:
   posthouse backup plan add nightly --to smb://backup@nas.example.com/backups/mail
   posthouse backup run
-  posthouse backup test-restore
+  posthouse backup drill
   posthouse backup restore-items anna --folder Projects
   posthouse backup restore --from smb://backup@nas.example.com/backups/mail       on a new machine, before its first start
   posthouse backup create /mnt/backup/today.posthouse
@@ -34,8 +34,8 @@ Examples:
 pub(super) enum BackupCommand {
     #[command(flatten)]
     Api(BackupApiCommand),
-    /// Restore a backup into this data directory as the first node of the cluster. All nodes of the
-    /// original cluster must be permanently shut down.
+    /// Restore a backup into this data directory as the first node of a new cluster, which stays on
+    /// standby until `take-over`.
     #[command(after_help = TARGET_HELP)]
     Restore {
         /// The backup file.
@@ -91,7 +91,7 @@ async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
         say!("{}", serde_json::to_string(&restored)?);
         return Ok(());
     }
-    let RestoreSummary { host, domain, at, contents, lost } = restored;
+    let RestoreSummary { host, domain, at, contents, queued, lost } = restored;
     say!("This node was restored as {host} of {domain}, from the backup of {}.", format_utc(at.0));
     say!("{} mailboxes with {} messages were restored.", contents.mailboxes, contents.messages);
     for what in lost {
@@ -100,6 +100,9 @@ async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
             what.chars().map(sanitize_char).collect::<String>()
         );
     }
+    say!("Queued messages that wait for the takeover: {queued}.");
+    say!("The node starts on standby, and changes nothing outside itself. If it replaces the");
+    say!("original cluster, run `posthouse backup take-over` when it has started.");
     print_start_hint(&layout);
     Ok(())
 }

@@ -154,6 +154,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::SiteRules => vec![json::<directory::SiteRules>("")],
         DocumentSpace::StoreSite => vec![json::<directory::StoreSite>("")],
         DocumentSpace::DeletedDeviceUser => vec![json::<directory::DeletedDeviceUser>("")],
+        DocumentSpace::Standby => vec![json::<directory::Standby>("")],
         DocumentSpace::ForcedRemoval => vec![json::<directory::ForcedRemoval>("")],
         DocumentSpace::Branch => vec![json::<directory::Branch>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],

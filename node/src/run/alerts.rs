@@ -101,6 +101,10 @@ async fn dispatch(health: Arc<Health>, alerts: Alerts, public_url: PublicUrl) {
     while job.next_run().await {
         let findings = findings(&health).await;
         health.nodes.publish_findings(&findings);
+        // The channels are those of the original, whose missing heartbeat must be noticed.
+        if directory.is_on_standby() {
+            continue;
+        }
         let reachable = cluster.peers().into_iter().filter(|peer| peer.reachable);
         let observation = Observation {
             uptime: env.clock.monotonic().saturating_sub(started),

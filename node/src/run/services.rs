@@ -68,7 +68,7 @@ pub(super) async fn run(
     let _proxy = super::http_proxy::install(node.open.parts.clone());
     // The services have their own token, because they outlive `stop` during the handover of the
     // floating addresses and the votes.
-    let mut tasks = ServiceTasks::new(node.open.parts.env.clone(), CancellationToken::new());
+    let mut tasks = ServiceTasks::new(node.open.parts.directory.clone(), CancellationToken::new());
     let (training, pending) = TrainingQueue::new();
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
@@ -97,12 +97,15 @@ pub(super) async fn run(
         tasks.spawn(service.run(tasks.stop.clone()));
     }
     let context = TrainingContext { directory, stores, env };
-    tasks.spawn_graceful_job("spam-training", &context, move |context, stop| {
-        bayes_training::run(context, pending.clone(), stop)
+    tasks.also_on_standby(|tasks| {
+        tasks.spawn_graceful_job("spam-training", &context, move |context, stop| {
+            bayes_training::run(context, pending.clone(), stop)
+        });
+        alerts::start(&api.health, api.alerts.clone(), components.public_url.clone(), tasks);
+        start_local_jobs(&node, &components, &api, tasks);
     });
     tasks.spawn_job("web-push", &servers.jmap, posthouse_jmap::run_push);
     start_jobs(&node, &components, &api, &mut tasks);
-    alerts::start(&api.health, api.alerts.clone(), components.public_url.clone(), &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
     signals::notify_ready("serving");
     super::warn_if_web_ui_missing();
@@ -148,7 +151,34 @@ struct JobContext {
     mta: Arc<posthouse_mta::Mta>,
 }
 
-/// Starts the background jobs, the cluster tasks and the queue runner.
+/// Starts the jobs that also run on standby. The queue runner then sends nothing to other servers.
+fn start_local_jobs(
+    node: &NodeResources<'_>,
+    components: &ServiceComponents,
+    api: &Arc<posthouse_api::HttpContext>,
+    tasks: &mut ServiceTasks,
+) {
+    let parts = &node.open.parts;
+    tasks.spawn_job("birthdays", &api.calendar, posthouse_maintenance::run_birthday_calendars);
+    tasks.spawn_job("private-meetings", &api.calendar, posthouse_maintenance::run_private_meetings);
+    tasks.spawn_job("attachment-index", &parts.stores, |stores| {
+        stores.index_attachments(Arc::new(ChildProcessExtractor))
+    });
+    tasks.spawn_job("log-retention", parts, log_retention::run);
+    if components.resolver.builtin().is_some() {
+        let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);
+        tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
+    }
+    tasks.spawn_job("quarantine-scan", &(parts.clone(), components.mta.clone()), |(parts, mta)| {
+        quarantine::scan_pending(parts, posthouse_mta::Quarantine::new(mta))
+    });
+    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    backups.start(api.alerts.clone(), tasks);
+    components.nodes.antivirus.start(tasks);
+    tasks.spawn_graceful_job("queue", &components.queue, posthouse_mta::run_queue);
+}
+
+/// Starts the other background jobs and the cluster tasks.
 fn start_jobs(
     node: &NodeResources<'_>,
     components: &ServiceComponents,
@@ -164,15 +194,9 @@ fn start_jobs(
         mta: mta.clone(),
     };
     posthouse_maintenance::start(parts, mta, queue, components.folder_cache.clone(), tasks);
-    tasks.spawn_job("birthdays", &api.calendar, posthouse_maintenance::run_birthday_calendars);
-    tasks.spawn_job("private-meetings", &api.calendar, posthouse_maintenance::run_private_meetings);
     tasks.spawn_job("internet-calendars", &api.internet_calendars, |service| service.run());
     tasks.spawn_job("ews-properties", parts, posthouse_ews::run_property_cleanup);
-    tasks.spawn_job("attachment-index", &parts.stores, |stores| {
-        stores.index_attachments(Arc::new(ChildProcessExtractor))
-    });
     posthouse_certificates::start_acme(parts, node.tls.clone(), tasks);
-    tasks.spawn_job("log-retention", parts, log_retention::run);
     let host = node.config.host.clone();
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
         let config = move || posthouse_logging::SyslogConfig {
@@ -181,24 +205,13 @@ fn start_jobs(
         };
         posthouse_logging::forward_to_syslog(host.clone(), config, stop)
     });
-    if components.resolver.builtin().is_some() {
-        let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);
-        tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
-    }
     tasks.spawn_graceful_job("dns-check", dns, |dns, stop| dns.run_daily(stop));
     tasks.spawn_job("quarantine", &context, |it| {
         quarantine::run(it.parts, it.cluster, it.public_url, posthouse_mta::Quarantine::new(it.mta))
     });
-    tasks.spawn_job("quarantine-scan", &context, |it| {
-        quarantine::scan_pending(it.parts, posthouse_mta::Quarantine::new(it.mta))
-    });
     let id = parts.node;
     tasks.spawn_job("collection", collector, move |collector| collector.run_schedules(id));
-    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
-    backups.start(api.alerts.clone(), tasks);
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
     cluster.start(nodes, tasks);
     updates.start(tasks);
-    nodes.antivirus.start(tasks);
-    tasks.spawn_graceful_job("queue", queue, posthouse_mta::run_queue);
 }

@@ -3,7 +3,7 @@
 mod activesync;
 mod alerts;
 mod archive;
-mod backup;
+pub(crate) mod backup;
 mod backup_parts;
 mod backup_plans;
 pub(crate) mod blocks;

@@ -37,6 +37,7 @@ mod scheduling_model;
 mod search_index;
 mod server;
 mod services;
+mod shortages;
 mod smtp_clients;
 mod spam_filter;
 mod text_extraction;

@@ -6,6 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use posthouse_directory::SourceKind;
+use posthouse_net::egress::read_only;
 use posthouse_net::{fetch, percent};
 use x509_parser::{prelude::FromDer, revocation_list::CertificateRevocationList};
 
@@ -78,7 +79,8 @@ async fn download(ctx: &AuthContext, url: &str) -> Fetched {
 }
 
 async fn read_over_http(url: &str) -> Result<Vec<u8>, String> {
-    let response = fetch::read(url, &[], "", TIMEOUT).await.map_err(|error| error.to_string())?;
+    let response = read_only(fetch::read(url, &[], "", TIMEOUT)).await;
+    let response = response.map_err(|error| error.to_string())?;
     match response.status() {
         status if status.is_success() => Ok(response.into_body().to_vec()),
         status => Err(format!("the server responded with {status}")),

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use posthouse_net::egress::read_only;
 use posthouse_net::fetch;
 use serde::{Deserialize, de::DeserializeOwned};
 
@@ -67,7 +68,7 @@ impl Metadata {
         ca: &str,
     ) -> Result<String, AuthError> {
         let url = &self.token_endpoint;
-        let response = fetch::read(url, form, ca, REQUEST_TIMEOUT).await;
+        let response = read_only(fetch::read(url, form, ca, REQUEST_TIMEOUT)).await;
         let response =
             response.map_err(|error| AuthError::DirectoryDown(format!("{url}: {error}")))?;
         let granted: TokenResponse = serde_json::from_slice(response.body()).unwrap_or_default();
@@ -85,7 +86,7 @@ impl Metadata {
 }
 
 async fn get<T: DeserializeOwned>(url: &str, ca: &str) -> Result<T, String> {
-    let response = fetch::read(url, &[], ca, REQUEST_TIMEOUT).await;
+    let response = read_only(fetch::read(url, &[], ca, REQUEST_TIMEOUT)).await;
     let response = response.map_err(|error| format!("the request to {url} failed: {error}"))?;
     if !response.status().is_success() {
         return Err(format!("{url} responded with {}", response.status()));

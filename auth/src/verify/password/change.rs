@@ -5,6 +5,7 @@ use std::{collections::HashSet, time::Duration};
 
 use ldap3::{Ldap, LdapResult, Mod, exop::PasswordModify};
 use posthouse_directory::{Account, SourceKind, SourceSpec};
+use posthouse_net::egress;
 use posthouse_sources::{
     PasswordChange, SourceError, UnboundConnection, first_writable,
     join::encode_unicode_pwd,
@@ -93,6 +94,7 @@ pub(crate) async fn change(
     let not_allowed =
         || AuthError::NewPassword("the password must be changed in the directory".to_owned());
     let (source, way) = source.zip(change_method(directories, account)).ok_or_else(not_allowed)?;
+    egress::check().map_err(|refusal| AuthError::NewPassword(refusal.to_string()))?;
     let changed = async {
         let _permit = directories.controllers.permit(deadline).await?;
         let bind = match way {

@@ -5,6 +5,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use futures_util::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
 use posthouse_directory::{SourceId, SourceSpec};
+use posthouse_net::egress::read_only;
 use posthouse_sources::{
     Controller, KDC_PORT, SourceError, UnboundConnection, connect_tcp, locate_controllers,
 };
@@ -91,7 +92,8 @@ impl ControllerPool {
         let invalid_ca = |_| VerifyError::misconfigured(SourceError::InvalidCa.to_string());
         posthouse_sources::client_config(&source.ca).map_err(invalid_ca)?;
         let connect: Connect<_> = |source, controller| {
-            async move { UnboundConnection::open(&source, &controller).await }.boxed()
+            // Administrators must be able to sign in to a cluster on standby.
+            read_only(async move { UnboundConnection::open(&source, &controller).await }).boxed()
         };
         // Boxing keeps the exchange out of the futures of every protocol.
         Box::pin(self.ask(source, None, connect, deadline, attempt)).await
@@ -105,7 +107,7 @@ impl ControllerPool {
         attempt: impl Fn(Controller) -> F,
     ) -> Result<T, VerifyError> {
         let connect: Connect<_> =
-            |_, kdc| async move { connect_tcp(&kdc).await.map(|_| kdc.clone()) }.boxed();
+            |_, kdc| read_only(async move { connect_tcp(&kdc).await.map(|_| kdc.clone()) }).boxed();
         Box::pin(self.ask(source, Some(KDC_PORT), connect, deadline, attempt)).await
     }
 
@@ -295,8 +297,8 @@ fn open_breaker(
 
 async fn probe(source: &SourceSpec, controller: &Controller) -> Result<(), SourceError> {
     match controller.port {
-        KDC_PORT => connect_tcp(controller).await.map(drop),
-        _ => UnboundConnection::open(source, controller).await?.check().await,
+        KDC_PORT => read_only(connect_tcp(controller)).await.map(drop),
+        _ => read_only(UnboundConnection::open(source, controller)).await?.check().await,
     }
 }
 

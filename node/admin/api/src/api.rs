@@ -90,6 +90,7 @@ mod sources;
 mod spam_filter;
 mod status;
 mod support_bundle;
+mod takeover;
 mod templates;
 mod time_ranges;
 mod tls;
@@ -106,7 +107,7 @@ use std::sync::Arc;
 use axum::{Router, middleware};
 use posthouse_api_types::API_PREFIX;
 
-use crate::{HttpContext, access, ignored_fields, operation};
+use crate::{HttpContext, access, operation, repetition, unknown_fields, versions};
 
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
@@ -117,6 +118,9 @@ pub(crate) use session::login_error;
 /// Builds the API routes, each guarded by [`access::enforce`].
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let guard = middleware::from_fn_with_state(context.clone(), access::enforce);
-    let routes = operation::routes().route_layer(middleware::from_fn(ignored_fields::report));
+    let routes = operation::routes()
+        .route_layer(middleware::from_fn_with_state(context.clone(), versions::check))
+        .route_layer(middleware::from_fn(unknown_fields::refuse))
+        .route_layer(middleware::from_fn(repetition::answer_once));
     Router::new().nest(API_PREFIX, routes.route_layer(guard)).with_state(context)
 }

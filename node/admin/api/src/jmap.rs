@@ -23,7 +23,7 @@ use tower_http::{
     timeout::RequestBodyTimeoutLayer,
 };
 
-use crate::{HttpContext, Problem, caller::session_token, csrf};
+use crate::{HttpContext, Problem, caller::session_token, csrf, repetition};
 
 /// The header that carries the server version, so that a page that was loaded before an update can
 /// offer to reload.
@@ -36,6 +36,7 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// client's address and the user's [`Identity`].
 pub fn with_jmap(web_ui: Router, jmap: Router, context: Arc<HttpContext>) -> Router {
     let auth = context.auth.clone();
+    let jmap = jmap.layer(from_fn(repetition::answer_once));
     let jmap = jmap.layer(from_fn_with_state(context, authenticate));
     let jmap = with_negotiate(jmap, auth, Service::Jmap, may_negotiate)
         .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))

@@ -16,12 +16,15 @@ mod cookie;
 mod csrf;
 mod health;
 mod help_desk;
-mod ignored_fields;
 mod jmap;
 mod openapi;
 mod operation;
 mod path_params;
 mod problem;
+mod repetition;
+mod schemas;
+mod unknown_fields;
+mod versions;
 mod web_ui;
 
 pub use caller::{Caller, Permission};

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::{
     Router,
-    extract::{DefaultBodyLimit, Request},
+    extract::{DefaultBodyLimit, MatchedPath, Request},
     handler::Handler,
     http::Method,
     response::Response,
@@ -71,6 +71,16 @@ impl Operation {
     pub(crate) fn find(method: &Method, matched_path: &str) -> Option<&'static Self> {
         let path = matched_path.strip_prefix(API_PREFIX)?;
         let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+        Self::at(method, path)
+    }
+
+    /// Returns the operation that a request was routed to.
+    pub(crate) fn of(request: &Request) -> Option<&'static Self> {
+        Self::find(request.method(), request.extensions().get::<MatchedPath>()?.as_str())
+    }
+
+    /// Returns the operation for a method and a path below [`API_PREFIX`].
+    pub(crate) fn at(method: &str, path: &str) -> Option<&'static Self> {
         let all = operations();
         let position = all.binary_search_by_key(&(path, method), |one| (one.path, one.method));
         position.ok().map(|position| all[position])

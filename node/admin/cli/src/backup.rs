@@ -4,6 +4,7 @@
 mod deleted_groups;
 mod granular_restore;
 pub(super) mod plans;
+mod recovery;
 mod restore_jobs;
 
 use std::{
@@ -52,6 +53,10 @@ pub enum BackupApiCommand {
     },
     /// Test that the newest restore point can be restored, by comparing item counts and hashes.
     TestRestore(PlanSelector),
+    /// Run a recovery drill: a restore test in isolation, with a report for an auditor.
+    Drill(recovery::DrillArguments),
+    /// End the standby of a restored cluster, so that it replaces the original.
+    TakeOver(recovery::TakeoverArguments),
     #[command(flatten)]
     Parts(granular_restore::GranularRestoreCommand),
     /// Write an online backup of the whole cluster to a file.
@@ -157,6 +162,8 @@ pub async fn backup(target: &Target, command: BackupApiCommand, json: bool) -> R
         BackupApiCommand::TestRestore(plan) => {
             plans::run_job(&session()?, &plan, BackupJob::RestoreTest).await
         }
+        BackupApiCommand::Drill(arguments) => recovery::drill(&session()?, arguments).await,
+        BackupApiCommand::TakeOver(arguments) => recovery::take_over(&session()?, arguments).await,
         BackupApiCommand::Points { place, .. } if place.from.is_some() => {
             plans::print_points(&place.open().await?.points().await?, json)
         }

@@ -68,6 +68,7 @@ mod sites;
 mod source_preview;
 mod sources;
 mod status;
+mod takeover;
 mod templates;
 mod time_ranges;
 mod tls;
@@ -221,6 +222,7 @@ pub use sources::{
 pub use status::{
     AlertView, ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem,
 };
+pub use takeover::{Takeover, TakeoverInput, TakeoverStep, TakeoverStepState};
 pub use templates::{Template, TemplateView};
 pub use time_ranges::{ScheduleInput, ScheduleList, ScheduleView};
 pub use tls::{
@@ -247,10 +249,6 @@ pub const API_PREFIX: &str = "/api/v1";
 /// The header that every cookie-authenticated write request must carry. A page of another origin
 /// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
 pub const CSRF_HEADER: &str = "x-posthouse-request";
-
-/// The response header that names the unknown fields of a successful request. The names are
-/// percent-encoded and separated by commas.
-pub const IGNORED_FIELDS_HEADER: &str = "x-posthouse-ignored-fields";
 
 /// Largest request body in bytes.
 pub const MAX_BODY: usize = 1 << 20;

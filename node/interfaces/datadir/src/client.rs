@@ -1,14 +1,22 @@
 //! The client that the command line uses to call the admin API of a node.
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    net::SocketAddr,
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context, Result, anyhow, bail};
 use http_body_util::Full;
 use hyper::{
     Method, Request, Response, StatusCode,
     body::{Bytes, Incoming},
+    header::{self, HeaderValue},
 };
-use posthouse_api_types::{API_PREFIX, CSRF_HEADER, IGNORED_FIELDS_HEADER, LocalToken};
+use parking_lot::Mutex;
+use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
 use posthouse_net::http::{self, HttpEndpoint, HttpError};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -22,6 +30,9 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 pub struct AdminClient {
     node: Node,
     token: String,
+    /// The versions of the objects that have been read, by URI. A change names the version, so that
+    /// it cannot undo what somebody else has saved since.
+    versions: Mutex<HashMap<String, HeaderValue>>,
 }
 
 enum Node {
@@ -52,12 +63,12 @@ impl AdminClient {
             )
         })?;
         let node = LocalNode { address, tls: tls_client(&layout.tls())? };
-        Ok(Self { node: Node::Local(node), token })
+        Ok(Self { node: Node::Local(node), token, versions: Mutex::default() })
     }
 
     /// Creates a client that authenticates with an API token.
     pub fn remote(node: RemoteNode, token: String) -> Self {
-        Self { node: Node::Remote(node), token }
+        Self { node: Node::Remote(node), token, versions: Mutex::default() }
     }
 
     /// Calls the API with JSON. `path` is relative to `/api/v1/`.
@@ -108,9 +119,8 @@ impl AdminClient {
         body: Vec<u8>,
     ) -> Result<Bytes> {
         let response = self.start_request(method, uri, content_type, body).await?;
-        let ignored = response.headers().get(IGNORED_FIELDS_HEADER);
-        if let Some(names) = ignored.and_then(|names| names.to_str().ok()) {
-            eprintln!("Warning: the server ignored these unknown fields: {names}");
+        if let Some(version) = response.headers().get(header::ETAG) {
+            self.versions.lock().insert(uri.to_owned(), version.clone());
         }
         read_body(response).await
     }
@@ -127,7 +137,13 @@ impl AdminClient {
             Node::Local(node) => node.address.to_string(),
             Node::Remote(node) => node.authority.to_string(),
         };
-        let request = Request::builder()
+        let version = match method {
+            Method::GET => None,
+            // A change can alter any object that has been read.
+            _ => std::mem::take(&mut *self.versions.lock()).remove(uri),
+        };
+        let version = version.filter(|_| method == Method::PUT);
+        let mut request = Request::builder()
             .method(method)
             .uri(uri)
             .header("host", host)
@@ -135,6 +151,7 @@ impl AdminClient {
             .header(CSRF_HEADER, "1")
             .header("content-type", content_type)
             .body(Full::new(Bytes::from(body)))?;
+        request.headers_mut().extend(version.map(|version| (header::IF_MATCH, version)));
         match &self.node {
             Node::Local(node) => node.send(request).await,
             Node::Remote(node) => node.send(request).await,

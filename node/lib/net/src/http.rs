@@ -16,10 +16,10 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::{InvalidDnsNameError, ServerName};
-use tokio::{net::TcpStream, time::error::Elapsed};
+use tokio::time::error::Elapsed;
 use tokio_rustls::TlsConnector;
 
-use crate::{Stream, http_proxy::HttpProxy};
+use crate::{Stream, egress, http_proxy::HttpProxy};
 
 /// The reason why a request failed. The message is that of the cause, without context.
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +78,7 @@ impl HttpEndpoint<'_> {
 async fn connect(addresses: &[SocketAddr]) -> io::Result<Box<dyn Stream>> {
     match HttpProxy::for_server(addresses) {
         Some(proxy) => proxy.connect(addresses).await,
-        None => Ok(Box::new(TcpStream::connect(addresses).await?)),
+        None => Ok(Box::new(egress::connect(addresses).await?)),
     }
 }
 

@@ -14,10 +14,9 @@ use hyper::{Request, StatusCode, client::conn::http1, header};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
 use parking_lot::RwLock;
-use tokio::net::TcpStream;
 use zeroize::Zeroizing;
 
-use crate::{Stream, fetch::FetchError};
+use crate::{Stream, egress, fetch::FetchError};
 
 type ProxySource = Arc<dyn Fn() -> Option<HttpProxy> + Send + Sync>;
 
@@ -103,7 +102,7 @@ impl HttpProxy {
             let value = format!("Basic {}", STANDARD.encode(credentials.as_bytes()));
             request = request.header(header::PROXY_AUTHORIZATION, value);
         }
-        let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
+        let stream = egress::connect((self.host.as_str(), self.port)).await?;
         stream.set_nodelay(true)?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection.with_upgrades());

@@ -4,7 +4,9 @@
 
 mod bind_diagnosis;
 pub mod der;
+pub mod descriptors;
 pub mod dns;
+pub mod egress;
 pub mod fetch;
 pub mod http;
 pub mod http_proxy;

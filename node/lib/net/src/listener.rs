@@ -120,6 +120,9 @@ impl Acceptor {
 
     /// Returns a direct connection, or starts reading the header of a connection from a proxy.
     fn admit(&mut self, (stream, remote): (TcpStream, SocketAddr)) -> Option<ClientSocket> {
+        if !crate::descriptors::admit(&stream) {
+            return None;
+        }
         // Nagle's algorithm is disabled because replies are small and the client waits for each one.
         let _ = stream.set_nodelay(true);
         let direct = Endpoints { remote, local: stream.local_addr().ok()?, route: Route::Direct };

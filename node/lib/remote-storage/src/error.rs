@@ -2,6 +2,8 @@
 
 use std::io;
 
+use posthouse_net::egress::OnStandby;
+
 pub type Result<T> = std::result::Result<T, StorageError>;
 
 /// A storage error, displayed with a suggested remedy. It never contains a secret.
@@ -33,6 +35,8 @@ pub enum StorageErrorKind {
     TooLarge,
     /// A name or the location is invalid.
     Invalid,
+    /// A cluster on standby only reads from storage.
+    OnStandby,
     /// Any other failure.
     Failed,
 }
@@ -60,8 +64,15 @@ impl StorageErrorKind {
             }
             Self::TooLarge => "Check that this is the intended file or server",
             Self::Invalid => "Correct the value and try again",
+            Self::OnStandby => OnStandby::REMEDY.trim_end_matches('.'),
             Self::Failed => "Check the log of the storage server or disk for details",
         }
+    }
+}
+
+impl From<OnStandby> for StorageError {
+    fn from(refusal: OnStandby) -> Self {
+        StorageErrorKind::OnStandby.error(refusal.to_string())
     }
 }
 

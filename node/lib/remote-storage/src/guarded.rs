@@ -1,8 +1,10 @@
-//! The behaviour common to all backends: path validation, timeouts and one retry.
+//! The behaviour common to all backends: path validation, timeouts, one retry, and no writes on
+//! standby.
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use posthouse_net::egress;
 
 use crate::{RemoteStorage, Result, StorageEntry, StorageErrorKind, async_trait, paths};
 
@@ -63,7 +65,8 @@ impl<P> GuardedStorage<P> {
 impl<P: RemoteStorage> RemoteStorage for GuardedStorage<P> {
     async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>> {
         paths::validate(folder)?;
-        let mut all = self.call(LIST_TIMEOUT, || self.backend.list(folder)).await?;
+        let mut all =
+            self.call(LIST_TIMEOUT, || egress::read_only(self.backend.list(folder))).await?;
         all.retain(|entry| !entry.name.contains('/') && check_file(&entry.name).is_ok());
         all.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         all.dedup();
@@ -75,11 +78,13 @@ impl<P: RemoteStorage> RemoteStorage for GuardedStorage<P> {
         // Servers use signed 64-bit offsets, so both values are clamped to keep their sum in range.
         let offset = offset.min(i64::MAX as u64 / 2);
         let length = length.min(i64::MAX as u64 / 2);
-        self.call(transfer_timeout(length), || self.backend.read_range(path, offset, length)).await
+        let read = || egress::read_only(self.backend.read_range(path, offset, length));
+        self.call(transfer_timeout(length), read).await
     }
 
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
         check_file(path)?;
+        egress::check()?;
         self.call(transfer_timeout(content.len() as u64), || {
             self.backend.put(path, content.clone())
         })
@@ -88,6 +93,7 @@ impl<P: RemoteStorage> RemoteStorage for GuardedStorage<P> {
 
     async fn remove(&self, path: &str) -> Result<()> {
         check_file(path)?;
+        egress::check()?;
         match self.call(BASE_TIMEOUT, || self.backend.remove(path)).await {
             Err(error) if error.kind == StorageErrorKind::NotFound => Ok(()),
             other => other,

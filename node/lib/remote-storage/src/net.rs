@@ -8,7 +8,7 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_net::{
-    Stream,
+    Stream, egress,
     http_proxy::HttpProxy,
     tls::{self, ServerCertificate},
 };
@@ -71,10 +71,11 @@ pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
 }
 
 async fn connect_to(host: &str, port: u16, found: Vec<SocketAddr>) -> Result<TcpStream> {
+    egress::admit()?;
     let mut reason = "the host has no IP address".to_owned();
     let per_address = CONNECT_TIMEOUT / found.len().clamp(1, 4) as u32;
     for address in found.into_iter().take(8) {
-        match timeout(per_address, TcpStream::connect(address)).await {
+        match timeout(per_address, egress::connect(address)).await {
             Ok(Ok(stream)) => {
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);

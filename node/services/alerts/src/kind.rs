@@ -151,6 +151,8 @@ kinds! {
         Warning, Local, FIVE_MINUTES, &[];
     PORT_UNBOUND: "port_unbound", "Service is not listening", "/services",
         Critical, Local, FIVE_MINUTES, &[];
+    OPEN_FILES: "open_files", "Too many open files", "/connections",
+        Critical, Local, AT_ONCE, &[];
     QUEUE_DELAYED: "queue_delayed", "Mail is delayed in the queue", "/queue",
         Warning, Shared, QUARTER_HOUR, LOST_NODE;
     QUEUE_HELD: "queue_held", "Outbound mail is on hold", "/queue",
@@ -189,6 +191,8 @@ kinds! {
         Warning, Local, HOUR, &[];
     ACME_FAILED: "acme_failed", "Certificate order failed", "/certificate",
         Warning, Shared, HOUR, &[];
+    STANDBY: "standby", "Restored cluster is on standby", "/backup",
+        Critical, Shared, AT_ONCE, &[];
     BACKUP_FAILED: "backup_failed", "Backup failed", "/backup",
         Critical, Shared, AT_ONCE, &[NO_QUORUM];
     BACKUP_MISSING: "backup_missing", "No recent backup", "/backup",

@@ -8,11 +8,13 @@
 
 pub mod api;
 mod compression;
+pub mod drill_report;
 mod error;
 pub mod file;
 mod mailbox_reader;
 mod mailboxes;
 mod plans;
+mod queue;
 mod repository;
 pub mod restore;
 mod restore_test;
@@ -20,7 +22,6 @@ mod retention;
 mod run;
 mod runner;
 mod schedule;
-mod scheduled;
 mod success_report;
 #[cfg(test)]
 mod testing;
@@ -28,9 +29,11 @@ mod testing;
 mod tests;
 mod views;
 
+pub use drill_report::{DrillReport, TestedMailbox};
 pub use error::{BackupError, Result};
 pub use plans::BackupPlans;
 pub use posthouse_jobs::NodeState;
+pub use queue::{RestoredQueue, SavedQueue};
 pub use repository::{
     BlobAddress, FolderSegment, MailboxOwner, OwnerKind, Repository, RestorePoint,
     RestorePointInfo, SavedFolder, SavedItem, SavedMailbox, fuzz,
@@ -38,7 +41,6 @@ pub use repository::{
 pub use retention::BackupRetention;
 pub use runner::{BackupRunner, HeaderFactory};
 pub use schedule::BackupSchedule;
-pub use scheduled::ScheduledMessages;
 pub use success_report::{ReportSender, SuccessReport};
 pub use views::{
     BackupAlert, BackupJob, BackupProgress, BackupReport, PlanInput, PlanView, RestoreTestReport,

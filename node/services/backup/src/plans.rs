@@ -11,15 +11,16 @@ use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace};
-use posthouse_remote_storage::StorageLocation;
+use posthouse_net::egress;
+use posthouse_remote_storage::{StorageError, StorageLocation};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use self::backup_target::{CachedRepository, TargetOpener};
 pub(crate) use self::state::PlanState;
 use crate::{
-    BackupError, BackupJob, BackupRetention, BackupSchedule, PlanInput, PlanView, Result,
-    file::passphrase_problem, repository::keys::WrappedKey,
+    BackupError, BackupJob, BackupRetention, BackupSchedule, DrillReport, PlanInput, PlanView,
+    Result, file::passphrase_problem, repository::keys::WrappedKey,
 };
 
 const MAX_PLANS: usize = 16;
@@ -217,6 +218,7 @@ impl BackupPlans {
         if !self.directory.contains::<BackupPlan>(id) {
             return Err(BackupError::NotFound("backup job"));
         }
+        self.save_tested(id, &[]).await?;
         let mut all = self.clear_state(id);
         all.push(Change::remove::<BackupPlan>(id));
         self.change(actor, all).await
@@ -224,10 +226,25 @@ impl BackupPlans {
 
     /// Requests a job, which starts immediately or after the running job.
     pub async fn request_job(&self, actor: Actor, id: Uuid, job: BackupJob) -> Result<PlanView> {
+        if job == BackupJob::Backup {
+            egress::check().map_err(StorageError::from)?;
+        }
         let what = if job == BackupJob::Backup { "backup" } else { "restore test" };
         let text = format!("requested a {what} for the backup job {:?}", self.plan(id)?.name);
         self.change(actor, vec![self.request_change(id, job), Change::Audit(text)]).await?;
         self.view(id)
+    }
+
+    /// Returns the report of the last restore test, with the result for each mailbox.
+    pub fn drill_report(&self, id: Uuid) -> Result<DrillReport> {
+        let plan = self.plan(id)?;
+        Ok(DrillReport {
+            domain: self.directory.cluster_name(),
+            summary: self.state(id).restore_test.ok_or(BackupError::NotFound("restore test"))?,
+            mailboxes: self.tested_pages(id).flatten().collect(),
+            destination: plan.location.to_string(),
+            job: plan.name,
+        })
     }
 
     /// Makes this cluster the repository's writer and requests a backup. The previous writer can

@@ -7,15 +7,17 @@ use std::{
     io::Write,
     path::Path,
     sync::Arc,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_directory::{Standby, init_cluster_from_backup};
 use posthouse_store::{Store, StoreOptions, Stores};
 
 use crate::{
     BackupError, BackupProgress, Repository, RestorePoint, RestoreTestReport, Result, SavedFolder,
-    SavedItem, SavedMailbox, blocking,
+    SavedItem, SavedMailbox, SavedQueue, TestedMailbox, blocking,
     file::{
         FullRestore,
         point_reader::{MailboxSelection, PointReader, batches},
@@ -41,6 +43,8 @@ pub(crate) struct RestoreTest<'a> {
     pub(crate) is_writable: bool,
     pub(crate) progress: &'a Mutex<BackupProgress>,
     pub(crate) report: &'a mut RestoreTestReport,
+    /// The result for each mailbox, in the order of the restore point.
+    pub(crate) mailboxes: &'a mut Vec<TestedMailbox>,
 }
 
 /// A private node with a scratch store. It is shut down even if the restore test is dropped.
@@ -87,7 +91,10 @@ impl RestoreTest<'_> {
         self.report.point = Some(point.info.clone());
         self.set_step("running a test restore");
         self.progress.lock().mailboxes = point.info.mailboxes;
+        *self.mailboxes = point.mailboxes.iter().map(TestedMailbox::new).collect();
+        let began = self.env.clock.monotonic();
         self.test_directory(&point).await?;
+        self.count_recovery_time(began);
         self.test_mailboxes(&point).await?;
         let (saved, restored) = (&point.info, &*self.report);
         if (saved.mailboxes, saved.messages, saved.bytes)
@@ -114,6 +121,11 @@ impl RestoreTest<'_> {
         self.progress.lock().step = step.into();
     }
 
+    fn count_recovery_time(&mut self, began: Duration) {
+        let elapsed = self.env.clock.monotonic().saturating_sub(began);
+        self.report.recovery_ms += u64::try_from(elapsed.as_millis()).unwrap_or_default();
+    }
+
     fn report_difference(&mut self, mailbox: &SavedMailbox, what: &str) {
         add_report_line(
             &mut self.report.differences,
@@ -126,25 +138,11 @@ impl RestoreTest<'_> {
         tokio::fs::create_dir_all(self.scratch).await?;
         let records =
             PointReader::selected(self.repository.clone(), point.clone(), true, Vec::new());
-        let mut file = std::fs::File::create(self.scratch.join(posthouse_directory::BACKUP_FILE))?;
-        let (folder, at) = (self.scratch.to_owned(), point.info.at);
-        let begun = match FullRestore::from_reader(records)
-            .await?
-            .read_directory(|part| file.write_all(part))
-            .await
-        {
-            Ok(()) => {
-                let begin = move || {
-                    posthouse_directory::init_cluster_from_backup(
-                        &folder,
-                        ("trial", ""),
-                        &[],
-                        0,
-                        at,
-                    )
-                };
-                blocking(move || begin().map(drop).map_err(BackupError::storage)).await
-            }
+        let database = self.scratch.join(posthouse_directory::BACKUP_FILE);
+        let mut file = std::fs::File::create(&database)?;
+        let mut restore = FullRestore::from_reader(records).await?;
+        let begun = match restore.read_directory(|part| file.write_all(part)).await {
+            Ok(()) => self.open_directory(&database).await,
             Err(lost @ BackupError::MissingOrDamaged(_)) => Err(lost),
             Err(error) => return Err(error),
         };
@@ -152,6 +150,17 @@ impl RestoreTest<'_> {
             add_report_line(&mut self.report.differences, &format!("users and settings: {error}"));
         }
         Ok(())
+    }
+
+    async fn open_directory(&mut self, database: &Path) -> Result<()> {
+        self.report.queued = SavedQueue::extract(database).await?.count().await?;
+        let folder = self.scratch.to_owned();
+        blocking(move || {
+            let begun =
+                init_cluster_from_backup(&folder, ("trial", ""), &[], 0, Standby::default());
+            begun.map(drop).map_err(BackupError::storage)
+        })
+        .await
     }
 
     async fn test_mailboxes(&mut self, point: &Arc<RestorePoint>) -> Result<()> {
@@ -221,6 +230,7 @@ impl RestoreTest<'_> {
             );
             return Err(BackupError::Storage(text));
         }
+        let began = self.env.clock.monotonic();
         let options = NodeOptions::standalone(NodeId(1), self.scratch.join("log"));
         let node = Node::open(self.env.clone(), options).await.map_err(BackupError::storage)?;
         let mut scratch = ScratchNode(Some(node.clone()));
@@ -231,6 +241,7 @@ impl RestoreTest<'_> {
             PointReader::selected(self.repository.clone(), point.clone(), false, batch.clone());
         let mut restore = FullRestore::from_reader(records).await?;
         restore.restore_mailboxes(Some(&store), &|_| {}).await?;
+        self.count_recovery_time(began);
         for line in restore.lost() {
             add_report_line(&mut self.report.differences, &line);
         }
@@ -252,6 +263,7 @@ impl RestoreTest<'_> {
         let restored = source.snapshot(&HashMap::new()).await?.map(|index| index.folders);
         let restored = restored.into_iter().flatten();
         let mut restored: HashMap<_, _> = restored.map(|one| (one.0.folder.id, one)).collect();
+        let row = self.mailboxes.iter().position(|row| row.id == mailbox.id.0);
         for SavedFolder { state, segments, .. } in
             saved.iter().filter(|one| one.state.folder.is_present())
         {
@@ -283,6 +295,9 @@ impl RestoreTest<'_> {
                         let is_same = items.remove(&item.uid).as_ref() == Some(item)
                             && objects.get(&item.uid).copied() == object.as_ref()
                             && intact.contains_key(&item.body);
+                        if let Some(row) = row.and_then(|at| self.mailboxes.get_mut(at)) {
+                            row.add(item.body, is_same);
+                        }
                         if is_same {
                             self.report.messages += 1;
                             self.report.bytes += u64::from(item.size);

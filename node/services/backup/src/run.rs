@@ -245,7 +245,7 @@ impl BackupRun<'_> {
         self.repository.report_damage().await.and(pruned)
     }
 
-    /// Saves the directory with the scheduled messages; see [`copy_directory`].
+    /// Saves the directory with the queue; see [`copy_directory`].
     async fn save_directory(&mut self) -> Result<(Vec<BlobAddress>, Vec<BackupError>)> {
         let copy = self.options.folder.join("directory.copy");
         let (mut file, unread) = copy_directory(self.options.parts, copy).await?;

@@ -10,7 +10,7 @@ use posthouse_jobs::{Job, Leadership};
 
 use crate::{
     BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState, ReportSender,
-    RestoreTestReport, Result, SuccessReport, blocking,
+    RestoreTestReport, Result, SuccessReport, TestedMailbox, blocking,
     compression::Compression,
     file::BackupHeader,
     plans::{BackupPlan, PlanState},
@@ -240,7 +240,9 @@ impl BackupRunner {
         progress: &Mutex<BackupProgress>,
     ) -> bool {
         let mut report = RestoreTestReport { began: progress.lock().began, ..Default::default() };
-        let done = self.test_newest_point(plan, progress, &mut report).await;
+        let mut mailboxes = Vec::new();
+        let done = self.test_newest_point(plan, progress, &mut report, &mut mailboxes).await;
+        let done = done.and(self.plans.save_tested(plan.id, &mailboxes).await);
         report.ended = self.parts.env.clock.now();
         // The newest restore point was unreadable, and an older one was tested instead.
         let tested = report.point.as_ref().map(|point| point.id);
@@ -283,11 +285,12 @@ impl BackupRunner {
         plan: &BackupPlan,
         progress: &Mutex<BackupProgress>,
         report: &mut RestoreTestReport,
+        mailboxes: &mut Vec<TestedMailbox>,
     ) -> Result<()> {
         let repository = self.plans.repository(plan.id)?.with_empty_cache();
         let is_writable = match repository.check_owner(self.plans.cluster_id()).await {
             Err(BackupError::OwnedByOtherCluster) => false,
-            other => other.map(|()| true)?,
+            other => other.map(|()| !self.parts.directory.is_on_standby())?,
         };
         // The passphrase opens the backups only together with the wrapped key on the target, so the
         // test also checks and repairs the key files.
@@ -297,8 +300,17 @@ impl BackupRunner {
         }
         let (env, scratch, batch_bytes) =
             (&self.parts.env, &self.folder.join(SCRATCH_FOLDER), self.sizes.1);
-        RestoreTest { env, repository, scratch, batch_bytes, is_writable, progress, report }
-            .run()
-            .await
+        RestoreTest {
+            env,
+            repository,
+            scratch,
+            batch_bytes,
+            is_writable,
+            progress,
+            report,
+            mailboxes,
+        }
+        .run()
+        .await
     }
 }

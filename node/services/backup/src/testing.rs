@@ -72,7 +72,8 @@ pub(crate) async fn restore_node<R: tokio::io::AsyncRead + Unpin + Send>(
     std::fs::create_dir_all(&domain).unwrap();
     let mut file = std::fs::File::create(domain.join(posthouse_directory::BACKUP_FILE)).unwrap();
     restore.read_directory(|part| std::io::Write::write_all(&mut file, part)).await.unwrap();
-    let at = Timestamp(1_800_000_000_000);
+    let restored = Timestamp(1_800_000_000_000);
+    let at = posthouse_directory::Standby { backup: restore.header().at, restored };
     let place = ("new.example.test", "main");
     let begun =
         posthouse_directory::init_cluster_from_backup(&domain, place, &["gone"], 7, at).unwrap();

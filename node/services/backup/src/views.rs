@@ -193,6 +193,12 @@ pub struct RestoreTestReport {
     pub messages: u64,
     /// Their total size in bytes.
     pub bytes: u64,
+    /// The number of queued and scheduled messages in the restore point.
+    #[serde(default)]
+    pub queued: u64,
+    /// The milliseconds that the restore took, without the verification.
+    #[serde(default)]
+    pub recovery_ms: u64,
     /// The data that was not restored correctly (the first 20 entries).
     pub differences: Vec<String>,
     /// The files that are missing or damaged (the first 20).

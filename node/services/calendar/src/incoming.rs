@@ -329,9 +329,7 @@ impl ItipReceiver {
                 UpdateResult::Rejected(reason) => return skip(&reason),
             }
         }
-        // After repeated conflicts the calendar update is skipped, so that it does not delay
-        // delivery of the message.
-        skip("The update repeatedly conflicted with other changes to the event.")
+        Err(CalendarError::contended())
     }
 
     /// Returns the event with this UID and its calendar, or the default calendar if there is no

@@ -167,7 +167,7 @@ fn file_stamps(folder: &Path) -> [Option<(u64, SystemTime)>; 3] {
 fn write_files(folder: &Path, ca: Option<&KeyPair>, shared: Option<&KeyPair>) -> Result<bool> {
     let mut changed = false;
     if let Some(ca) = ca
-        && !file_matches(&folder.join(CA), ca)
+        && !file_matches(&folder.join(CA), ca)?
     {
         // These certificates were issued by the previous CA. They are removed first, so that a
         // crash cannot leave an untrusted certificate.
@@ -194,7 +194,7 @@ fn remove_issued_certificates(folder: &Path) {
 fn sync_pair(folder: &Path, files: (&str, &str), shared: Option<&KeyPair>) -> Result<bool> {
     let certificate = folder.join(files.0);
     match shared {
-        Some(shared) if !file_matches(&certificate, shared) => write(folder, files, shared)?,
+        Some(shared) if !file_matches(&certificate, shared)? => write(folder, files, shared)?,
         None if certificate.exists() => {
             fs::remove_file(&certificate)?;
             let _ = fs::remove_file(folder.join(files.1));
@@ -204,8 +204,15 @@ fn sync_pair(folder: &Path, files: (&str, &str), shared: Option<&KeyPair>) -> Re
     Ok(true)
 }
 
-fn file_matches(path: &Path, pair: &KeyPair) -> bool {
-    fs::read(path).is_ok_and(|text| text == pair.certificate.as_bytes())
+/// A file that cannot be read is not a missing one, and must not be replaced.
+fn file_matches(path: &Path, pair: &KeyPair) -> Result<bool> {
+    match fs::read(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
+        text => {
+            let text = text.with_context(|| format!("{} cannot be read", path.display()))?;
+            Ok(text == pair.certificate.as_bytes())
+        }
+    }
 }
 
 /// Writes the key before the certificate, because the certificate signals that both files are

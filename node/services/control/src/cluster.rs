@@ -167,12 +167,19 @@ impl Cluster {
         let (cluster, queries) = (Arc::downgrade(self), Arc::downgrade(nodes));
         let handler = request_handler::NodeRequestHandler { cluster, nodes: queries };
         self.links.serve(Service::NODE, Arc::new(handler));
+        tasks.spawn_job("disabled-users", self, source_blocks::run);
+        tasks.spawn_job("migrations", self, Self::run_migrations);
+        tasks.spawn_job("retention", self, retention::run);
+        tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
+        tasks.also_on_standby(|tasks| self.start_local_jobs(nodes, tasks));
+    }
+
+    fn start_local_jobs(self: &Arc<Self>, nodes: &Arc<Nodes>, tasks: &mut ServiceTasks) {
         tasks.spawn_graceful_job("mailbox-provisioning", &self.parts, mailbox_provisioner::run);
         tasks.spawn_job("local-replicas", self, local_state::run);
         tasks.spawn_job("node-registration", self, registration::run);
         tasks.spawn_job("deferred-audit", self, deferred_audit::run);
         tasks.spawn_job("pending-blocks", self, blocks::run);
-        tasks.spawn_job("disabled-users", self, source_blocks::run);
         tasks.spawn_job("node-status", self, status::run);
         tasks.spawn_job("performance-history", nodes, performance::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
@@ -184,10 +191,7 @@ impl Cluster {
         tasks.spawn_job("mailbox-move-settings", self, mailbox_moves::run);
         tasks.spawn_job("mailbox-transfers", self, mailbox_transfer::run);
         tasks.spawn_job("archive", self, archive::run);
-        tasks.spawn_job("migrations", self, Self::run_migrations);
-        tasks.spawn_job("retention", self, retention::run);
         tasks.spawn_job("message-removal", self, retention::remove_messages);
-        tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
         tasks.spawn_job("diverged-replicas", self, snapshot_jobs::process_diverged);
         tasks.spawn_job("sync-state-renewal", self, snapshot_jobs::renew_sync_states);
         tasks.spawn_job("damaged-databases", self, snapshot_jobs::delete_damaged);

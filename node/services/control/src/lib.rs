@@ -21,6 +21,7 @@ pub mod replica_removal;
 pub mod sources;
 pub mod start;
 mod sync_renewal;
+pub mod takeover;
 pub mod vm_generation;
 
 /// The version of the server, which all crates of the workspace share.

@@ -12,6 +12,7 @@ use posthouse_cluster::{
 use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::{AccountId, Directory, DirectoryOptions, StoreId, StoreInfo};
 use posthouse_jobs::NodeState;
+use posthouse_net::egress;
 use posthouse_store::{MailboxId, Store, StoreLocator, StoreOptions, Stores};
 
 use crate::{
@@ -42,6 +43,7 @@ pub struct OpenNode {
     pub parts: NodeState,
     /// The ports that could not be bound yet.
     pub unbound: UnboundPorts,
+    _gate: egress::Gate,
 }
 
 /// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
@@ -72,6 +74,8 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
     let directory = open_directory(&node, layout, bootstrap, &others)
         .await
         .context("the configuration database cannot be opened")?;
+    let followed = directory.clone();
+    let _gate = egress::install(move || followed.is_on_standby());
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
@@ -85,7 +89,7 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
         .await
         .map_err(|error| anyhow::anyhow!("cannot start the authentication service: {error}"))?;
     let parts = NodeState { directory, auth, stores, env, node: config.id };
-    Ok(OpenNode { node, links, identity, parts, unbound })
+    Ok(OpenNode { node, links, identity, parts, unbound, _gate })
 }
 
 /// Opens the directory. A lost directory is first fetched from `others`.

@@ -87,7 +87,10 @@ impl DeviceService {
     pub fn wipe_to_deliver(&self, key: DeviceKey, supports_account_wipe: bool) -> Option<WipeKind> {
         let wipe = self.wipe(key).filter(|wipe| wipe.state != WipeState::Acknowledged)?;
         let is_possible = wipe.kind == WipeKind::Full || supports_account_wipe;
-        (is_possible && self.directory.flag(key::ACTIVESYNC_ENABLED)).then_some(wipe.kind)
+        // A request from a backup may have been cancelled since.
+        let is_active =
+            self.directory.flag(key::ACTIVESYNC_ENABLED) && !self.directory.is_on_standby();
+        (is_possible && is_active).then_some(wipe.kind)
     }
 
     /// Requests a wipe, which replaces an earlier request.

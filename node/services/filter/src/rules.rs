@@ -35,8 +35,8 @@ pub use mail_rules::{
 };
 pub use out_of_office::{OutOfOfficeError, out_of_office, set_out_of_office};
 pub use policy::{
-    added_forwards, computes_forward, external_forwards, forwards, is_external, policy_violation,
-    reaches_external,
+    added_forwards, computes_forward, external_count, external_forwards, forwards, is_external,
+    policy_violation, reaches_external,
 };
 pub use script_store::{
     MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, admin_scripts,

@@ -66,7 +66,8 @@ pub async fn findings_of_cluster(health: &Health) -> Vec<Finding> {
 
 /// Returns the problems that this node observes, critical ones first.
 pub async fn findings(health: &Health) -> Vec<Finding> {
-    let mut all = outages(health);
+    let mut all = Vec::from_iter(backup::standby(health));
+    all.extend(outages(health));
     // The cluster status has one finding for an unreachable site, which replaces its consequences.
     let ClusterStatus { unreachable_sites: unreachable, stores, .. } =
         status_during_outage(health).await;
@@ -93,6 +94,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(unreadable_documents(health));
     all.extend(expiry_paused(health));
     all.extend(host::clock(health));
+    all.extend(host::open_files(health));
     all.extend(host::resolver(health));
     all.extend(certificates(health));
     all.extend(certificate::untrusted(health));
@@ -190,7 +192,10 @@ fn replication(health: &Health, unreachable: &UnreachableSites) -> Vec<Finding> 
         let name = &group.name;
         if let Some(reason) = &group.failed {
             let message = format!("the replication group {name} cannot accept writes: {reason}");
-            let remedy = "Free up space or replace the disk, then restart the node.";
+            let remedy = match posthouse_net::descriptors::is_shortage(reason) {
+                true => host::OPEN_FILES_REMEDY,
+                false => "Free up space or replace the disk, then restart the node.",
+            };
             all.push(own(health, kind::NODE_DEGRADED, "", message, remedy));
         } else if group.leader.is_none() && !unreachable.groups.contains(&group.id.0) {
             let message = format!("the replication group {name} has no leader");

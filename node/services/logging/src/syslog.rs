@@ -5,11 +5,12 @@ use std::{str::FromStr, sync::Arc, time::Duration};
 use anyhow::{Context, Result};
 use posthouse_api_types::LogLine;
 use posthouse_cluster::supervisor::{fail_run, finish_run};
+use posthouse_net::egress;
 use posthouse_net::tls;
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt},
-    net::{TcpStream, UdpSocket},
+    net::UdpSocket,
     sync::broadcast::Receiver,
     time::{Instant, sleep, timeout, timeout_at},
 };
@@ -97,6 +98,7 @@ impl SyslogConnection {
         let address = (server.host.as_str(), server.port);
         Ok(match server.transport {
             Transport::Udp => {
+                egress::check()?;
                 let target = tokio::net::lookup_host(address).await?.next();
                 let target = target.context("the host has no address")?;
                 let own = if target.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
@@ -104,12 +106,12 @@ impl SyslogConnection {
                 socket.connect(target).await?;
                 Self::Datagrams(socket)
             }
-            Transport::Tcp => Self::Stream(Box::new(TcpStream::connect(address).await?)),
+            Transport::Tcp => Self::Stream(Box::new(egress::connect(address).await?)),
             Transport::Tls => {
                 let client = tls::system_roots_and(&config.trusted_cas).and_then(tls::trusting);
                 let connector = TlsConnector::from(client.map_err(anyhow::Error::msg)?);
                 let name = ServerName::try_from(server.host.clone())?;
-                let stream = TcpStream::connect(address).await?;
+                let stream = egress::connect(address).await?;
                 Self::Stream(Box::new(connector.connect(name, stream).await?))
             }
         })

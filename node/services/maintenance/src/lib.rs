@@ -45,14 +45,17 @@ pub fn start(
     let context = JobContext { parts: parts.clone(), mta: mta.clone(), queue: queue.clone() };
     let scrub = parts.env.supervise("scrub", parts.clone(), scrubber::run);
     tasks.spawn_interruptible(low_priority::run("scrub", scrub));
-    tasks.spawn_job("write-back", parts, write_back::run);
-    tasks.spawn_job("mailbox-documents", parts, documents::run);
+    tasks.also_on_standby(|tasks| {
+        tasks.spawn_job("write-back", parts, write_back::run);
+        tasks.spawn_job("mailbox-documents", parts, documents::run);
+        tasks.spawn_job("snooze", parts, snooze::run);
+        tasks
+            .spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
+        tasks.spawn_job("inherited-shares", &context, |it| inherited_shares::run(it.parts, it.mta));
+    });
     tasks.spawn_job("spam-retraining", parts, spam_retraining::run);
-    tasks.spawn_job("snooze", parts, snooze::run);
     tasks.spawn_job("team-assignments", parts, team_inboxes::release_assignments);
     tasks.spawn_job("team-notes", parts, team_inboxes::erase_notes);
-    tasks.spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
-    tasks.spawn_job("inherited-shares", &context, |it| inherited_shares::run(it.parts, it.mta));
     tasks.spawn_job("old-forwards", &context, |it| old_forwards::run(it.parts, it.mta));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {

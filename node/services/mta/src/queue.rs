@@ -37,6 +37,7 @@ mod retry;
 mod return_path;
 mod rule_rejection;
 mod scheduled_recipients;
+mod scheduling_order;
 mod screening;
 mod sending_policy;
 mod sent_copy;
@@ -65,7 +66,7 @@ use posthouse_groupware::TimeZones;
 use posthouse_jobs::wait_for_event;
 use posthouse_net::{ServerFuture, dns::Resolver, tls};
 use posthouse_store::{Event, SpoolEntry, SpoolId, Store, StoreClient, Stores};
-use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
@@ -77,6 +78,7 @@ use in_flight::{EntryId, InFlight};
 use mta_sts::StsCache;
 use opportunistic_starttls::HandshakeFailures;
 use relay_token::TokenCache;
+use scheduling_order::SchedulingOrder;
 use wait_log::WaitLog;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
@@ -108,9 +110,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const SCAN_BACKOFF_FACTOR: u32 = 4;
 /// How long shutdown waits for deliveries in progress.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);
-/// The memory budget for concurrent local deliveries, in KiB. Remote deliveries are bounded by the
-/// connection limits.
-const LOCAL_DELIVERY_KIB: u32 = 256 * 1024;
 
 /// The shared state of the queue runner.
 pub struct QueueContext {
@@ -123,7 +122,7 @@ pub struct QueueContext {
     destinations: Destinations,
     lists: list_delivery::ListDelivery,
     handshakes: HandshakeFailures,
-    local_memory: Semaphore,
+    order: Arc<SchedulingOrder>,
     itip: ItipReceiver,
     in_flight: Mutex<InFlight>,
     clock_skew: Mutex<ClockSkewTracker>,
@@ -178,7 +177,7 @@ impl QueueContext {
             tls: tls::opportunistic()?,
             lists: list_delivery::ListDelivery::default(),
             handshakes: HandshakeFailures::default(),
-            local_memory: Semaphore::new(LOCAL_DELIVERY_KIB as usize),
+            order: Arc::default(),
             in_flight: Mutex::default(),
             clock_skew: Mutex::default(),
             finished: Notify::new(),
@@ -228,11 +227,6 @@ impl QueueContext {
         let clock = &self.env.clock;
         !entry.is_due(clock.now())
             && !self.clock_skew.lock().is_unclaimed((store, entry.id), entry.due, clock.monotonic())
-    }
-
-    /// Waits until the local delivery memory budget has room for a message of `size` bytes.
-    async fn reserve_memory(&self, size: u32) -> Option<SemaphorePermit<'_>> {
-        self.local_memory.acquire_many((size / 1024 + 1).min(LOCAL_DELIVERY_KIB)).await.ok()
     }
 }
 
@@ -337,10 +331,10 @@ async fn start_due(
 }
 
 fn start(context: &Arc<QueueContext>, store: GroupId, tasks: &TaskTracker, entry: SpoolEntry) {
-    let context = context.clone();
+    let (context, turn) = (context.clone(), context.order.enter(store, &entry));
     tasks.spawn(async move {
         let guard = InFlightGuard { context: &context, id: (store, entry.id) };
-        dispatch::process(&context, store, entry).await;
+        dispatch::process(&context, store, entry, turn).await;
         drop(guard);
     });
 }

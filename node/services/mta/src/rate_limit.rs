@@ -35,6 +35,8 @@ const MAX_WINDOWS: usize = 50_000;
 const LOCK_FACTOR: u64 = 3;
 /// The counter name for messages forwarded by Sieve scripts.
 const FORWARDED: &str = "passed on";
+/// The counter name for automatic replies and rejections by Sieve scripts.
+const REPLIED: &str = "replied";
 /// The counter name for the external recipients of posts to mailing lists.
 const POSTED: &str = "posted";
 /// How many posts fit into the daily limit, however large the list is.
@@ -127,11 +129,27 @@ impl OutboundLimiter {
         Err(Rejection::new(Reply::OutboundLimitExceeded, format!("the limit is {limit}")))
     }
 
-    /// Counts a forward by a Sieve script, once per `delivery`, and returns whether it is allowed.
+    /// Counts the recipients of a forward, once per `delivery`, and returns whether it is allowed.
     /// External senders trigger forwards, so forwards never lock the account and do not reduce the
     /// user's own allowance.
-    pub(crate) async fn may_forward(&self, account: AccountId, delivery: DeliveryId) -> bool {
-        let is_allowed = async { self.charge(account, 1, FORWARDED).await.is_none() };
+    pub(crate) async fn may_forward(
+        &self,
+        account: AccountId,
+        delivery: DeliveryId,
+        count: u64,
+    ) -> bool {
+        let is_allowed = async { self.charge(account, count, FORWARDED).await.is_none() };
+        self.count_once(account, delivery, is_allowed).await
+    }
+
+    /// Works like [`Self::may_forward`] for automatic replies, which have an allowance of their own.
+    pub(crate) async fn may_reply(
+        &self,
+        account: AccountId,
+        delivery: DeliveryId,
+        count: u64,
+    ) -> bool {
+        let is_allowed = async { self.charge(account, count, REPLIED).await.is_none() };
         self.count_once(account, delivery, is_allowed).await
     }
 
@@ -316,8 +334,8 @@ impl OutboundLimiter {
     /// Notifies the user and the administrators, once per window, that a limit was reached.
     async fn notify_limit_reached(&self, window: RateWindow, limit: u64) {
         let name = self.name(window.account);
-        if window.counter == FORWARDED {
-            return self.notify_forward_limit_reached(window, limit, &name).await;
+        if matches!(window.counter, FORWARDED | REPLIED) {
+            return self.notify_rule_limit_reached(window, limit, &name).await;
         }
         tracing::warn!(target: "security", user = ?name, limit, "external recipient limit reached; the password may be compromised");
         if self.claim_once(RateWindow { counter: "told", ..window }, 0).await != Ok(true) {
@@ -326,14 +344,18 @@ impl OutboundLimiter {
         self.notify(window, (Text::LimitReachedSubject, Text::LimitReached), limit).await;
     }
 
-    /// Notifies the user and the administrators, once per window, that the forwarding limit was
-    /// reached.
-    async fn notify_forward_limit_reached(&self, window: RateWindow, limit: u64, name: &str) {
-        if self.claim_once(RateWindow { counter: "told of rules", ..window }, 0).await != Ok(true) {
+    /// Notifies the user and the administrators, once per window, that mail rules have reached a
+    /// limit.
+    async fn notify_rule_limit_reached(&self, window: RateWindow, limit: u64, name: &str) {
+        let (counter, what, texts) = match window.counter {
+            REPLIED => ("told of replies", "reply", (Text::ReplyLimitSubject, Text::ReplyLimit)),
+            _ => ("told of rules", "forwarding", (Text::ForwardLimitSubject, Text::ForwardLimit)),
+        };
+        if self.claim_once(RateWindow { counter, ..window }, 0).await != Ok(true) {
             return;
         }
-        tracing::warn!(target: "security", user = ?name, limit, "external forwarding limit reached by mail rules");
-        self.notify(window, (Text::ForwardLimitSubject, Text::ForwardLimit), limit).await;
+        tracing::warn!(target: "security", user = ?name, limit, "external {what} limit reached by mail rules");
+        self.notify(window, texts, limit).await;
     }
 
     fn address(&self, account: AccountId) -> Option<String> {

@@ -266,6 +266,8 @@ pub struct TrackingQuery {
     /// Any part of an address or subject, ignoring case, or a whole client address or log id. An
     /// empty string matches all messages.
     pub text: String,
+    /// Whole addresses that match in addition to `text`, in lower case.
+    pub other_addresses: Vec<String>,
     /// Restricts the search to messages with an event of this type.
     pub what: Option<EventKind>,
     /// Restricts the search to messages that were filed into the Junk folder.

@@ -8,6 +8,7 @@ use posthouse_cluster::{GroupStatus, failpoint, placement::PlacementRules};
 use posthouse_control::replica_removal;
 use posthouse_datadir::notice::publish_not_ready;
 use posthouse_jobs::NodeState;
+use posthouse_net::descriptors;
 
 use super::{
     NodeResources,
@@ -24,6 +25,14 @@ fn has_disk_space_again(node: &NodeResources<'_>, parts: &NodeState) -> bool {
     let was_full = |status: GroupStatus| status.stopped_by_full_disk;
     let free = || parts.env.disk.free_space(&node.layout.data).unwrap_or(0);
     groups(parts)().into_iter().any(was_full) && free() >= PlacementRules::default().enough_disk
+}
+
+/// Returns whether a group was stopped by a shortage of file descriptors that has ended. No write
+/// had begun, so a restart continues from the Raft log.
+fn has_descriptors_again(parts: &NodeState) -> bool {
+    let lacked_one =
+        |status: GroupStatus| status.failed.is_some_and(|it| descriptors::is_shortage(&it));
+    groups(parts)().into_iter().any(lacked_one) && descriptors::are_available()
 }
 
 /// Monitors the certificate files and the health of the groups. Returns when the node should
@@ -73,6 +82,10 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
         }
         if node.open.node.needs_restart() {
             tracing::warn!(target: "warning", "restarting to continue after a failed log entry");
+            return;
+        }
+        if has_descriptors_again(parts) {
+            tracing::warn!(target: "warning", "files can be opened again: restarting");
             return;
         }
         if !healthy && has_disk_space_again(node, parts) {

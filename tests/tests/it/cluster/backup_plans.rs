@@ -69,7 +69,7 @@ fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     cluster.restart(1).unwrap();
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
     let node = cluster.node(1);
-    assert!(run_failing(node, &["backup", "run"]).contains("another cluster writes"));
-    node.json(["backup", "plan", "take-over"]).unwrap();
+    assert!(run_failing(node, &["backup", "run"]).contains("standby"));
+    node.json(["backup", "take-over", "--yes"]).unwrap();
     assert_eq!(node.json(["backup", "run"]).unwrap()["damaged"].to_string(), "[]");
 }

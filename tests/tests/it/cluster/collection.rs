@@ -2,6 +2,7 @@
 
 mod gmail;
 pub(crate) mod provider;
+mod standby;
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt};
 

@@ -105,6 +105,7 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
     cluster.restart(1)?;
     let node = cluster.node(1);
     let annika = wait(TIMEOUT, || Client::new(node, "annika", NEW))?;
+    annika.cli("backup take-over --yes")?;
     wrong.extend(wrong_cells(DisasterRecovery, &annika));
 
     // The migration must be assigned to the restored node, which has the host name of a removed one.
@@ -207,6 +208,7 @@ fn restore_reports_an_overdue_scheduled_message_and_keeps_the_others() -> Result
     node.spawn()?;
 
     let bob = wait(TIMEOUT, || Client::new(&node, "bob", OLD))?;
+    bob.cli("backup take-over --yes")?;
     let received = wait_for_mail(&bob, "Subject: Tomorrow")?;
     ensure!(!received.contains("Overdue"), "{received}");
     let notice = wait_for_mail(&Client::new(&node, "anna", OLD)?, "may not have been sent")?;

@@ -24,6 +24,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::transports::trust_answer;
+use crate::cluster::backup::run_ok;
 
 const HOST: &str = "mail.example.test";
 const CLIENT_HOST: &str = "post.example.test";
@@ -772,6 +773,38 @@ fn removing_a_node_invalidates_its_domain_credentials() {
             let alice = lab.account("alice");
             Imap::login(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn restored_copy_leaves_the_machine_account_alone() {
+    lab::run_both(|lab| async move {
+        let original = node(NodeOptions::default())?;
+        release_spns(&lab).await?;
+        join_as_administrator(&original, &lab, &[])?;
+        wait_for_mapped_user(&original, "alice").await?;
+        let (ticket_before, version) = ticket(&lab, "before").await?;
+        let backup = original.scratch().join("backup");
+        run_ok(&original, &["backup", "create"], &backup);
+
+        let mut copy = TestNode::start()?;
+        copy.stop()?;
+        copy.wipe_data()?;
+        run_ok(&copy, &["backup", "restore"], &backup);
+        copy.spawn()?;
+        // Reading the directory is allowed, so that a drill can check the sign-in.
+        password_login(&copy, "alice", &lab.account("alice").password)?;
+        let refusal = copy.json(["directory", "rotate-key"]).unwrap_err().to_string();
+        ensure!(refusal.contains("standby"), "{refusal}");
+        let (ticket_after, unchanged) = ticket(&lab, "after").await?;
+        ensure!(unchanged == version, "the key version has changed to {unchanged}");
+        gssapi_login(&ticket_before).await?;
+        gssapi_login(&ticket_after).await?;
+
+        drop(original);
+        copy.json(["backup", "take-over", "--yes"])?;
+        ensure!(ticket(&lab, "taken").await?.1 > version, "the original's keys are still valid");
         Ok(())
     });
 }

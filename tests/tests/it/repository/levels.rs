@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 use super::raw_writes::{mentions, production_code, source_files};
 
-const CHECKED: &[&str] = &[
+pub(super) const CHECKED: &[&str] = &[
     "auth",
     "cluster",
     "directory",

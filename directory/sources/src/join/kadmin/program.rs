@@ -67,6 +67,7 @@ impl<'a> Kadmin<'a> {
         arguments: &[&str],
         queries: &str,
     ) -> Result<String, JoinError> {
+        posthouse_net::egress::check().map_err(crate::SourceError::from)?;
         // Heimdal would ask for the password on the controlling terminal, if it had one.
         let mut command = Command::new("setsid");
         command.args([program, "-p", &self.credentials.user]).args(arguments);

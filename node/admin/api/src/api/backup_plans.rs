@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{Json, extract::State, http::StatusCode, response::Response};
 use posthouse_api_macros::operation;
 use posthouse_api_types::ErasurePreview;
 use posthouse_backup::{
@@ -31,6 +31,9 @@ impl From<BackupError> for Problem {
             .remedy("Enter their passphrase to continue using them, or choose an empty folder."),
             BackupError::DifferentRepository | BackupError::NoRepository => {
                 Self::invalid("location", message)
+            }
+            BackupError::Target(error) if error.kind == StorageErrorKind::OnStandby => {
+                posthouse_net::egress::OnStandby.into()
             }
             BackupError::Target(error) => {
                 let (status, code) = match error.kind {
@@ -144,6 +147,17 @@ async fn run_restore_test(
     PathParams(id): PathParams<Uuid>,
 ) -> JsonResult<PlanView> {
     Ok(Json(context.plans().request_job(caller.actor, id, BackupJob::RestoreTest).await?))
+}
+
+/// Returns the report of the last restore test as an HTML page for an auditor.
+#[operation(GET "/backup-plans/{id}/drill-report", Full, tag = "backups",
+    responses((status = 200, content_type = "text/html", body = String)))]
+async fn download_drill_report(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Response, Problem> {
+    let page = context.plans().drill_report(id)?.to_html().into_bytes();
+    Ok(super::logs::attachment(&context, ("drill", "html"), "text/html; charset=utf-8", page))
 }
 
 /// Takes over a backup target, so that this cluster writes to it in place of the cluster that used

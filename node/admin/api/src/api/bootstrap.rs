@@ -43,6 +43,8 @@ pub(crate) struct BootstrapData {
     passkey_host: String,
     /// The days for which a user can stay signed in; null if that is not offered.
     stay_signed_in_days: Option<u64>,
+    /// Whether the cluster was restored from a backup and has not been taken over.
+    standby: bool,
 }
 
 impl BootstrapData {
@@ -85,6 +87,7 @@ impl BootstrapData {
                 .filter(|it| it.enabled)
                 .map(|it| it.name),
             passkey_host: passkeys::host(context),
+            standby: directory.is_on_standby(),
             stay_signed_in_days: (context.auth.persistent_session_length(domain))
                 .map(|length| length.as_secs().div_ceil(24 * 60 * 60)),
         }

@@ -27,6 +27,8 @@ pub(crate) struct Writable {
     settings_writable: bool,
     /// The reason why settings are read-only, as a sentence fragment; empty if they are writable.
     reason: String,
+    /// Whether the cluster was restored from a backup and has not been taken over.
+    standby: bool,
 }
 
 impl From<ClusterError> for Problem {
@@ -92,7 +94,8 @@ async fn cluster_status(
 async fn cluster_writable(State(context): State<Arc<HttpContext>>) -> Json<Writable> {
     let result = context.cluster.writable();
     let settings_writable = result.is_ok();
-    Json(Writable { settings_writable, reason: result.err().unwrap_or_default() })
+    let standby = context.directory.is_on_standby();
+    Json(Writable { settings_writable, reason: result.err().unwrap_or_default(), standby })
 }
 
 /// Lists invites. An invite's code is shown only when the invite is created.

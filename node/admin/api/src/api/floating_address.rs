@@ -139,6 +139,7 @@ async fn set_floating_addresses(
     Params(site): Params<SiteFilter>,
     Input(input): Input<FloatingAddressInput>,
 ) -> Result<Json<FloatingAddressView>, Problem> {
+    posthouse_net::egress::check()?;
     let site = site.resolve(&context)?;
     let addresses = parse_addresses(&input.addresses).map_err(unusable)?;
     let mut changes = Vec::from_iter(input.host_name.as_deref().map(host_name_change).transpose()?);

@@ -108,7 +108,7 @@ async fn validation_errors_name_the_field() {
     assert_ne!(twice["remedy"], "");
     let bad = admin.send("POST", "/api/v1/users", Some(json!({"nome": "x"}))).await;
     assert_eq!(bad.header("content-type"), "application/problem+json");
-    assert_eq!(expect(bad, 422)["code"], "bad_request");
+    assert_eq!(expect(bad, 422)["field"], "nome");
     drop(node);
 }
 

@@ -135,7 +135,7 @@ async fn settings_are_read_only_without_a_quorum() {
     expect(user.send("PUT", "/api/v1/session/password", Some(body)).await, 503);
 
     let banner = expect(user.get("/api/v1/cluster/writable").await, 200);
-    assert_eq!(banner, json!({"settings_writable": false, "reason": reason}));
+    assert_eq!(banner, json!({"settings_writable": false, "reason": reason, "standby": false}));
     expect(admin.get("/api/v1/users").await, 200);
     expect(admin.send("POST", "/api/v1/queue/retry", Some(json!({}))).await, 204);
     let promote = json!({"kind": "promote", "store": 1, "node": 1});

@@ -37,6 +37,7 @@ mod session;
 mod sharing;
 mod sites;
 mod sources;
+mod stale_saves;
 mod status;
 mod support;
 mod table_imports;

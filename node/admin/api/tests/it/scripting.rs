@@ -1,4 +1,5 @@
-//! Tests what scripts rely on: addresses in paths, and reports of ignored fields.
+//! Tests what scripts rely on: addresses in paths, refusal of unknown fields, versions and
+//! repeated requests.
 
 use posthouse_directory::Rights;
 use serde_json::{Value, json};
@@ -36,19 +37,18 @@ async fn list_name_may_have_the_suffix_of_a_command_unless_another_list_needs_it
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn creation_names_unknown_fields_and_paths_accept_names() {
+async fn creation_refuses_unknown_fields_and_paths_accept_names() {
     let node = TestNode::start().await;
     node.user("clerk", Rights::OwnDomain, node.domain("other.test").await).await;
     let mut clerk = node.login("clerk@other.test").await;
     let mut admin = node.command_line();
     for (collection, mut body) in collections() {
-        body["name"] = json!(format!("plain-{collection}"));
-        let plain = send(&mut admin, "POST", collection, body.clone(), 201).await;
-        assert!(plain.get("ignored_fields").is_none(), "{plain}");
         body["name"] = json!(collection);
-        body["Senders"] = json!("members");
+        let mut misspelt = body.clone();
+        misspelt["Display_nam"] = json!("x");
+        let refusal = send(&mut admin, "POST", collection, misspelt, 422).await;
+        assert!(refusal["remedy"].as_str().unwrap().contains("\"display_name\""), "{refusal}");
         let created = send(&mut admin, "POST", collection, body, 201).await;
-        assert_eq!(created["ignored_fields"], json!(["Senders"]), "{collection}");
 
         let route = collection.replace("shared-mailboxes", "users");
         for name in [collection.to_owned(), format!("{}@EXAMPLE.test", collection.to_uppercase())] {
@@ -84,29 +84,30 @@ async fn path_names_exactly_one_account_of_its_kind() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_is_created_disabled_on_request() {
     let node = TestNode::start().await;
-    let body = json!({"name": "anna", "enabled": false, "person": {"phone": "1", "tel": "2"}});
+    let body = json!({"name": "anna", "enabled": false, "person": {"phone": "1"}});
     let created = send(&mut node.command_line(), "POST", "users", body, 201).await;
     assert_eq!(created["enabled"], false);
-    assert_eq!(created["ignored_fields"], json!(["person.tel"]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn replacement_names_unknown_fields_in_a_header() {
+async fn replacement_with_an_unknown_field_changes_nothing() {
     let node = TestNode::start().await;
     let mut admin = node.command_line();
     let anna = send(&mut admin, "POST", "users", json!({"name": "anna"}), 201).await;
-    let condition = json!({"field": "subject", "how": "contains", "text": "x", "negat": true});
-    let rule =
-        json!({"name": "r", "decision": "hold", "disabeld": true, "conditions": [condition]});
-    let setting = "settings/ldap.time_limit_seconds";
-    for (path, body, expected) in [
-        ("users/anna", anna, ""),
-        ("mail-rules", json!({"rules": [rule]}), "rules.conditions.negat, rules.disabeld"),
-        (setting, json!({"valeu": 5, "a,\nä": 1}), "a%2C%0A%C3%A4, valeu"),
-        (setting, json!({"a": 1, "b".repeat(2_000): 1}), "a, ..."),
+    send(&mut admin, "PUT", "users/anna", anna, 200).await;
+    let forward = json!([{"do": "forward", "with": "x@remote.example"}]);
+    let rule = json!({"name": "r", "condition": [], "actions": forward});
+    let flow = json!({"name": "r", "decision": "hold", "disabeld": true, "conditions": []});
+    for (path, body, field, nearest) in [
+        ("users/anna/rules", json!({"rules": [rule]}), "rules.condition", "rules.conditions"),
+        ("mail-rules", json!({"rules": [flow]}), "rules.disabeld", "rules.disabled"),
+        ("users/anna", json!({"name": "anna", "person": {"fone": "1"}}), "person.fone", "phone"),
+        ("senders", json!({"blok": ["x@remote.example"]}), "blok", "block"),
     ] {
-        let response = admin.send("PUT", &format!("/api/v1/{path}"), Some(body)).await;
-        assert!(response.status.is_success(), "{path}: {}", response.text());
-        assert_eq!(response.header("x-posthouse-ignored-fields"), expected);
+        let before = send(&mut admin, "GET", path, Value::Null, 200).await;
+        let refusal = send(&mut admin, "PUT", path, body, 422).await;
+        assert_eq!(refusal["field"], field);
+        assert!(refusal["remedy"].as_str().unwrap().contains(nearest), "{refusal}");
+        assert_eq!(send(&mut admin, "GET", path, Value::Null, 200).await, before);
     }
 }

@@ -111,7 +111,7 @@ async fn bootstrap_data_uses_the_host_then_the_users_domain() {
     let wanted = json!({
         "release": "", "appearance": appearance, "session": null, "preferences": null,
         "tickets": false, "identity_provider": null, "passkey_host": "mail.example.test",
-        "automatic_sign_on": false, "stay_signed_in_days": 30,
+        "automatic_sign_on": false, "stay_signed_in_days": 30, "standby": false,
     });
     assert_eq!(anonymous, wanted);
     assert_eq!(start_at(&mut node.client(), "branch.test").await["appearance"]["name"], "All");

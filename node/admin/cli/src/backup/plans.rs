@@ -9,6 +9,7 @@ use posthouse_backup::{
     BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanInput, PlanView,
     RestorePointInfo, RestoreTestReport,
     api::{BackupPlans, RestorePoints},
+    drill_report,
 };
 use serde_json::json;
 use uuid::Uuid;
@@ -62,8 +63,7 @@ pub enum PlanCommand {
         /// Name of the backup job.
         name: String,
     },
-    /// Take over a backup destination from the cluster that wrote to it before. Use this after
-    /// restoring the cluster.
+    /// Take over one backup destination from the cluster that wrote to it before.
     TakeOver(PlanSelector),
 }
 
@@ -72,6 +72,12 @@ pub enum PlanCommand {
 pub struct PlanSelector {
     /// Name of the backup job. Can be omitted if there is only one.
     plan: Option<String>,
+}
+
+impl PlanSelector {
+    pub(super) async fn find(&self, session: &CliSession) -> Result<PlanView> {
+        find(session, self.plan.as_deref()).await
+    }
 }
 
 /// The settings of a backup plan.
@@ -257,7 +263,7 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
             return session.print_success(&text, &json!({ "id": plan.id }));
         }
         PlanCommand::TakeOver(which) => {
-            let id = find(session, which.plan.as_deref()).await?.id;
+            let id = which.find(session).await?.id;
             let plan = session.post(&format!("backup-plans/{id}/take-over"), &json!({})).await?;
             return session.print_success(
                 "This cluster has taken over the destination and is starting a backup.",
@@ -273,7 +279,7 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
 }
 
 pub(super) async fn points(session: &CliSession, which: &PlanSelector) -> Result<()> {
-    let id = find(session, which.plan.as_deref()).await?.id;
+    let id = which.find(session).await?.id;
     print_points(&list_points(session, id).await?, session.json)
 }
 
@@ -291,14 +297,21 @@ pub(super) fn print_points(points: &[RestorePointInfo], json: bool) -> Result<()
     Ok(())
 }
 
-/// Starts a job and waits for it to finish. The job continues on the node if the command is
-/// interrupted.
 pub(super) async fn run_job(
     session: &CliSession,
     which: &PlanSelector,
     job: BackupJob,
 ) -> Result<()> {
-    let before = find(session, which.plan.as_deref()).await?;
+    print_result(session, wait_for_job(session, which.find(session).await?, job).await?, job)
+}
+
+/// Starts a job and waits for it to finish. The job continues on the node if the command is
+/// interrupted.
+pub(super) async fn wait_for_job(
+    session: &CliSession,
+    before: PlanView,
+    job: BackupJob,
+) -> Result<PlanView> {
     let path = format!("backup-plans/{}", before.id);
     let what = if job == BackupJob::Backup { "runs" } else { "restore-tests" };
     let mut plan: PlanView = session.post_as(&format!("{path}/{what}"), &json!({})).await?.body;
@@ -325,6 +338,10 @@ pub(super) async fn run_job(
     }
     let is_new = (&plan.last, &plan.restore_test) != (&before.last, &before.restore_test);
     ensure!(is_new, "the run was cancelled because the backup job was paused");
+    Ok(plan)
+}
+
+pub(super) fn print_result(session: &CliSession, plan: PlanView, job: BackupJob) -> Result<()> {
     match job {
         BackupJob::Backup => {
             print_backup_report(session, &plan.last.context("the node's response has no report")?)
@@ -367,6 +384,7 @@ fn print_restore_test_report(session: &CliSession, report: &RestoreTestReport) -
     } else if let Some(point) = &report.point {
         say!("Restore point {}: {}", point.id, describe_point(point));
         say!("{} messages were restored with matching flags and hashes.", report.messages);
+        say!("Recovery time: {}", drill_report::duration(report.recovery_ms));
         report
             .damaged
             .iter()

@@ -3,6 +3,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
+use futures_util::future::join_all;
 use posthouse_directory::{
     AccountId, AccountKind, BookingPolicy, Change, Delegate, DelegateOptions, GroupInfo,
     MeetingDelivery, ResourceInfo, Share, ShareAccess, key, new_id,
@@ -608,4 +609,50 @@ async fn delegates_copy_of_a_reply_to_a_private_meeting_is_private() {
     store_event(&site, owner, "m", &format!("{lines}\nCLASS:PRIVATE")).await;
     submit(&site, "chen", "anna", &mail("chen@example.test", "REPLY", "m", &lines)).await;
     assert!(posthouse_mime::privacy::is_private(site.inbox("ben").await[0].as_bytes()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn all_replies_that_arrive_together_are_recorded() {
+    let site = TestServer::new().await;
+    let names: Vec<_> = (0..50).map(|number| format!("guest{number}")).collect();
+    let attendee =
+        |name: &str, status| format!("\nATTENDEE;PARTSTAT={status}:mailto:{name}@example.test");
+    let meeting = format!("{}\nORGANIZER:mailto:anna@example.test", day(3));
+    let invited: String = names.iter().map(|name| attendee(name, "NEEDS-ACTION")).collect();
+    let anna = id(&site, "anna");
+    store_event(&site, anna, "party", &format!("{meeting}{invited}")).await;
+    for name in &names {
+        add(&site, name, None).await;
+    }
+    site.set(key::SESSIONS_PER_ADDRESS, "100").await;
+    let clients = join_all(names.iter().map(|name| site.authenticated(name))).await;
+    let replies = names.iter().zip(clients).map(async |(name, mut client)| {
+        let from = format!("{name}@example.test");
+        let reply = mail(&from, "REPLY", "party", &(meeting.clone() + &attendee(name, "ACCEPTED")));
+        client.transaction(&from, &["anna@example.test"], &reply).await
+    });
+    assert!(join_all(replies).await.iter().all(|reply| reply.starts_with("250")));
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(stored_event(&site, anna, "party").await.matches("ACCEPTED").count(), 50);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn room_releases_the_old_part_of_a_split_series_before_it_books_the_new_one() {
+    let site = TestServer::new().await;
+    let room = add(&site, "room", Some(AccountKind::Resource(ResourceInfo::default()))).await;
+    let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:room@example.test";
+    let mut client = site.authenticated("anna").await;
+    for round in 0..10_i64 {
+        let series = |from: i64, count| {
+            format!("{}\nRRULE:FREQ=DAILY;COUNT={count}", day(2 + round * 6 + from))
+        };
+        let (old, new) = (format!("old{round}"), format!("new{round}"));
+        assert!(book(&site, "anna", &old, &series(0, 5)).await.contains("ACCEPTED"));
+        for (uid, lines) in [(&old, series(0, 2) + "\nSEQUENCE:1"), (&new, series(2, 3))] {
+            let request = mail("anna@example.test", "REQUEST", uid, &format!("{lines}\n{people}"));
+            client.transaction("anna@example.test", &["room@example.test"], &request).await;
+        }
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert!(stored_event(&site, room, &new).await.contains("ACCEPTED"), "{round}");
+    }
 }

@@ -15,6 +15,7 @@ mod false_positives;
 mod filter_controls;
 mod filtering;
 mod forwarded_spam;
+mod forwarding_webs;
 mod generated_mail;
 mod greylisting;
 mod hostile;

@@ -199,7 +199,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     std::fs::create_dir(&folder).unwrap();
     site.directory.backup_to(folder.join(BACKUP_FILE)).await.unwrap();
     let begun =
-        init_cluster_from_backup(&folder, ("new.test", ""), &[], 7, env.clock.now()).unwrap();
+        init_cluster_from_backup(&folder, ("new.test", ""), &[], 7, Default::default()).unwrap();
     let node = Node::open(env, NodeOptions::standalone(NodeId(begun.node), folder.join("log")))
         .await
         .unwrap();

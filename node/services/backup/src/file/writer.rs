@@ -30,7 +30,7 @@ const DIRECTORY_CHUNK_SIZE: usize = 1 << 20;
 pub type ChunkSender = mpsc::Sender<Result<Bytes, String>>;
 
 /// Writes an online backup of the whole domain. Each mailbox is a consistent snapshot, and the
-/// directory is copied at the start. The outbound queue is not included. `folder` holds the
+/// directory and the queue are copied at the start. `folder` holds the
 /// temporary copy of the directory.
 ///
 /// The backup is complete only if this function returns `Ok`.
@@ -79,8 +79,8 @@ pub async fn export_restore_point(
     writer.finish().await.map(|()| Vec::new())
 }
 
-/// Copies the directory database, adds the scheduled messages and opens the copy. Also returns an
-/// error for each store whose scheduled messages are missing. The path `to` exists only while the
+/// Copies the directory database, adds the queue and opens the copy. Also returns an error for
+/// each store whose queue is missing. The path `to` exists only while the
 /// copy is being written.
 pub(crate) async fn copy_directory(
     parts: &NodeState,
@@ -92,7 +92,7 @@ pub(crate) async fn copy_directory(
     parts.directory.backup_to(copy.0.clone()).await.map_err(BackupError::unavailable)?;
     let mut missed = Vec::new();
     for store in parts.stores.all().into_iter().filter(|store| !parts.stores.is_lost(*store)) {
-        missed.extend(crate::scheduled::save(&parts.stores, store, &copy.0).await.err());
+        missed.extend(crate::queue::save(&parts.stores, store, &copy.0).await.err());
     }
     Ok((tokio::fs::File::open(&copy.0).await?, missed))
 }

@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::{BackupPlan, BackupPlans};
 use crate::{
     BackupJob, BackupProgress, BackupReport, PlanView, RestorePointInfo, RestoreTestReport, Result,
+    TestedMailbox,
 };
 
 /// The namespace of the ephemeral entries in the directory. Each key is a plan id followed by one
@@ -18,6 +19,10 @@ use crate::{
 const SPACE: &str = "backup plan";
 const STATE_KEY: u8 = b's';
 const PROGRESS_KEY: u8 = b'p';
+/// The mailboxes of the last restore test. A page number follows.
+const TESTED_KEY: u8 = b't';
+/// This many fit into one entry, even with the longest addresses.
+const MAILBOXES_PER_PAGE: usize = 100;
 /// The key suffixes of job requests, indexed by [`BackupJob`].
 const REQUEST_KEYS: [u8; 2] = *b"br";
 
@@ -75,21 +80,26 @@ fn key(plan: Uuid, what: u8) -> Vec<u8> {
     [plan.as_bytes().as_slice(), &[what]].concat()
 }
 
+fn page_key(plan: Uuid, number: u32) -> Vec<u8> {
+    [key(plan, TESTED_KEY).as_slice(), &number.to_be_bytes()].concat()
+}
+
 impl BackupPlans {
     fn load<T: DeserializeOwned>(&self, plan: Uuid, what: u8) -> Option<T> {
         serde_json::from_slice(&self.directory.ephemeral(SPACE, &key(plan, what))?).ok()
     }
 
     fn put_change<T: Serialize>(&self, plan: Uuid, what: u8, value: Option<&T>) -> Change {
+        let lifetime = if what == PROGRESS_KEY { PROGRESS_TTL } else { STATE_TTL };
+        self.put_at(key(plan, what), value, lifetime)
+    }
+
+    fn put_at<T: Serialize>(&self, key: Vec<u8>, value: Option<&T>, lifetime: Duration) -> Change {
         Change::PutEphemeral {
             space: SPACE.to_owned(),
-            key: key(plan, what),
+            key,
             value: value.and_then(|value| serde_json::to_vec(value).ok()),
-            expires: self.env.clock.now().after(if what == PROGRESS_KEY {
-                PROGRESS_TTL
-            } else {
-                STATE_TTL
-            }),
+            expires: self.env.clock.now().after(lifetime),
             only_new: false,
         }
     }
@@ -105,6 +115,23 @@ impl BackupPlans {
     pub(super) fn clear_state(&self, plan: Uuid) -> Vec<Change> {
         let all = [STATE_KEY, PROGRESS_KEY].into_iter().chain(REQUEST_KEYS);
         all.map(|what| self.put_change::<()>(plan, what, None)).collect()
+    }
+
+    /// Stores the results of a restore test for each mailbox, in place of the earlier ones.
+    pub(crate) async fn save_tested(&self, plan: Uuid, all: &[TestedMailbox]) -> Result<()> {
+        let mut pages: Vec<_> = all.chunks(MAILBOXES_PER_PAGE).map(Some).collect();
+        pages.resize(pages.len().max(self.tested_pages(plan).count()), None);
+        for (number, page) in (0..).zip(pages) {
+            let put = self.put_at(page_key(plan, number), page.as_ref(), STATE_TTL);
+            self.change(actor(), vec![put]).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn tested_pages(&self, plan: Uuid) -> impl Iterator<Item = Vec<TestedMailbox>> {
+        (0..).map_while(move |number| {
+            serde_json::from_slice(&self.directory.ephemeral(SPACE, &page_key(plan, number))?).ok()
+        })
     }
 
     pub(crate) fn state(&self, plan: Uuid) -> PlanState {
@@ -133,7 +160,11 @@ impl BackupPlans {
         let is_pending = |job: &BackupJob| {
             ![0, state.answered[*job as usize]].contains(&self.last_request(plan, *job))
         };
-        [BackupJob::Backup, BackupJob::RestoreTest].into_iter().filter(is_pending).collect()
+        // A restored state has the request for the very backup that saved it.
+        let can_run =
+            |job: &BackupJob| *job != BackupJob::Backup || !self.directory.is_on_standby();
+        let all = [BackupJob::Backup, BackupJob::RestoreTest].into_iter();
+        all.filter(is_pending).filter(can_run).collect()
     }
 
     /// Returns the first scheduled time after the last complete restore point. A time in the past
@@ -167,9 +198,9 @@ impl BackupPlans {
 
     /// Returns the job that the plan must run now, if any.
     pub(crate) fn due_job(&self, plan: &BackupPlan, state: &PlanState) -> Option<BackupJob> {
-        let now = self.env.clock.now();
-        if let Some(job) = self.pending_jobs(plan.id, state).first() {
-            return Some(*job);
+        let (now, pending) = (self.env.clock.now(), self.pending_jobs(plan.id, state));
+        if !pending.is_empty() || self.directory.is_on_standby() {
+            return pending.first().copied();
         }
         let repairs = state.needs_repair() && !plan.paused;
         if repairs || self.next_run(plan, state).is_some_and(|next| next <= now) {
@@ -194,7 +225,11 @@ impl BackupPlans {
         PlanView {
             next: self.next_run(&plan, &state),
             asked: self.pending_jobs(plan.id, &state),
-            alerts: self.plan_alerts(&plan, &state, progress.as_ref()),
+            // A restored state is overdue, and may show the very run that saved it as unfinished.
+            alerts: match self.directory.is_on_standby() {
+                true => Vec::new(),
+                false => self.plan_alerts(&plan, &state, progress.as_ref()),
+            },
             remaining_seconds: progress
                 .as_ref()
                 .and_then(|it| it.remaining_seconds(self.env.clock.now())),

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{BodyHash, Flags, ModSeq, Uid};
+use posthouse_store::{BodyHash, Flags, FolderId, ModSeq, Uid};
 
 use super::RestoreMode;
 use crate::SavedItem;
@@ -50,6 +50,35 @@ fn key(saved: &SavedItem) -> ItemKey<'_> {
     match &saved.object {
         Some(row) => ItemKey::Object(&row.facts.ident),
         None => ItemKey::Message(saved.item.body, saved.item.received.0),
+    }
+}
+
+/// The folders in which the live mailbox has each item. An item that was moved is not missing.
+#[derive(Default)]
+pub(super) struct Whereabouts(HashMap<Content, Vec<FolderId>>);
+
+/// A client that moves a message by uploading it again does not keep its exact arrival time.
+#[derive(PartialEq, Eq, Hash)]
+enum Content {
+    Message(BodyHash),
+    Object(String),
+}
+
+impl Whereabouts {
+    pub(super) fn add(&mut self, folder: FolderId, items: Vec<LiveItem>) {
+        for LiveItem { object, body, .. } in items {
+            let content = object.map_or(Content::Message(body), |(_, uid)| Content::Object(uid));
+            self.0.entry(content).or_default().push(folder);
+        }
+    }
+
+    /// Returns whether a folder other than `own` has the item.
+    pub(super) fn is_elsewhere(&self, saved: &SavedItem, own: Option<FolderId>) -> bool {
+        let content = match &saved.object {
+            Some(row) => Content::Object(row.facts.ident.clone()),
+            None => Content::Message(saved.item.body),
+        };
+        self.0.get(&content).is_some_and(|all| all.iter().any(|folder| Some(*folder) != own))
     }
 }
 

@@ -14,7 +14,7 @@ use posthouse_store::{FolderId, ModSeq};
 
 use super::{
     PreviewLine, RestoreCounts, RestoreError, RestoreMode, RestoreReport, browse,
-    compare::{ItemAction, LiveItem},
+    compare::{ItemAction, LiveItem, Whereabouts},
     jobs::{JobRecord, RestoreJob, RestoreProgress, RestoreStep},
     live::LiveMailbox,
     saved_directory::SavedDirectory,
@@ -33,6 +33,9 @@ const REMOVAL_UID_SPAN: u32 = 1024;
 const REPORT_SIZE_LIMITS: (usize, usize) = (40_000, 20_000);
 /// The minimum interval between progress updates for steps that change nothing.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+const MOVED_NOTE: &str =
+    "items that are now in another folder, such as Trash, are not missing and stay where they are";
 
 pub(super) struct JobExecution<'a> {
     worker: &'a RestoreWorker,
@@ -58,6 +61,8 @@ struct MailboxContext<'a> {
     removed: RemovedMail,
     /// The UIDs of the objects that are private now. Their saved versions may not be.
     private: HashSet<String>,
+    /// Empty unless only missing items are restored.
+    whereabouts: Whereabouts,
 }
 
 fn json_len(value: &impl serde::Serialize) -> usize {
@@ -269,8 +274,21 @@ impl<'a> JobExecution<'a> {
         let live = LiveMailbox::new(&worker.restores.stores, target.mailbox);
         let removed = RemovedMail::load(&worker.restores.directory);
         let private = if self.is_preview { HashSet::new() } else { live.private_objects().await? };
-        let context =
-            MailboxContext { number, repository, point, target, live, watermark, removed, private };
+        let whereabouts = match job.order.way {
+            RestoreMode::Missing => live.whereabouts().await?,
+            _ => Whereabouts::default(),
+        };
+        let context = MailboxContext {
+            number,
+            repository,
+            point,
+            target,
+            live,
+            watermark,
+            removed,
+            private,
+            whereabouts,
+        };
         let before = self.progress.report.counts;
         if saved.fingerprint.is_none() {
             let owner = browse::mailbox_label(saved);
@@ -437,6 +455,11 @@ impl<'a> JobExecution<'a> {
                 })
                 .map(|(saved, current)| write::PendingItem { saved, current, bytes: None })
                 .collect();
+            let is_moved =
+                |one: &mut write::PendingItem<'_>| context.whereabouts.is_elsewhere(one.saved, id);
+            if pending.extract_if(.., is_moved).count() > 0 {
+                self.report_note(MOVED_NOTE.into());
+            }
             let mut counts = RestoreCounts::default();
             if self.is_preview {
                 removed::fetch_suspects(context, &mut pending).await?;

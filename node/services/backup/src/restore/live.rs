@@ -11,7 +11,11 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-use super::{FolderKind, RestoreCounts, RestoreError, browse::SavedItemView, compare::LiveItem};
+use super::{
+    FolderKind, RestoreCounts, RestoreError,
+    browse::SavedItemView,
+    compare::{LiveItem, Whereabouts},
+};
 
 /// A folder, calendar or address book in the live mailbox.
 #[derive(Clone)]
@@ -181,6 +185,14 @@ impl<'a> LiveMailbox<'a> {
                 return Ok(all);
             }
         }
+    }
+
+    pub(super) async fn whereabouts(&self) -> Result<Whereabouts, RestoreError> {
+        let mut all = Whereabouts::default();
+        for folder in self.folders().await? {
+            all.add(folder.id, self.items(&folder).await?);
+        }
+        Ok(all)
     }
 
     async fn objects(&self, folder: FolderId) -> Result<Vec<LiveItem>, RestoreError> {

@@ -218,6 +218,11 @@ impl<'a> RestoreTarget<'a> {
         saved.retain(|one| self.covers(one.path()));
         let current = live.folders().await?;
         let uses: HashSet<_> = current.iter().map(|one| one.purpose).collect();
+        // Missing items return to their folder under its present name.
+        let follows_renames =
+            self.request.way == RestoreMode::Missing && self.mailbox == self.saved.id.0;
+        let by_id = current.iter().filter(|_| follows_renames).map(|one| (one.id, one.clone()));
+        let by_id: HashMap<_, _> = by_id.collect();
         let mut current: HashMap<_, _> =
             current.into_iter().map(|one| (one.path.clone(), one)).collect();
         let mut pairs = Vec::new();
@@ -226,7 +231,10 @@ impl<'a> RestoreTarget<'a> {
             let (kind, purpose) = (folder.kind, folder.saved.state.folder.purpose);
             let is_plain = kind == FolderKind::Mail && (is_beside || uses.contains(&purpose));
             let purpose = if is_plain { FolderUse::None } else { purpose };
-            let current = current.remove(&path);
+            let same = by_id.get(&folder.saved.state.folder.id).filter(|one| one.kind == kind);
+            let (path, name) =
+                same.map_or((path, name), |one| (one.path.clone(), one.name.clone()));
+            let current = same.cloned().or_else(|| current.remove(&path));
             pairs.push(FolderPair { path, name, kind, purpose, saved: Some(folder), current });
         }
         if self.removes_extra() {

@@ -1,7 +1,7 @@
 //! Tests the contents, cost and restoration of restore points.
 
 use bytes::Bytes;
-use posthouse_directory::{AccountId, RetainedMailbox};
+use posthouse_directory::{AccountId, Change, RetainedMailbox, Standby};
 use posthouse_store::{
     DeletedItemRetention, FlagChange, FolderChange, FolderScope, FolderUse, Message, ObjectChange,
     ObjectKind, ObjectMetadata, Precondition, Stores,
@@ -208,6 +208,10 @@ async fn full_restore_includes_recoverable_items_audit_log_and_retained_mailboxe
     let ((node, new), [.., home]) = (nodes.swap_remove(0), homes);
     let restored_cluster = BackupFixture::from_node(home, node, new, fixture.target.clone());
     let before = fixture.target.0.lock().files.clone();
+    let on_standby = (restored_cluster.run_restore_test().await, restored_cluster.view().alerts);
+    assert!(on_standby.0.passed && on_standby.1.is_empty(), "{on_standby:?}");
+    let end = Change::remove::<Standby>(Standby::KEY);
+    restored_cluster.parts.directory.change(actor(), end).await.unwrap();
     assert!(
         restored_cluster.try_to_back_up().await.point.is_none() && restored_cluster.view().foreign
     );

@@ -88,6 +88,10 @@ impl Invitation {
         Self { with_files, mail_size: mail.len(), ..self }
     }
 
+    pub fn uid(&self) -> &str {
+        &self.uid
+    }
+
     /// Returns the iCalendar text.
     pub fn text(&self) -> &str {
         &self.text

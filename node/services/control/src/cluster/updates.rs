@@ -89,7 +89,9 @@ impl UpdateManager {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
-        tasks.spawn_job("update-rollout", self, Self::coordinate_rollout);
+        tasks.also_on_standby(|tasks| {
+            tasks.spawn_job("update-rollout", self, Self::coordinate_rollout);
+        });
         tasks.spawn_job(UPDATE_CHECK_JOB, self, Self::check_periodically);
         tasks.spawn_job(UPDATE_WINDOW_JOB, self, Self::install_in_windows);
     }

@@ -33,7 +33,14 @@ impl Query for Search {
     const NAME: &'static str = "Messages";
 
     async fn answer(&self, node: &Nodes) -> Result<Vec<MessageEvent>> {
-        let search: TrackingQuery = convert(&self.0)?;
+        let mut search: TrackingQuery = convert(&self.0)?;
+        let directory = &node.state.directory;
+        if let Some(user) =
+            directory.address_owner(search.text.trim()).filter(|it| it.user().is_some())
+        {
+            let all = directory.own_addresses(user.id);
+            search.other_addresses = all.iter().map(|address| address.to_lowercase()).collect();
+        }
         api_events(node, node.read_tracking(move |log| log.find(&search)).await?)
     }
 }

@@ -21,16 +21,21 @@ pub fn is_external(directory: &Directory, address: &str) -> bool {
 /// Returns whether mail for an address can leave the local domains, directly or through an alias,
 /// a group or a mailing list.
 pub fn reaches_external(directory: &Directory, address: &str) -> bool {
+    external_count(directory, address) > 0
+}
+
+/// Counts the external recipients of an address after expansion. A mailing list counts once,
+/// because its posts have a limit of their own.
+pub fn external_count(directory: &Directory, address: &str) -> u64 {
     let leaves = |address: &str| {
         is_external(directory, address)
             || directory.list_address(address).is_some_and(|to| to.function != ListFunction::Folder)
     };
-    leaves(address)
-        || directory
-            .resolve(address)
-            .targets
-            .iter()
-            .any(|target| matches!(target, DeliveryTarget::Remote(remote) if leaves(remote)))
+    if leaves(address) {
+        return 1;
+    }
+    let is_counted = |target: &&DeliveryTarget| matches!(target, DeliveryTarget::Remote(remote) if leaves(remote));
+    directory.resolve(address).targets.iter().filter(is_counted).count() as u64
 }
 
 /// Returns the addresses through which the user's active script forwards mail externally, except

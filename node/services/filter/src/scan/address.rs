@@ -4,7 +4,8 @@
 use std::fmt;
 
 use posthouse_net::Stream;
-use tokio::net::{TcpStream, UnixStream};
+use posthouse_net::egress;
+use tokio::net::UnixStream;
 
 /// The protocol that a scanner speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +104,7 @@ impl ScannerAddress {
             let socket = UnixStream::connect(&self.address).await.map_err(explain)?;
             return Ok(Box::new(socket));
         }
-        let socket = TcpStream::connect(&self.address).await.map_err(explain)?;
+        let socket = egress::read_only(egress::connect(&self.address)).await.map_err(explain)?;
         let _ = socket.set_nodelay(true);
         Ok(Box::new(socket))
     }

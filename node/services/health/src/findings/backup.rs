@@ -4,6 +4,7 @@ use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 
 use posthouse_alerts::{Finding, kind};
 use posthouse_backup::PlanView;
+use posthouse_net::egress::OnStandby;
 use posthouse_remote_storage::StorageLocation;
 use tokio::sync::Semaphore;
 
@@ -13,6 +14,11 @@ use crate::Health;
 const MAX_AGE: Duration = Duration::from_secs(8 * 24 * 3600);
 /// A file system that takes longer to respond is not the one on which the node runs.
 const STAT_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) fn standby(health: &Health) -> Option<Finding> {
+    let finding = || Finding::new(kind::STANDBY, "", OnStandby, OnStandby::REMEDY);
+    health.directory.is_on_standby().then(finding)
+}
 
 pub(super) fn alerts(health: &Health) -> Vec<Finding> {
     let mut all = Vec::new();
@@ -35,6 +41,9 @@ pub(super) fn alerts(health: &Health) -> Vec<Finding> {
 /// Reports that no scheduled job has a recent backup outside the data disk. A download protects only
 /// the past, and nothing is known about its file.
 pub(super) async fn missing(health: &Health) -> Option<Finding> {
+    if health.directory.is_on_standby() {
+        return None;
+    }
     let mut reasons = Vec::new();
     for plan in health.plans.list() {
         let reason = shortcoming(health, &plan).await?;

@@ -1,10 +1,11 @@
-//! Findings about the machine's clock and its built-in DNS resolver.
+//! Findings about the machine's clock, its limit on open files and its built-in DNS resolver.
 
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::Timestamp;
 use posthouse_datadir::TimeSync;
 use posthouse_mime::utc;
 use posthouse_mta::ResolverOutage;
+use posthouse_net::descriptors;
 
 use super::own;
 use crate::Health;
@@ -28,6 +29,17 @@ pub(super) fn clock(health: &Health) -> Option<Finding> {
             Some(own(health, kind::NOT_CHECKED, "clock", message, remedy))
         }
     }
+}
+
+pub(super) const OPEN_FILES_REMEDY: &str = "Look for a client with many connections. Otherwise \
+    raise the limit: LimitNOFILE in the systemd service, or nofile in the container's ulimits.";
+
+/// The finding outlasts a shortage, because an administrator cannot connect during it.
+pub(super) fn open_files(health: &Health) -> Option<Finding> {
+    descriptors::since_refusal().filter(|time| time.as_secs() < 15 * 60)?;
+    let (host, limit) = (&health.host, descriptors::limit());
+    let message = format!("{host} has refused connections, near its limit of {limit} open files");
+    Some(own(health, kind::OPEN_FILES, "", message, OPEN_FILES_REMEDY))
 }
 
 fn unsynchronised(health: &Health) -> Finding {

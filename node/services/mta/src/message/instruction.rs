@@ -15,8 +15,9 @@ const LIST_APPROVED: &str = "X-Posthouse-List-Approved";
 const COLLECTED_LATE: &str = "X-Posthouse-Collected-Late";
 const COLLECTED_FOR: &str = "X-Posthouse-Collected-For";
 const MEMBER_RULE: &str = "X-Posthouse-Member-Rule";
-const FIELDS: [&str; 7] =
-    [SENDER, DISCLAIMER, LIST, LIST_APPROVED, COLLECTED_LATE, COLLECTED_FOR, MEMBER_RULE];
+const ORIGINAL: &str = "X-Posthouse-Original";
+const FIELDS: [&str; 8] =
+    [SENDER, ORIGINAL, DISCLAIMER, LIST, LIST_APPROVED, COLLECTED_LATE, COLLECTED_FOR, MEMBER_RULE];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Instruction {
@@ -37,6 +38,8 @@ pub(crate) enum Instruction {
     CollectedFor { user: AccountId, address: String },
     /// The post meets the conditions of the mail flow rule with this id, except those on members.
     MemberRule(u64),
+    /// A mail rule has forwarded the message, which first had this delivery id.
+    Original(DeliveryId),
 }
 
 impl Instruction {
@@ -76,6 +79,7 @@ impl Instruction {
             (COLLECTED_LATE, _) => Self::CollectedLate,
             (COLLECTED_FOR, _) => Self::CollectedFor { user: account()?, address: rest.to_owned() },
             (MEMBER_RULE, _) => Self::MemberRule(u64::from_str_radix(value, 16).ok()?),
+            (ORIGINAL, _) => Self::Original(DeliveryId(u128::from_str_radix(value, 16).ok()?)),
             _ => return None,
         })
     }
@@ -95,6 +99,7 @@ impl Instruction {
                 (COLLECTED_FOR, format!("{} {address}", user.0))
             }
             Self::MemberRule(id) => (MEMBER_RULE, format!("{id:x}")),
+            Self::Original(id) => (ORIGINAL, format!("{:x}", id.0)),
         }
     }
 
@@ -137,6 +142,7 @@ mod tests {
             ),
             (CollectedLate, "X-Posthouse-Collected-Late: yes"),
             (MemberRule(0xab), "X-Posthouse-Member-Rule: ab"),
+            (Original(DeliveryId(0xab)), "X-Posthouse-Original: ab"),
             (
                 CollectedFor { user: ID, address: "\"a b\"@isp.test".into() },
                 "X-Posthouse-Collected-For: 00000000-0000-0000-0000-000000000007 \"a b\"@isp.test",

@@ -222,6 +222,17 @@ texts! {
          Sitzungen des Kontos.\n\
          Wenn der Versand berechtigt ist, kann ein Administrator smtp.external_recipients_hourly \
          oder smtp.external_recipients_daily erhöhen.";
+    ReplyLimitSubject "limit.replies.subject":
+        "Automatic replies of {name} have reached their limit",
+        "Die automatischen Antworten von {name} haben ihr Limit erreicht";
+    ReplyLimit "limit.replies.text":
+        "The mailbox of {name} has sent {count} automatic replies to external recipients within \
+         {period}. Until that period ends, further messages are delivered without a reply.\n\n\
+         Check whether another system answers each reply with a new message.",
+        "Das Postfach von {name} hat innerhalb {period} {count} automatische Antworten an externe \
+         Empfänger gesendet. Bis zum Ende dieses Zeitraums werden weitere Nachrichten ohne Antwort \
+         zugestellt.\n\n\
+         Prüfen Sie, ob ein anderes System jede Antwort mit einer neuen Nachricht beantwortet.";
     ForwardLimitSubject "limit.forwarding.subject":
         "Mail rules of {name} have reached the external forwarding limit",
         "Die Regeln von {name} haben das Limit für externe Weiterleitungen erreicht";

@@ -14,12 +14,12 @@ use std::{
 };
 
 use posthouse_directory::RelayTls;
+use posthouse_net::egress;
 use posthouse_net::{Stream, tls};
 use posthouse_smtp_proto::{ResponseReader, SmtpResponse};
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
-    net::TcpStream,
     time::timeout,
 };
 use tokio_rustls::TlsConnector;
@@ -179,7 +179,7 @@ async fn with_timeout<T>(
 impl SmtpClient {
     async fn open(address: SocketAddr, stop: &CancellationToken) -> Result<Self, ClientError> {
         let connecting = async {
-            let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+            let connected = timeout(CONNECT_TIMEOUT, egress::connect(address)).await;
             connected.map_err(io::Error::from).flatten().map_err(|e| ClientError::unreachable(&e))
         };
         let stream = with_timeout(stop, CONNECT_TIMEOUT * 2, connecting).await?;

@@ -1,11 +1,29 @@
 //! Derives delivery ids, by which the stores recognise a repeated delivery.
 
 use posthouse_cluster::GroupId;
-use posthouse_store::{DeliveryId, SpoolEntry};
+use posthouse_mime::Header;
+use posthouse_store::{DeliveryId, Message, SpoolEntry};
+
+use crate::message::Instruction;
 
 /// Returns the delivery id of an entry.
 pub(crate) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
     entry.delivery.unwrap_or_else(|| derive_id(&format!("{} {}", store.0, entry.id.0)))
+}
+
+/// Returns the id of the original of a message that mail rules have forwarded, or else that of the
+/// entry.
+pub(super) fn original_delivery(
+    store: GroupId,
+    entry: &SpoolEntry,
+    message: &Message,
+) -> DeliveryId {
+    let original =
+        Instruction::all(&Header::parse(&message.0)).into_iter().find_map(|one| match one {
+            Instruction::Original(id) => Some(id),
+            _ => None,
+        });
+    original.unwrap_or_else(|| delivery(store, entry))
 }
 
 /// Derives a delivery id from `text` with 128-bit FNV-1a, which is stable across restarts.

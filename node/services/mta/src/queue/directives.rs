@@ -45,12 +45,7 @@ impl QueueContext {
 }
 
 impl ActiveEntry<'_> {
-    pub(super) async fn execute(&self, directive: Directive) -> DeliveryOutcome {
-        let _memory = self.context.reserve_memory(self.entry.size).await;
-        let message = match self.message().await {
-            Ok(message) => Message::clone(&message),
-            Err(error) => return error.into(),
-        };
+    pub(super) async fn execute(&self, directive: Directive, message: Message) -> DeliveryOutcome {
         let result = match directive {
             Directive::Copy(addresses) => self.copy(addresses, message).await,
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,

@@ -7,13 +7,16 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, DeliveryTarget, Directory};
+use posthouse_memory::{Share, WORKING};
+use posthouse_mime::may_have_calendar;
 use posthouse_smtp_proto::Address;
-use posthouse_store::{RelayRecipient, SpoolEntry, SpoolRecipient};
+use posthouse_store::{Message, RelayRecipient, SpoolEntry, SpoolRecipient};
 
 use super::{
     QueueContext,
-    active::ActiveEntry,
+    active::{ActiveEntry, LoadError},
     retry::{DeliveryFailure, DeliveryOutcome},
+    scheduling_order::Turn,
     sieve::srs_key,
     transaction::DomainDelivery,
 };
@@ -29,12 +32,15 @@ enum RecipientGroup<'a> {
 
 /// Attempts delivery to all recipients of an entry that the sending policy allows, and records each
 /// result as soon as it is known.
-pub(super) async fn process(context: &QueueContext, store: GroupId, entry: SpoolEntry) {
+pub(super) async fn process(context: &QueueContext, store: GroupId, entry: SpoolEntry, turn: Turn) {
     let gate = context.gate();
     let is_ready = |state: &&SpoolRecipient| gate.wait_reason(&entry, state).is_none();
     let ready: Vec<_> = entry.recipients.iter().filter(is_ready).collect();
     let active = ActiveEntry::new(context, store, &entry, ready.len());
-    let groups = groups(context, ready).into_iter().map(|group| run(&active, group));
+    let turn = Arc::new(turn);
+    let groups = groups(context, ready).into_iter().map(|group| run(&active, group, turn.clone()));
+    let groups: Vec<_> = groups.collect();
+    drop(turn);
     tokio::select! {
         _ = join_all(groups) => {}
         () = active.renew_lease() => {}
@@ -72,21 +78,36 @@ fn groups<'a>(context: &QueueContext, states: Vec<&'a SpoolRecipient>) -> Vec<Re
     groups
 }
 
-async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
+/// Loads the message within the memory budget. A scheduling message first waits for its turn,
+/// without holding memory that its predecessors may need.
+async fn load_in_turn(
+    active: &ActiveEntry<'_>,
+    turn: &Turn,
+) -> Result<(Arc<Message>, Share), LoadError> {
+    loop {
+        let memory = WORKING.reserve(2 * active.entry.size as usize).await;
+        let message = active.message().await?;
+        if !turn.has_predecessor() || !may_have_calendar(&message.0) {
+            return Ok((message, memory));
+        }
+        drop((message, memory));
+        turn.wait().await;
+    }
+}
+
+async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>, turn: Arc<Turn>) {
     match group {
         RecipientGroup::Local(states) => {
-            let context = active.context;
-            let memory = context.reserve_memory(active.entry.size).await;
-            let results = match active.message().await {
-                Ok(message) => {
-                    context.deliver_local(active.store, active.entry, states, &message).await
+            let results = match load_in_turn(active, &turn).await {
+                Ok((message, _memory)) => {
+                    let entry = (active.store, active.entry);
+                    active.context.deliver_local(entry, states, &message, turn).await
                 }
                 Err(error) => {
                     let outcome = DeliveryOutcome::from(error);
                     states.into_iter().map(|state| (state, outcome.clone())).collect()
                 }
             };
-            drop(memory);
             active.record_outcomes(&results).await;
         }
         RecipientGroup::Malformed(state) => {
@@ -95,15 +116,20 @@ async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
         }
         RecipientGroup::Directive(state, directive) => {
             let outcome = match directive {
-                Ok(directive) => active.execute(directive).await,
+                Ok(directive) => match load_in_turn(active, &turn).await {
+                    Ok((message, _memory)) => active.execute(directive, (*message).clone()).await,
+                    Err(error) => error.into(),
+                },
                 Err(error) => {
                     let text = format!("the stored directive is unreadable: {error}");
                     DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.0", text))
                 }
             };
+            drop(turn);
             active.record_outcomes(&vec![(state, outcome)]).await;
         }
         RecipientGroup::Domain(domain, mut states) => {
+            drop(turn);
             discard_if_removed(active, &mut states).await;
             if states.is_empty() {
                 return;

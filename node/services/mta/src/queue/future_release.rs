@@ -33,6 +33,10 @@ impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
     /// scan, on whichever node is then the leader.
     pub(super) async fn release_due(&self, store: &Store) {
+        // The sender may have cancelled a message since the backup.
+        if self.directory.is_on_standby() {
+            return;
+        }
         let now = self.env.clock.now();
         let replica = StoreClient::new(store);
         let Ok(due) = replica.due_submissions(now).await else { return };

@@ -22,6 +22,7 @@ use super::{
     delivery_id::derive_id,
     dkim::is_locally_submitted,
     retry::{DeliveryFailure, DeliveryOutcome},
+    scheduling_order::BEHIND,
 };
 use crate::{List, legal_hold::preserve};
 
@@ -116,8 +117,13 @@ impl QueueContext {
         invitation: &Arc<Invitation>,
     ) -> Result<String, DeliveryOutcome> {
         let id = derive_id(&format!("{} {} {} room", store.0, entry.id.0, room.0));
-        let BookingResult { is_for_managers, note, replies } =
-            self.itip.book(room, invitation, id).await.map_err(retry_later)?;
+        let (calendar, place) = ((MailboxId(room.0), None), (store, entry.id));
+        let booked = match self.order.is_behind(&calendar, place, self.env.clock.monotonic()) {
+            true => Err(retry_later(BEHIND)),
+            false => self.itip.book(room, invitation, id).await.map_err(retry_later),
+        };
+        self.order.record(calendar, place, self.env.clock.monotonic(), booked.is_err());
+        let BookingResult { is_for_managers, note, replies } = booked?;
         for reply in &replies {
             let sender = (vec![MailboxId(room.0)], FolderUse::Sent);
             let kept = preserve(&self.stores, &self.directory, sender, &reply.message).await;

@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
     QueueContext,
-    delivery_id::delivery,
+    delivery_id::original_delivery,
     dkim::sign,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
@@ -110,7 +110,7 @@ impl QueueContext {
             let failure = DeliveryFailure::local("4.3.5", "mailing lists are not available");
             return Some(DeliveryOutcome::Deferred(failure));
         };
-        let trigger = Trigger { store, delivery: delivery(store, entry) };
+        let trigger = Trigger { store, delivery: original_delivery(store, entry, message) };
         Some(match service.process((recipient, &to), trigger, &entry.envelope, message).await {
             Ok(note) => DeliveryOutcome::Delivered(Some(note)),
             Err(error) => outcome(&error),

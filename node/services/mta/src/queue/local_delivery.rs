@@ -3,6 +3,7 @@
 //! became local after the message was queued.
 
 mod forwarded_spam;
+mod meetings;
 mod store_delivery;
 
 use std::{
@@ -25,9 +26,10 @@ use posthouse_store::{
 use super::{
     QueueContext,
     active::RecipientOutcomes,
-    delivery_id::{delivery, derive_id},
+    delivery_id::{derive_id, original_delivery},
     imip::ItipContent,
     retry::{DeliveryFailure, DeliveryOutcome},
+    scheduling_order::Turn,
 };
 use crate::{
     legal_hold::preserve,
@@ -103,16 +105,15 @@ type MailboxOutcomes = HashMap<MailboxId, DeliveryOutcome>;
 
 impl QueueContext {
     /// Delivers to local recipients with one request per store. The delivery id is the same for
-    /// every attempt and every route, so a crash before the result is recorded cannot cause a
-    /// duplicate.
+    /// every attempt and every route, including forwards, so a mailbox gets the message once.
     pub(super) async fn deliver_local<'a>(
         &self,
-        store: GroupId,
-        entry: &SpoolEntry,
+        (store, entry): (GroupId, &SpoolEntry),
         states: Vec<&'a SpoolRecipient>,
         message: &Message,
+        turn: Arc<Turn>,
     ) -> RecipientOutcomes<'a> {
-        let delivery = delivery(store, entry);
+        let delivery = original_delivery(store, entry, message);
         let spooled = SpooledMessage { store, delivery, entry, message, unpacked: None };
         let itip = self.parse_invitation(message).await;
         let (mut routes, mut results) = (Vec::new(), Vec::new());
@@ -128,7 +129,10 @@ impl QueueContext {
             ItipContent::Invitation(invitation) => Some(invitation),
             ItipContent::Unusable(_) | ItipContent::Absent => None,
         };
-        let by_store = self.group_by_store(&mut routes, invitation).await;
+        let mut by_store = self.group_by_store(&mut routes, invitation).await;
+        let meetings = invitation.map(|one| self.meetings((store, entry.id), one, &attendees));
+        let behind = meetings.iter().flat_map(|all| all.hold_back(&mut by_store));
+        let mut outcomes: MailboxOutcomes = behind.collect();
         let private_copies: Vec<_> =
             routes.iter().flat_map(|route| &route.private_copies).copied().collect();
         let left_to_delegates: Vec<_> =
@@ -144,7 +148,11 @@ impl QueueContext {
             .map(|unpacked| (Message(unpacked.message.into()), unpacked.note))
             .unzip();
         let for_mailboxes = SpooledMessage { unpacked: unpacked.as_ref(), ..spooled };
-        let outcomes = self.deliver_copies(for_mailboxes, by_store, targets).await;
+        outcomes.extend(self.deliver_copies(for_mailboxes, by_store, targets).await);
+        if let Some(meetings) = meetings {
+            meetings.record(&outcomes);
+        }
+        drop(turn);
         if let Some(invitation) = invitation {
             self.itip.refresh_attendees(invitation, &attendees).await;
         }

@@ -69,6 +69,8 @@ impl Document for ForwardingPolicy {
 /// The reason why no delivery is attempted for a recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum WaitReason {
+    #[error("the restored cluster is on standby")]
+    Standby,
     #[error("outbound mail is on hold")]
     Held,
     #[error("waiting for the sending window")]
@@ -115,6 +117,7 @@ impl<'a> SendingGate<'a> {
             ),
             Err(_) => (Some(WaitReason::Misconfigured), None),
         };
+        let all = directory.is_on_standby().then_some(WaitReason::Standby).or(all);
         let split = directory.scan::<ForwardingPolicy>(&[]).into_iter().map(|(domain, policy)| {
             let reason = policy.map(|policy| match policy.mode {
                 ForwardingMode::Immediate => None,

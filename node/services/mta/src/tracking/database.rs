@@ -51,9 +51,9 @@ const SELECT_IDS: &str =
     "select id from event where +at >= ?1 and +at < ?2 and instr(data, ?3) and instr(data, ?4)";
 /// Restricts [`SELECT_IDS`] to a whole key or id (?5), or to a part of an address or subject (?6).
 /// An address selects only the events that name it, whereas a subject selects the whole message.
-/// Only the subjects of events whose JSON contains ?7 are searched.
+/// Only the subjects of events whose JSON contains ?7 are searched. ?8 lists further keys.
 const MATCH_TEXT: &str = "and sequence in (
-    select sequence from address where address = ?5
+    select sequence from address where address in (select ?5 union select value from json_each(?8))
     union select sequence from event where id = ?5
     union select sequence from search_text where instr(addresses, ?6)
     union select sequence from event where id in (
@@ -297,7 +297,17 @@ impl TrackingDb {
             statement.query(params![since, before, kind, junk])?
         } else {
             let (key, part) = (text.to_lowercase(), fold_case(text));
-            statement.query(params![since, before, kind, junk, key, part, SUBJECT_CHECKED])?
+            let others = serde_json::to_string(&search.other_addresses).unwrap_or_default();
+            statement.query(params![
+                since,
+                before,
+                kind,
+                junk,
+                key,
+                part,
+                SUBJECT_CHECKED,
+                others
+            ])?
         };
         let limit = search.limit.clamp(1, TrackingQuery::MAX_RESULTS);
         let mut ids: Vec<String> = Vec::new();

@@ -645,6 +645,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/backup-plans/{id}/drill-report": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the report of the last restore test as an HTML page for an auditor. */
+        get: operations["download_drill_report"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/backup-plans/{id}/points": {
         parameters: {
             query?: never;
@@ -2457,7 +2474,8 @@ export interface paths {
         /**
          * Moves messages and their events from all mailboxes to recoverable items that only
          *     administrators see, and optionally blocks senders.
-         * @description The removal runs in the background, and waits for stores that are unreachable.
+         * @description The removal runs in the background, and waits for stores that are unreachable. If an earlier
+         *     removal already covers the messages, that one is repeated and returned.
          */
         post: operations["create_message_removal"];
         delete?: never;
@@ -5659,6 +5677,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/takeover": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns whether this cluster is on standby after a restore, and lists the steps of the takeover. */
+        get: operations["get_takeover"];
+        put?: never;
+        /**
+         * Ends the standby, so that this cluster replaces the one whose backup it was restored from. The
+         *     response states the result of each step.
+         */
+        post: operations["take_over"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/templates": {
         parameters: {
             query?: never;
@@ -8218,6 +8257,8 @@ export interface components {
             /** @description The server version; empty for unauthenticated clients. */
             release: string;
             session?: components["schemas"]["CurrentUser"] | null;
+            /** @description Whether the cluster was restored from a backup and has not been taken over. */
+            standby: boolean;
             /**
              * Format: int64
              * @description The days for which a user can stay signed in; null if that is not offered.
@@ -14284,6 +14325,16 @@ export interface components {
             /** @description Whether all data was restored as it was saved and every file is intact. */
             passed: boolean;
             point?: components["schemas"]["RestorePoint"] | null;
+            /**
+             * Format: int64
+             * @description The number of queued and scheduled messages in the restore point.
+             */
+            queued?: number;
+            /**
+             * Format: int64
+             * @description The milliseconds that the restore took, without the verification.
+             */
+            recovery_ms?: number;
         };
         /** @description A restore job. */
         RestoreView: {
@@ -15597,6 +15648,39 @@ export interface components {
             /** @description The decoded text, for `POST /users/import`. */
             text: string;
         };
+        /** @description What a takeover will do, or has done. */
+        Takeover: {
+            /**
+             * Format: int64
+             * @description When the restored backup started, in milliseconds since the Unix epoch.
+             */
+            backup?: number | null;
+            /** @description The nodes of the original cluster that still accept connections. */
+            running_nodes: string[];
+            /** @description Whether the cluster is on standby. */
+            standby: boolean;
+            /** @description The steps, in order. */
+            steps: components["schemas"]["TakeoverStep"][];
+        };
+        /** @description The options of a takeover. */
+        TakeoverInput: {
+            /** @description Whether to take over although a node of the original cluster accepts connections. */
+            force?: boolean;
+        };
+        /** @description One step of a takeover. */
+        TakeoverStep: {
+            /** @description Why the step has failed, with the remedy. */
+            error?: string | null;
+            /** @description Who does it, and whether it is done. */
+            state: components["schemas"]["TakeoverStepState"];
+            /** @description What is to be done. */
+            task: string;
+        };
+        /**
+         * @description The state of a step of a takeover.
+         * @enum {string}
+         */
+        TakeoverStepState: "planned" | "done" | "failed" | "manual";
         /** @description The initial settings of new users. */
         Template: {
             /**
@@ -16431,6 +16515,8 @@ export interface components {
             reason: string;
             /** @description Whether settings are writable. */
             settings_writable: boolean;
+            /** @description Whether the cluster was restored from a backup and has not been taken over. */
+            standby: boolean;
         };
     };
     responses: never;
@@ -18061,6 +18147,36 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    download_drill_report: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/html": string;
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -29352,6 +29468,66 @@ export interface operations {
                 };
                 content: {
                     "application/zip": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_takeover: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Takeover"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    take_over: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TakeoverInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Takeover"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */

@@ -90,6 +90,7 @@ async fn flush_queue(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
+    posthouse_net::egress::check()?;
     if is_held(&context) {
         let problem = Problem::new(StatusCode::CONFLICT, "queue_held", "the queue is on hold");
         return Err(problem.remedy("Release the queue first."));

@@ -124,13 +124,14 @@ async fn beside_and_missing_modes_keep_existing_items() {
         ..fixture.restore_request(point, Some(&hit.path), RestoreMode::Replace)
     };
     assert_eq!(fixture.restore(one).await, [1, 0, 0]);
+    // The other two deleted messages are in the restored folders.
     assert_eq!(
         fixture.restore(fixture.restore_request(point, None, RestoreMode::Missing)).await,
-        [2, 0, 0]
+        [0, 0, 0]
     );
     let now = fixture.snapshot(fixture.anna).await;
     assert!(before.iter().all(|one| now.contains(one)));
-    assert_eq!((now.len(), fixture.recoverable_hashes().await), (before.len() + 5 + 3, Vec::new()));
+    assert_eq!((now.len(), fixture.recoverable_hashes().await), (before.len() + 5 + 1, Vec::new()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -250,4 +251,25 @@ async fn invalid_requests_are_rejected_with_a_remedy() {
             .await
             .contains("would be lost")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn item_that_was_moved_or_whose_folder_was_renamed_is_not_missing() {
+    let fixture = RestoreFixture::new().await;
+    let mailbox = fixture.anna;
+    fixture.add(mailbox, "INBOX", &["filed", "deleted"]).await;
+    fixture.add(mailbox, "Work", &["plan", "budget"]).await;
+    fixture.add(mailbox, "Done", &["minutes"]).await;
+    let point = fixture.world.back_up().await;
+    let (folder, uids) = (fixture.folder(mailbox, "INBOX").await, UidSet::from_uids([1]));
+    fixture.request(Request::Move { mailbox, folder, uids, to: "Done".into() }).await;
+    let change = FolderChange::Rename { from: "Work".into(), to: "Projects".into() };
+    fixture.request(Request::ChangeFolder { mailbox, change }).await;
+    let tidied = fixture.snapshot(mailbox).await;
+    fixture.remove(mailbox, "INBOX", (2, 2)).await;
+    fixture.remove(mailbox, "Projects", (2, 2)).await;
+
+    let request = fixture.restore_request(point, None, RestoreMode::Missing);
+    assert_eq!(fixture.restore(request).await, [2, 0, 0]);
+    assert_eq!(fixture.snapshot(mailbox).await, tidied);
 }

@@ -65,6 +65,10 @@ impl<'a> ActionRunner<'a> {
                     );
                 }
                 SieveAction::Vacation { to, message, copy } if is_first => {
+                    if !self.context.may_reply(self.incoming, &to).await {
+                        self.done.push("sent no automatic reply because of the limit".to_owned());
+                        continue;
+                    }
                     self.context.send_vacation_reply(self.incoming, &to, &message).await?;
                     self.done.push("sent an automatic reply".to_owned());
                     if let Some((folder, flags)) = copy {
@@ -171,9 +175,13 @@ impl<'a> ActionRunner<'a> {
         if recipients.is_empty() {
             self.warnings.push(format!("this account is not allowed to send mail to {to}"));
         } else if context.may_forward(incoming, primary, to).await {
-            context.redirect(incoming, primary, to, recipients).await?;
-            self.done.push(format!("forwarded the message to {to}"));
-            return Ok(true);
+            // Mailboxes that forward to each other and keep no copy would otherwise lose the message.
+            let is_sent = context.redirect(incoming, primary, to, recipients).await?;
+            self.done.push(match is_sent {
+                true => format!("forwarded the message to {to}"),
+                false => format!("kept the message because it was already forwarded to {to}"),
+            });
+            return Ok(is_sent);
         }
         self.done.push(refusal);
         Ok(false)

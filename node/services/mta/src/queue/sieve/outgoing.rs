@@ -1,7 +1,7 @@
 //! Sends the messages that scripts generate: redirects, automatic replies and error notifications.
 
 use posthouse_directory::{AccountId, DeliveryTarget, SenderIdentity};
-use posthouse_filter::rules::{active_script, reaches_external, user_scripts};
+use posthouse_filter::rules::{active_script, external_count, user_scripts};
 use posthouse_mime::Header;
 use posthouse_store::{
     CallError, Envelope, FolderDelivery, FolderUse, Message, NOTIFY_FAILURE, NewDelivery, Refusal,
@@ -63,31 +63,46 @@ impl QueueContext {
             return false;
         }
         let delivery = incoming.derive_id(&format!("forward {to}"));
-        !reaches_external(&self.directory, to)
-            || self.outbound_limiter.may_forward(AccountId(incoming.mailbox.0), delivery).await
+        let (owner, count) = (AccountId(incoming.mailbox.0), external_count(&self.directory, to));
+        count == 0 || self.outbound_limiter.may_forward(owner, delivery, count).await
+    }
+
+    /// Returns whether an automatic reply is within the owner's limit. Without one, a system that
+    /// answers each reply from a new address would loop.
+    pub(super) async fn may_reply(&self, incoming: &IncomingMessage<'_>, to: &str) -> bool {
+        let delivery = incoming.derive_id(&format!("reply {to}"));
+        let (owner, count) = (AccountId(incoming.mailbox.0), external_count(&self.directory, to));
+        count == 0 || self.outbound_limiter.may_reply(owner, delivery, count).await
     }
 
     /// Redirects the message with the script's owner as the envelope sender, so that bounces go to
-    /// the owner.
+    /// the owner. A mailbox forwards an original once to each address, by whatever paths it arrives.
+    /// Returns `false` for a copy from another mailbox that this one has already forwarded.
     pub(super) async fn redirect(
         &self,
         incoming: &IncomingMessage<'_>,
         primary: &str,
         to: &str,
         recipients: Vec<RelayRecipient>,
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let mut envelope = incoming.entry.envelope.clone();
         if !envelope.sender.is_empty() {
             primary.clone_into(&mut envelope.sender);
         }
         envelope.utf8 |= !to.is_ascii();
-        let head = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {primary}\r\n", envelope.sender);
+        let original = Instruction::Original(incoming.delivery);
+        let is_forwarded_copy = original.is_in(&Header::parse(&incoming.message.0));
+        let mark = if is_forwarded_copy { String::new() } else { original.line() };
+        let head =
+            format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {primary}\r\n{mark}", envelope.sender);
         let message = [head.as_bytes(), strip_delivery_fields(&incoming.message.0)].concat();
         let via = Some(primary.to_owned());
         let origin =
             MailOrigin { kind: MailOriginKind::Forward, author: Some(incoming.mailbox), via };
-        self.enqueue(incoming, (&format!("forward {to}"), origin), envelope, recipients, message)
-            .await
+        let action = format!("forward {to}");
+        let is_new =
+            self.enqueue(incoming, (&action, origin), envelope, recipients, message).await?;
+        Ok(is_new || !is_forwarded_copy)
     }
 
     pub(super) async fn send_vacation_reply(
@@ -115,8 +130,10 @@ impl QueueContext {
             message,
         )
         .await
+        .map(drop)
     }
 
+    /// Returns `false` if the action has already queued its message.
     pub(super) async fn enqueue(
         &self,
         incoming: &IncomingMessage<'_>,
@@ -124,19 +141,15 @@ impl QueueContext {
         envelope: Envelope,
         recipients: Vec<RelayRecipient>,
         message: Vec<u8>,
-    ) -> Result<(), String> {
-        let new = NewDelivery {
-            delivery: incoming.derive_id(action),
-            envelope,
-            local: Vec::new(),
-            relay: screened(&self.directory, origin, recipients),
-            message: Message(message.into()),
-        };
+    ) -> Result<bool, String> {
+        let (delivery, message) = (incoming.derive_id(action), Message(message.into()));
         let owner = (vec![incoming.mailbox], FolderUse::Sent);
-        let kept = preserve(&self.stores, &self.directory, owner, &new.message).await;
+        let kept = preserve(&self.stores, &self.directory, owner, &message).await;
         kept.map_err(|error| error.to_string())?;
-        let spooled = self.stores.in_store(incoming.store).deliver_once(new).await;
-        spooled.map_err(|error| error.to_string())
+        let relay = screened(&self.directory, origin, recipients);
+        let store = self.stores.in_store(incoming.store);
+        let spooled = store.spool_batches(delivery, envelope, relay, message).await;
+        spooled.map(|entry| entry.is_some()).map_err(|error| error.to_string())
     }
 
     /// Stores the copy of an automatic reply. Returns `false` if the mailbox is full.

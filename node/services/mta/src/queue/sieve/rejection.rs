@@ -47,6 +47,7 @@ impl QueueContext {
             || !incoming.may_bounce()
             || self.is_restricted(incoming, to)
             || !may_answer(&self.directory, to, &incoming.message.0)
+            || !self.may_reply(incoming, to).await
         {
             return Ok(false);
         }

@@ -1,0 +1,71 @@
+//! Tests that rules and automatic replies cannot multiply a message.
+
+use posthouse_directory::{AccountKind, GroupInfo, User, key};
+use posthouse_testkit::account;
+
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
+
+async fn receive(site: &TestServer, from: &str, to: &str, subject: &str) {
+    let text = format!("From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\n\r\nx\r\n");
+    let reply = site.transfer().await.mail(from, &[to], &text).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn message_reaches_each_mailbox_once_through_any_web_of_forwards() {
+    let site = TestServer::new().await;
+    let names: Vec<_> = (0..8).map(|number| format!("member{number}")).collect();
+    let mut members = Vec::new();
+    for name in &names {
+        members.push(site.add_user(name, User::default()).await);
+    }
+    let group = AccountKind::Group(GroupInfo { members, ..GroupInfo::default() });
+    let mut dept = account(site.domain, "dept", group);
+    dept.addresses = vec!["dept".into()];
+    site.put_account(dept).await;
+    site.add_alias("everyone", &["dept@example.test", "member0@example.test"]).await;
+    let webs: [(&str, &str, &dyn Fn(usize) -> String); 4] = [
+        ("group", "dept", &|_| "dept".into()),
+        ("alias", "everyone", &|_| "everyone".into()),
+        ("ring", "member0", &|number| format!("member{}", (number + 1) % 8)),
+        ("spread", "member3", &|number| ["dept", "everyone"][number % 2].into()),
+    ];
+    for (subject, first, target) in webs {
+        for (number, name) in names.iter().enumerate() {
+            let rule =
+                format!("require \"copy\"; redirect :copy \"{}@example.test\";", target(number));
+            site.set_script(name, &rule).await;
+        }
+        receive(&site, "pal@far.test", &format!("{first}@example.test"), subject).await;
+        for name in &names {
+            let inbox = site.inbox(name).await;
+            let copies = inbox.iter().filter(|text| text.contains(&format!("Subject: {subject}")));
+            assert_eq!(copies.count(), 1, "{subject}: {name}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn limit_counts_external_recipients_after_expansion_and_covers_replies() {
+    for rule in [
+        "redirect \"desk@far.test\";",
+        "redirect \"tickets@example.test\";",
+        "redirect \"pair@example.test\";",
+        "require \"vacation\"; vacation \"Away\";",
+    ] {
+        let site = TestServer::new().await;
+        site.dns.domain("far.test", "127.0.0.6");
+        let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+        site.set(key::EXTERNAL_RECIPIENTS_HOURLY, "4").await;
+        site.add_alias("tickets", &["desk@far.test"]).await;
+        site.add_alias("pair", &["one@far.test", "two@far.test"]).await;
+        site.set_script("anna", rule).await;
+        for number in 0..8 {
+            let from = format!("ticket-{number}@far.test");
+            receive(&site, &from, "anna@example.test", &number.to_string()).await;
+        }
+        let sent = hop.commands().iter().filter(|line| line.starts_with("RCPT")).count();
+        assert_eq!(sent, 4, "{rule}");
+    }
+}
