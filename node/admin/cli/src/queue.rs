@@ -1,13 +1,16 @@
 //! `posthouse queue`: the outbound mail queue.
 
+mod selection;
+
 use anyhow::Result;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use posthouse_api_types::{
     ForwardingForm, QueueEntry, ScheduledCancellation, ScheduledMessage, ScheduledMessageList,
     SendingPatch, SendingView, SplitDomainForwardingMode,
 };
 use serde_json::{Value, json};
 
+use self::selection::QueueFilter;
 use super::{CliSession, mail::percent_encode_all, output::TableColumn, time::format_utc};
 
 const SENDING: &str = "queue/sending";
@@ -35,16 +38,26 @@ const SCHEDULED: &[TableColumn<ScheduledMessage>] = &[
 #[derive(Debug, Subcommand)]
 pub enum QueueCommand {
     /// List queued messages.
-    List,
+    List {
+        #[command(flatten)]
+        filter: QueueFilter,
+        /// The greatest number of messages to show.
+        #[arg(long, default_value_t = 1_000)]
+        limit: usize,
+    },
     /// Retry delivery now.
     Retry {
         /// Queue id of the message. Defaults to all messages.
         id: Option<u64>,
     },
-    /// Delete a message from the queue without delivering it.
+    /// Delete messages from the queue without delivering them. No bounce is sent.
+    #[command(group(ArgGroup::new("messages").required(true).multiple(true).args(["ids", "sender", "domain"])))]
     Remove {
-        /// Queue id of the message.
-        id: u64,
+        /// Queue ids of the messages.
+        #[arg(conflicts_with_all = ["sender", "domain"])]
+        ids: Vec<u64>,
+        #[command(flatten)]
+        filter: QueueFilter,
     },
     /// List the messages that users have scheduled for later.
     Scheduled {
@@ -98,29 +111,13 @@ pub struct ForwardingArguments {
 
 pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result<()> {
     match command {
-        QueueCommand::List => {
-            let queue = session.get_as::<Vec<QueueEntry>>("queue?limit=1000").await?;
-            if !session.json
-                && let Ok(scheduled) =
-                    session.get_as::<ScheduledMessageList>("queue/scheduled").await
-                && scheduled.total > 0
-            {
-                eprintln!(
-                    "Scheduled messages: {}. To list them, run: posthouse queue scheduled",
-                    scheduled.total
-                );
-            }
-            session.print_rows(&queue.json, &queue.body, None, QUEUE)
-        }
+        QueueCommand::List { filter, limit } => selection::list(session, &filter, limit).await,
         QueueCommand::Retry { id } => {
             let path = id.map_or("queue/retry".to_owned(), |id| format!("queue/{id}/retry"));
             session.post(&path, &json!({})).await?;
             session.print_success("Delivery is being retried now.", &Value::Null)
         }
-        QueueCommand::Remove { id } => {
-            session.delete(&format!("queue/{id}")).await?;
-            session.print_success(&format!("{id} was removed from the queue."), &Value::Null)
-        }
+        QueueCommand::Remove { ids, filter } => selection::remove(session, ids, &filter).await,
         QueueCommand::Scheduled { text } => {
             list_scheduled(session, &text.unwrap_or_default()).await
         }
@@ -170,6 +167,8 @@ fn print_sending(session: &CliSession, json: Value) -> Result<()> {
     let SendingView { held, schedule, is_sending } = serde_json::from_value(json.clone())?;
     let text = if held {
         "The queue is on hold. No mail is sent to other servers.".to_owned()
+    } else if schedule.is_empty() && !is_sending {
+        "The cluster is on standby. No mail is sent to other servers.".to_owned()
     } else if schedule.is_empty() {
         "Outbound mail is sent immediately.".to_owned()
     } else {
