@@ -284,6 +284,25 @@ scenario("rules are reordered with the keyboard, and a block entry with a wildca
   assert.match(await send("anna@example.test", "sender@other.example"), /^250/);
 });
 
+scenario("a page that was left open keeps what others have saved since", async () => {
+  ({ page } = await openConsole(browser));
+  defer(() => api("PUT", "/senders", { allow: [], block: [] }));
+  defer(() => api("PUT", "/script", { text: "" }));
+  await go(page, "Allow and block lists");
+  await page.getByLabel("Blocked senders (block list)").fill("mine.example");
+  await api("PUT", "/senders", { allow: ["friend.example"], block: ["phisher.example"] });
+  await save(page.getByRole("main"));
+  assert.deepEqual(await api("GET", "/senders"), { allow: ["friend.example"], block: ["mine.example", "phisher.example"] });
+  await expect(page.getByLabel("Safe senders (allow list)")).toHaveValue("friend.example");
+
+  await go(page, "Mail flow rules");
+  await page.getByLabel("Global Sieve script").fill("# mine");
+  await api("PUT", "/script", { text: "# theirs" });
+  await page.getByRole("button", { name: "Save script" }).click();
+  await page.getByText("This has been changed elsewhere since you opened it.").waitFor();
+  assert.equal((await api("GET", "/script")).text, "# theirs");
+});
+
 scenario("the limits of a domain and the HTTP proxy are saved", async () => {
   ({ page } = await openConsole(browser));
   const [{ id, name }] = await api("GET", "/domains");

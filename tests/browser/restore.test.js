@@ -43,7 +43,7 @@ scenario("a plan is made, runs, and gives a message back", async () => {
   await plan.getByText(/Mon, Tue, Wed, Thu, Fri, Sat at 01:00/).waitFor();
   await press("Back up now");
   await plan.getByText(/4 mailboxes with 2 messages/).waitFor();
-  await press("Run restore test");
+  await press("Run recovery drill");
   await plan.getByText(/passed\. 2 messages restored and verified/).waitFor();
   await shot(page, "backup-plans");
 

@@ -103,6 +103,11 @@ fn web_ui_manages_settings_lists_and_appearance() -> Result<()> {
 }
 
 #[test]
+fn stale_forms_are_merged_or_refused() -> Result<()> {
+    run(&mut scenarios("merge.test.js"), "the merge of forms")
+}
+
+#[test]
 fn console_forms_change_settings_addresses_and_rule_order() -> Result<()> {
     run_console_scenarios("forms.test.js")
 }

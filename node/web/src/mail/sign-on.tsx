@@ -53,6 +53,7 @@ function First({ children }: { children: ReactNode }) {
             </Group>
             <Title order={1} size="h3">{t("Sign in")}</Title>
             {notice && <Text size="sm" dir="auto">{notice}</Text>}
+            {start.standby && <Text size="sm" fw={600}>{t("This server was restored from a backup and is on standby. Mail to other servers is not sent yet.")}</Text>}
             {children}
             {links.length > 0 && <Group justify="center">{links.map(({ label, url }) => <Anchor key={url} href={url} size="sm" rel="noreferrer">{label}</Anchor>)}</Group>}
           </Stack>

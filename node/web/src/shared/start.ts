@@ -30,6 +30,8 @@ export interface Start {
   passkey_host?: string;
   /** The days for which a user can stay signed in, if that is offered. */
   stay_signed_in_days?: number | null;
+  /** Whether the cluster was restored from a backup and has not been taken over. */
+  standby?: boolean;
 }
 
 function written(): Partial<Start> {

@@ -299,6 +299,10 @@ async fn update(
         current_records(call, kind).await?.into_iter().find(|one| one["id"] == call.resolve_id(id));
     let old = old.ok_or_else(SetError::not_found)?;
     let mut new = old.as_object().cloned().unwrap_or_default();
+    // A patch can add the first sharee.
+    if old["shareWith"].is_null() && changes.keys().any(|path| path.starts_with("shareWith/")) {
+        new.insert("shareWith".to_owned(), json!({}));
+    }
     apply_patch(&mut new, changes)?;
     let new = Value::from(new);
     let properties = changed_properties(call, kind, view.access, &old, &new)?;

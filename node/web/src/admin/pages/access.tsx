@@ -2,6 +2,7 @@ import { Badge, Button, Stack, Switch, Text, Textarea, TextInput } from "@mantin
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -52,6 +53,7 @@ function groupOf(rule?: Rule): ChosenGroup[] {
 }
 
 function RuleEditor({ before, close }: { before?: Rule; close: () => void }) {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const [name, setName] = useState(before?.name ?? "");
@@ -62,7 +64,7 @@ function RuleEditor({ before, close }: { before?: Rule; close: () => void }) {
   const save = useMutation({
     mutationFn: () => {
       const body = { name: name.trim(), services: chosen(ticks, SERVICES), group: group[0]?.id ?? null, networks: lines(networks), disabled };
-      return before ? api("put", "/access-rules/{id}", { at: { id: before.id }, body }) : api("post", "/access-rules", { body });
+      return before ? api("put", "/access-rules/{id}", { at: { id: before.id }, body, base }) : api("post", "/access-rules", { body });
     },
     onSuccess: async () => {
       close();

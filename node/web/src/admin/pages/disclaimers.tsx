@@ -3,6 +3,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { cleaned, loadSanitiser } from "../../mail/compose/html";
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -46,7 +47,8 @@ function Fields({ id, saved, readOnly }: { id: string; saved: Disclaimer; readOn
   const [draft, setDraft, changed] = useDraft<Disclaimer>({ ...saved, exempt_senders: null, exempt_sender_names: null });
   const [exempt, setExempt] = useDraft(exemptSenders(saved));
   const isExemptChanged = idsOf(exempt).join() !== idsOf(exemptSenders(saved)).join();
-  useSection(changed || isExemptChanged, () => api("put", "/domains/{id}/disclaimer", { at: { id }, body: { ...draft, exempt_senders: isExemptChanged ? idsOf(exempt) : null } }));
+  const base = useBase(saved, { isEdited: changed || isExemptChanged });
+  useSection(changed || isExemptChanged, () => api("put", "/domains/{id}/disclaimer", { at: { id }, body: { ...draft, exempt_senders: isExemptChanged ? idsOf(exempt) : null }, base }));
   const [sender, setSender] = useState("");
   const preview = useMutation({
     mutationFn: async () => {

@@ -2,6 +2,7 @@ import { Badge, Button, Checkbox, Group, NumberInput, Stack, Textarea, TextInput
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -46,6 +47,7 @@ export function DomainsPage() {
 }
 
 function DomainEditor({ before, close }: { before?: Domain; close: () => void }) {
+  const base = useBase(before);
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const [name, setName] = useState(before?.name ?? "");
@@ -58,7 +60,7 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
     mutationFn: () => {
       const limits = { max_users: Number(maxUsers), max_message_bytes: Math.round(Number(maxMessageMib) * MIB) };
       const body = { name: name.trim(), aliases: lines(aliases), primary, description, ...limits };
-      return before ? api("put", "/domains/{id}", { at: { id: before.id }, body }) : api("post", "/domains", { body });
+      return before ? api("put", "/domains/{id}", { at: { id: before.id }, body, base }) : api("post", "/domains", { body });
     },
     onSuccess: async () => {
       close();
@@ -90,11 +92,11 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
         {before && <LeaverMail of={{ domain: before.id }} readOnly={readOnly} />}
         {before && (
           <Senders of={before.id} readOnly={readOnly} text={t("These lists apply to mail for this domain and take precedence over the global lists.")}
-            load={() => api("get", "/domains/{id}/senders", { at: { id: before.id } })} save={(body) => api("put", "/domains/{id}/senders", { at: { id: before.id }, body })} />
+            load={() => api("get", "/domains/{id}/senders", { at: { id: before.id } })} save={(body, base) => api("put", "/domains/{id}/senders", { at: { id: before.id }, body, base })} />
         )}
         {before && (
           <ScriptForm of={before.id} label={t("Sieve script for this domain")} readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
-            save={(body) => api("put", "/domains/{id}/script", { at: { id: before.id }, body })} />
+            save={(body, base) => api("put", "/domains/{id}/script", { at: { id: before.id }, body, base })} />
         )}
         {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title={t("Export")} text={t("Download the mail, calendars and contacts of all mailboxes in this domain as one ZIP file. The export is recorded in the audit log.")} />}
       </Stack>

@@ -4,6 +4,7 @@ import { Button, Group, NumberInput, PasswordInput, Stack, Text, Textarea, TextI
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -41,11 +42,12 @@ export function HttpProxySection(): ReactElement {
 }
 
 function ProxyEditor({ stored, close }: { stored: Proxy; close: () => void }): ReactElement {
+  const base = useBase(stored);
   const queries = useQueryClient();
   const [proxy, setProxy] = useState({ ...stored, password: "" });
   const change = (fields: Partial<typeof proxy>): void => setProxy({ ...proxy, ...fields });
   const save = useMutation({
-    mutationFn: () => api("put", "/http-proxy", { body: proxy }),
+    mutationFn: () => api("put", "/http-proxy", { body: proxy, base }),
     onSuccess: (saved) => {
       queries.setQueryData(KEY, saved);
       close();

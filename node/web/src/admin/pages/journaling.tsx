@@ -2,6 +2,7 @@ import { Checkbox, Stack, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Loaded } from "../../shared/parts/feedback";
@@ -25,7 +26,8 @@ export function JournalingPage(): ReactElement {
 
 function Fields({ saved, readOnly }: { saved: Journaling; readOnly: boolean }): ReactElement {
   const [draft, setDraft, changed] = useDraft(saved);
-  useSection(changed, () => api("put", "/journaling", { body: draft }));
+  const base = useBase(saved, { isEdited: changed });
+  useSection(changed, () => api("put", "/journaling", { body: draft, base }));
   return (
     <Stack maw={520}>
       <TextInput label={t("Journal address")} type="email" value={draft.address} readOnly={readOnly} onChange={(e) => setDraft({ ...draft, address: e.currentTarget.value })} />

@@ -2,6 +2,7 @@ import { ActionIcon, Badge, Button, Group, NumberInput, Paper, Select, Stack, Sw
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { Base, useHeld } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { locale, t } from "../../shared/language";
@@ -41,7 +42,7 @@ export function MailFlowRulesPage() {
     <Page title={t("Mail flow rules")} about={t("Mail flow rules apply after the allow and block lists, and take precedence over the spam score.")}>
       <Rules readOnly={readOnly} />
       <Paper withBorder p="md">
-        <ScriptForm of="all" label={t("Global Sieve script")} readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
+        <ScriptForm of="all" label={t("Global Sieve script")} readOnly={readOnly} load={() => api("get", "/script")} save={(body, base) => api("put", "/script", { body, base })} />
       </Paper>
     </Page>
   );
@@ -57,8 +58,9 @@ function Rules({ readOnly }: { readOnly: boolean }) {
     return usage?.unresponsive.length === 0 ? t("Never") : "—";
   };
   const [opened, setOpened] = useState<number | null>(null);
+  const shown = useHeld(rules.data, opened !== null);
   const save = useMutation({
-    mutationFn: (next: Rule[]) => api("put", "/mail-rules", { body: { rules: next } }),
+    mutationFn: (next: Rule[]) => api("put", "/mail-rules", { body: { rules: next }, base: new Base(shown) }),
     onSuccess: (saved) => {
       setOpened(null);
       queries.setQueryData(["mail-rules"], saved);
@@ -75,7 +77,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
         <Text size="sm">{t("The rules of each scope apply in order. Processing stops at the first rule that accepts, rejects, holds or delivers to Junk. In inbound mail, a rule that filters attachments affects only the matching files. Only a rule with the condition “Attachment is” overrides the attachment settings.")}</Text>
         <Loaded query={rules}>
           {(found) => {
-            const all = found.rules;
+            const all = (shown ?? found).rules;
             const put = (at: number, rule: Rule | null) => {
               const next = at < 0 ? [...all, ...(rule ? [rule] : [])] : all.flatMap((one, index) => (index === at ? (rule ? [rule] : []) : [one]));
               save.mutate(next);
@@ -121,7 +123,7 @@ function useMove() {
     mutationFn: async ({ rules, at, by }: { rules: Rule[]; at: number; by: number }) => {
       const next = [...rules];
       [next[at], next[at + by]] = [rules[at + by], rules[at]];
-      queries.setQueryData(["mail-rules"], await api("put", "/mail-rules", { body: { rules: next } }));
+      queries.setQueryData(["mail-rules"], await api("put", "/mail-rules", { body: { rules: next }, base: new Base({ rules }) }));
       // The focus follows the rule, so that the same key moves it further.
       document.getElementById(moveButtonId(at + by, by))?.focus();
       return t("{name} is now rule {position} of {count}.", { name: rules[at].name ?? "", position: at + by + 1, count: rules.length });

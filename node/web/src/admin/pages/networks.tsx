@@ -2,6 +2,7 @@ import { Button, Group, Stack, Text, Textarea, TextInput, Title } from "@mantine
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { Base } from "../../shared/api/base";
 import { api } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -29,7 +30,7 @@ interface Kind {
   mark: string;
   help: string;
   load: () => Promise<Named[]>;
-  save: (name: string, parts: string, description: string) => Promise<unknown>;
+  save: (name: string, parts: string, description: string, before?: Named) => Promise<unknown>;
   remove: (name: string) => Promise<unknown>;
 }
 
@@ -42,7 +43,7 @@ const KINDS: Kind[] = [
     mark: "@",
     help: t("One per line: a network such as 192.0.2.0/24, a single IP address, or another group such as @branch"),
     load: async () => (await api("get", "/networks")).items.map(({ networks, ...rest }) => ({ ...rest, parts: networks })),
-    save: (name, networks, description) => api("put", "/networks/{name}", { at: { name }, body: { networks, description } }),
+    save: (name, networks, description, before) => api("put", "/networks/{name}", { at: { name }, body: { networks, description }, base: new Base(before && { ...before, networks: before.parts }, { listedBy: "name" }) }),
     remove: (name) => api("delete", "/networks/{name}", { at: { name } }),
   },
   {
@@ -53,7 +54,7 @@ const KINDS: Kind[] = [
     mark: "",
     help: t("One per line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01"),
     load: async () => (await api("get", "/schedules")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
-    save: (name, times, description) => api("put", "/schedules/{name}", { at: { name }, body: { times, description } }),
+    save: (name, times, description, before) => api("put", "/schedules/{name}", { at: { name }, body: { times, description }, base: new Base(before && { ...before, times: before.parts }, { listedBy: "name" }) }),
     remove: (name) => api("delete", "/schedules/{name}", { at: { name } }),
   },
 ];
@@ -99,7 +100,7 @@ function NamedEditor({ kind, before, readOnly, close }: { kind: Kind; before?: N
   const [parts, setParts] = useState((before?.parts ?? "").split(",").map((one) => one.trim()).join("\n"));
   const [description, setDescription] = useState(before?.description ?? "");
   const save = useMutation({
-    mutationFn: () => kind.save(name.trim(), lines(parts).join(", "), description),
+    mutationFn: () => kind.save(name.trim(), lines(parts).join(", "), description, before),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

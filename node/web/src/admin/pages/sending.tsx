@@ -22,7 +22,7 @@ export function SendingPage() {
           <Paper withBorder p="md">
             <Stack>
               <Title order={2} size="h4">{t("Smart host (relay)")}</Title>
-              <RelayForm of="all" without={t("mail is delivered directly to the recipients’ MX hosts")} load={() => api("get", "/relay")} save={(body) => api("put", "/relay", { body })}
+              <RelayForm of="all" without={t("mail is delivered directly to the recipients’ MX hosts")} load={() => api("get", "/relay")} save={(body, base) => api("put", "/relay", { body, base })}
                 test={(recipient) => api("post", "/relay/test", { body: { recipient } })} />
             </Stack>
           </Paper>
@@ -37,11 +37,11 @@ export function SendingPage() {
                     <Select label={t("Domain")} maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
                     <Text fw={600}>{t("Smart host for senders in this domain")}</Text>
                     <RelayForm key={`relay ${id}`} of={id} without={t("the setting above applies")} load={() => api("get", "/domains/{id}/relay", { at: { id } })}
-                      save={(body) => api("put", "/domains/{id}/relay", { at: { id }, body })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />
+                      save={(body, base) => api("put", "/domains/{id}/relay", { at: { id }, body, base })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />
                     <Text fw={600}>{t("Split-domain server")}</Text>
                     <Text size="sm">{t("Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.")}</Text>
                     <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without={t("mail for unknown recipients is rejected")} load={() => api("get", "/domains/{id}/split-domain", { at: { id } })}
-                      save={(body) => api("put", "/domains/{id}/split-domain", { at: { id }, body })} />
+                      save={(body, base) => api("put", "/domains/{id}/split-domain", { at: { id }, body, base })} />
                     <SplitDomainForwarding key={`forwarding ${id}`} id={id} />
                   </Stack>
                 </Paper>

@@ -2,6 +2,7 @@ import { Alert, Badge, Button, Group, NumberInput, Select, Stack, Switch, Text, 
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, type DirectoryKind, directoryInput, newDirectory } from "../parts/directory";
@@ -77,6 +78,7 @@ function form(source: Source): DirectoryForm {
 }
 
 function SourceEditor({ before, close }: { before?: Source; close: () => void }) {
+  const base = useBase(before);
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const domains = useDomains().data ?? [];
@@ -100,7 +102,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const save = useMutation({
     mutationFn: () =>
       before
-        ? api("put", "/sources/{id}", { at: { id: before.id }, body: body() })
+        ? api("put", "/sources/{id}", { at: { id: before.id }, body: body(), base })
         : api("post", "/sources", { body: body() }),
     onSuccess: async () => {
       close();

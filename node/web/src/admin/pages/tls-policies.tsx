@@ -2,6 +2,7 @@ import { Button, Select, Switch, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, Problem, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -48,13 +49,14 @@ export function TlsPoliciesPage(): ReactElement {
 function PolicyEditor({ entry, readOnly, onClose }: { entry: Entry; readOnly: boolean; onClose: () => void }): ReactElement {
   const queries = useQueryClient();
   const isNew = entry.domain === "";
+  const base = useBase(isNew ? undefined : entry, { listedBy: "domain", part: "policy" });
   const [domain, setDomain] = useState(entry.domain);
   const [policy, setPolicy] = useState<Policy>(entry.policy ?? { level: "encrypt" });
   const save = useMutation({
     mutationFn: async (body: Policy | null): Promise<void> => {
       const at = { domain: domain.trim() };
       if (at.domain === "") throw new Problem(0, "invalid", t("Enter the partner domain."));
-      await (body ? api("put", "/tls-policies/{domain}", { at, body }) : api("delete", "/tls-policies/{domain}", { at }));
+      await (body ? api("put", "/tls-policies/{domain}", { at, body, base }) : api("delete", "/tls-policies/{domain}", { at }));
       await queries.invalidateQueries({ queryKey: QUERY_KEY });
     },
     onSuccess: onClose,

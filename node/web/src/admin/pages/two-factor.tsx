@@ -4,6 +4,7 @@ import { Button, List, NumberInput, Stack, Switch, Text, Title } from "@mantine/
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -51,6 +52,7 @@ function Summary({ policy }: { policy: Policy }): ReactNode {
 }
 
 function PolicyEditor({ before, close }: { before: Policy; close: () => void }): ReactNode {
+  const base = useBase(before);
   const queries = useQueryClient();
   const [everyone, setEveryone] = useState(typeof before.everyone === "number");
   const [administrators, setAdministrators] = useState(typeof before.administrators === "number");
@@ -60,7 +62,7 @@ function PolicyEditor({ before, close }: { before: Policy; close: () => void }):
   const [days, setDays] = useState<number | string>(() => Math.max(14, Math.ceil((latest - Date.now()) / 86_400_000)));
   const [allowKerberos, setAllowKerberos] = useState(before.allow_kerberos);
   const save = useMutation({
-    mutationFn: () => api("put", "/two-factor-policy", { body: { everyone, administrators, groups: groups.map((group) => group.id), grace_days: Number(days), allow_kerberos: allowKerberos } }),
+    mutationFn: () => api("put", "/two-factor-policy", { body: { everyone, administrators, groups: groups.map((group) => group.id), grace_days: Number(days), allow_kerberos: allowKerberos }, base }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

@@ -4,6 +4,7 @@ import { Alert, Anchor, Button, Group, Stack, Text, TextInput, Title } from "@ma
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas, sentence } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { said, t } from "../../shared/language";
@@ -104,11 +105,12 @@ function InstallButton({ version, disabled }: { version: string; disabled: boole
 
 /** `stored` is undefined if the stored settings are unreadable. Saving then replaces them. */
 function SettingsEditor({ stored, close }: { stored: Settings | undefined; close: () => void }): ReactElement {
+  const base = useBase(stored);
   const queries = useQueryClient();
   const [url, setUrl] = useState(stored?.index_url ?? "");
   const [times, setTimes] = useState(stored?.window ?? "");
   const save = useMutation({
-    mutationFn: () => api("put", "/updates/settings", { body: { index_url: url, window: times } }),
+    mutationFn: () => api("put", "/updates/settings", { body: { index_url: url, window: times }, base }),
     onSuccess: (saved) => {
       queries.setQueryData(SETTINGS_KEY, saved);
       close();

@@ -25,6 +25,8 @@ export interface AccountForm {
   addresses: string;
   published: boolean;
   description: string;
+  /** The version that the form was filled from. */
+  changed?: Account["changed"];
 }
 
 type Account = Schemas["AccountView"];
@@ -41,6 +43,7 @@ export function accountForm(account: Account): AccountForm {
     addresses: account.addresses.join("\n"),
     published: account.published,
     description: account.description,
+    changed: account.changed,
   };
 }
 
@@ -52,7 +55,7 @@ export function accountInput(form: AccountForm, before?: Account) {
     addresses: lines(form.addresses),
     published: form.published,
     description: form.description,
-    changed: before?.changed,
+    changed: before && form.changed,
   };
 }
 

@@ -2,6 +2,7 @@ import { Alert, Button, Divider, Group, NativeSelect, NumberInput, Stack, Switch
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -65,6 +66,7 @@ function toSettings(draft: Settings, folders: string, rules: string): Settings {
 }
 
 export function CollectionEditor({ before, close }: { before?: Account; close: () => void }) {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const [draft, setDraft] = useState(settingsOf(before));
   const [password, setPassword] = useState("");
@@ -72,7 +74,7 @@ export function CollectionEditor({ before, close }: { before?: Account; close: (
   const [rules, setRules] = useState((draft.sorting?.rules ?? []).map((rule) => `${rule.address} = ${rule.deliver_to}`).join("\n"));
   const body = { settings: toSettings(draft, folders, rules), password: password || null };
   const save = useMutation({
-    mutationFn: () => (before ? api("put", "/collection/{id}", { at: { id: before.id }, body }) : api("post", "/collection", { body })),
+    mutationFn: () => (before ? api("put", "/collection/{id}", { at: { id: before.id }, body, base }) : api("post", "/collection", { body })),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

@@ -2,6 +2,7 @@ import { Alert, Button, CloseButton, Group, NumberInput, SimpleGrid, Stack, Text
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { request, type Schemas } from "../../shared/api/client";
 import { locale, plural, t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -25,8 +26,9 @@ export function Keeping({ at, readOnly }: { at: KeepingAt; readOnly: boolean }) 
   return <Loaded query={query}>{(view) => <Form key={at} at={at} view={view} readOnly={readOnly} />}</Loaded>;
 }
 
-function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view: View; readOnly: boolean }) {
+function Form({ at, view, readOnly }: { at: KeepingAt; view: View; readOnly: boolean }) {
   const queries = useQueryClient();
+  const { set, inherited } = view;
   const [days, setDays, daysChanged] = useDraft<Record<string, Days>>({ bin: set.bin ?? "", ...Object.fromEntries(SPECIAL.map(([key]) => [key, set[key] ?? ""])) });
   const [folders, setFolders, foldersChanged] = useDraft<[string, Days][]>(Object.entries(set.folders ?? {}));
   // This tells the dialog's Save button, which waits for the preview, whether the user has confirmed it.
@@ -35,9 +37,10 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     ...Object.fromEntries(Object.entries(days).map(([key, value]) => [key, value === "" ? null : Number(value)])),
     folders: Object.fromEntries(folders.filter(([, value]) => value !== "").map(([name, value]) => [name, Number(value)])),
   } as Rules;
+  const base = useBase(view, { part: "set", isEdited: daysChanged || foldersChanged });
   const trial = useMutation({ mutationFn: (wanted: Rules) => request<View>("put", `${at}/retention?dry_run=true`, wanted) });
   const save = useMutation({
-    mutationFn: (wanted: Rules) => request<View>("put", `${at}/retention`, wanted),
+    mutationFn: (wanted: Rules) => request<View>("put", `${at}/retention`, wanted, base),
     onSuccess: async () => {
       trial.reset();
       await queries.invalidateQueries({ queryKey: ["keeping"] });

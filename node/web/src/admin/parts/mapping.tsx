@@ -2,6 +2,7 @@ import { Alert, Button, Group, NumberInput, Select, Stack, Table, Text, Textarea
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { said, t } from "../../shared/language";
@@ -56,7 +57,8 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
     cached_passwords_hours: hours === "" ? null : Number(hours),
   });
   const refresh = () => queries.invalidateQueries();
-  const save = useMutation({ mutationFn: () => api("put", "/sources/{id}/mapping", { at: { id }, body: body() }), onSuccess: refresh });
+  const base = useBase(view, { part: "mapping", isEdited: attributesChanged || filtersChanged || basesChanged || realmChanged || modeChanged || methodChanged || hoursChanged });
+  const save = useMutation({ mutationFn: () => api("put", "/sources/{id}/mapping", { at: { id }, body: body(), base }), onSuccess: refresh });
   useSection(attributesChanged || filtersChanged || basesChanged || realmChanged || modeChanged || methodChanged || hoursChanged, save.mutateAsync);
   const look = useMutation({
     mutationFn: () => api("post", "/sources/{id}/entry", { at: { id }, body: { entry, mapping: body() } }),

@@ -2,6 +2,7 @@ import { Button, Group, Paper, Stack, Switch, Text, Textarea, Title } from "@man
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -43,6 +44,7 @@ export function Pickups({ domains }: { domains: string[] }) {
 }
 
 function PickupEditor({ before, domains, close }: { before?: Pickup; domains: string[]; close: () => void }) {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const [server, setServer] = useState(serverInput(before?.server));
   const [wanted, setWanted] = useState((before?.domains ?? domains).join("\n"));
@@ -51,7 +53,7 @@ function PickupEditor({ before, domains, close }: { before?: Pickup; domains: st
   const save = useMutation({
     mutationFn: () => {
       const body = { server, domains: lines(wanted), ...schedule, disabled, description: before?.description ?? "" };
-      return before ? api("put", "/etrn/{id}", { at: { id: before.id }, body }) : api("post", "/etrn", { body });
+      return before ? api("put", "/etrn/{id}", { at: { id: before.id }, body, base }) : api("post", "/etrn", { body });
     },
     onSuccess: async () => {
       close();

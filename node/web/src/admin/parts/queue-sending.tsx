@@ -3,6 +3,7 @@ import { Alert, Button, Group, NativeSelect, Stack, Switch, Text } from "@mantin
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -98,8 +99,9 @@ export function SplitDomainForwarding({ id }: { id: string }) {
 }
 
 function ForwardingEditor({ id, saved, close }: { id: string; saved: Forwarding; close: () => void }) {
+  const base = useBase(saved);
   const [draft, setDraft] = useState(saved);
-  const save = useChange(() => api("put", "/domains/{id}/split-domain/forwarding", { at: { id }, body: draft }), close);
+  const save = useChange(() => api("put", "/domains/{id}/split-domain/forwarding", { at: { id }, body: draft, base }), close);
   const modes = [
     { value: "immediate", label: t("Immediately|forwarding") },
     { value: "schedule", label: t("During a schedule") },

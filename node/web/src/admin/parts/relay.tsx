@@ -2,6 +2,7 @@ import { Alert, Button, Code, Group, NumberInput, PasswordInput, Select, Stack, 
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type KeyboardEvent, useState } from "react";
 
+import { type Base, useBase } from "../../shared/api/base";
 import type { Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -78,7 +79,7 @@ export function ServerFields(props: { value: Input; found?: Relay; without?: str
 export function RelayForm(props: {
   of: string;
   load: () => Promise<Relay>;
-  save: (input: Input) => Promise<Relay>;
+  save: (input: Input, base: Base) => Promise<Relay>;
   test?: (recipient: string) => Promise<Schemas["RelayTest"]>;
   readOnly?: boolean;
   without: string;
@@ -94,8 +95,9 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay; saved: bo
   const { found, readOnly } = props;
   const [input, setInput] = useState(serverInput(found));
   const [stored, setStored] = useState(input);
+  const base = useBase(found);
   const save = useMutation({
-    mutationFn: (sent: Input) => props.save({ ...sent, host: sent.host?.trim(), user: sent.user?.trim() }),
+    mutationFn: (sent: Input) => props.save({ ...sent, host: sent.host?.trim(), user: sent.user?.trim() }, base),
     onSuccess: (saved, sent) => {
       setStored(sent);
       props.onSaved();

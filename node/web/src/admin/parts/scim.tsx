@@ -2,6 +2,7 @@ import { Alert, Button, Select, Stack, Switch, Text, TextInput } from "@mantine/
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -16,6 +17,7 @@ type Credentials = Schemas["ScimCredentials"];
 
 /** Adds or edits a directory connection whose accounts a SCIM client provisions. */
 export function ScimEditor({ before, close }: { before?: Schemas["SourceView"]; close: () => void }) {
+  const base = useBase(before);
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const domains = useDomains().data ?? [];
@@ -26,7 +28,7 @@ export function ScimEditor({ before, close }: { before?: Schemas["SourceView"]; 
   const save = useMutation({
     mutationFn: async () => {
       if (!before) return setCredentials(await api("post", "/sources/scim", { body: { name, domain } }));
-      await api("put", "/sources/{id}", { at: { id: before.id }, body: { ...before, name, enabled } });
+      await api("put", "/sources/{id}", { at: { id: before.id }, body: { ...before, name, enabled }, base });
       close();
     },
     onSuccess: () => queries.invalidateQueries(),

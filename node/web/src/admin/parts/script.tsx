@@ -1,6 +1,7 @@
 import { Button, Group, Stack, Text, Textarea } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
+import { type Base, useBase } from "../../shared/api/base";
 import type { Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -9,7 +10,7 @@ import { useDraft, useSection, useUnsavedWarning } from "../../shared/parts/form
 type Script = Schemas["ScriptText"];
 
 /** A script that sorts mail before the rules of users do. */
-export function ScriptForm(props: { of: string; label: string; readOnly: boolean; load: () => Promise<Script>; save: (script: Script) => Promise<Script> }) {
+export function ScriptForm(props: { of: string; label: string; readOnly: boolean; load: () => Promise<Script>; save: (script: Script, base: Base) => Promise<Script> }) {
   const script = useQuery({ queryKey: ["script", props.of], queryFn: props.load });
   return <Loaded query={script}>{(found) => <Form {...props} found={found} />}</Loaded>;
 }
@@ -17,7 +18,8 @@ export function ScriptForm(props: { of: string; label: string; readOnly: boolean
 function Form(props: Parameters<typeof ScriptForm>[0] & { found: Script }) {
   const queries = useQueryClient();
   const [text, setText, changed] = useDraft(props.found.text);
-  const save = useMutation({ mutationFn: () => props.save({ text }), onSuccess: (saved) => queries.setQueryData(["script", props.of], saved) });
+  const base = useBase(props.found, { isEdited: changed });
+  const save = useMutation({ mutationFn: () => props.save({ text }, base), onSuccess: (saved) => queries.setQueryData(["script", props.of], saved) });
   const inDialog = useSection(changed, save.mutateAsync);
   useUnsavedWarning(changed && !save.isSuccess && !inDialog);
   const isField = fieldError(save.error, "text");

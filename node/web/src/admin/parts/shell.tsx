@@ -24,6 +24,7 @@ import { NavTree } from "./nav-tree";
 import { OutsideNetworksBanner } from "./outside-networks";
 import { SecondFactorBanner } from "./second-factor-banner";
 import { ReadOnlyBanner } from "./read-only";
+import { StandbyBanner } from "./standby-banner";
 
 export function Brand() {
   return (
@@ -84,6 +85,7 @@ function Frame() {
         <NavTree here={here} onNavigate={close} />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
+        <StandbyBanner />
         <ReadOnlyBanner />
         <OutsideNetworksBanner />
         <SecondFactorBanner />

@@ -1,4 +1,4 @@
-import SharingDialog, { type Level, type Shares } from "../sharing/dialog";
+import SharingDialog, { type Level } from "../sharing/dialog";
 import { changeFolder, type Folder, type FolderType, type Rights } from "./folders";
 
 const LEVELS: Level[] = ["busy", "read", "write", "manage"];
@@ -16,7 +16,7 @@ function rightsOf(type: FolderType, level: Level): Rights {
 const mapped = <A, B>(all: Record<string, A>, change: (one: A) => B) => Object.fromEntries(Object.entries(all).map(([id, one]) => [id, change(one)]));
 
 export default function Sharing({ type, folder, onClose }: { type: FolderType; folder: Folder; onClose: () => void }) {
-  const save = (shares: Shares) => changeFolder(type, folder, { shareWith: mapped(shares, (level) => rightsOf(type, level)) });
+  const save = (id: string, level: Level | null) => changeFolder(type, folder, { [`shareWith/${id}`]: level && rightsOf(type, level) });
   return (
     <SharingDialog name={folder.title} accountId={folder.accountId} levels={LEVELS.slice(type === "Calendar" ? 0 : 1)}
       shares={mapped(folder.shareWith ?? {}, levelOf)} save={save} onClose={onClose} />

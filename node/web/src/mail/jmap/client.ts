@@ -1,5 +1,6 @@
 // The way to the node: JMAP (RFC 8620) with the cookie of the sign-on.
 import { Problem, sentence } from "../../shared/api/client";
+import { once } from "../../shared/api/repetition";
 import { language, said, t } from "../../shared/language";
 import { start } from "../../shared/start";
 
@@ -144,7 +145,10 @@ export function whole<T>(answer: SetAnswer<T>): SetAnswer<T> {
 
 /** `/set` of a type; fails if any record was refused. */
 export async function set<T = { id: string }>(type: string, args: Arguments): Promise<SetAnswer<T>> {
-  return whole(await call<SetAnswer<T>>(`${type}/set`, args));
+  const send = async (headers?: Record<string, string>) => (await settled([[`${type}/set`, args]], { headers }))[0];
+  const answer = await (args.create ? once(type + JSON.stringify(args), send) : send());
+  if (answer instanceof Problem) throw answer;
+  return whole(answer as SetAnswer<T>);
 }
 
 export function downloadAddress(accountId: string, blobId: string, name: string, type: string): string {

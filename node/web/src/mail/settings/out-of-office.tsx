@@ -23,7 +23,7 @@ export default function OutOfOfficePage(): ReactElement {
           <>
             <CustomScriptAlert view={found} />
             <AwayForm before={{ ...awayOf(found), html: found.away_html ?? "" }} busy={save.isPending} periodInputs={periodInputs} ReplyField={ReplyEditor}
-              save={(away) => save.mutateAsync({ ...found.rules, away })} />
+              stored={found.rules.away} save={(away, shown) => save.mutateAsync({ away, shown: { away: shown } })} />
           </>
         )}
       </Loaded>

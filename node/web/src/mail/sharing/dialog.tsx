@@ -75,11 +75,17 @@ interface Props {
   /** Those that this kind of folder has; `busy` is for calendars. */
   levels: Level[];
   shares: Shares;
-  /** Stores all of them. What it fails with is shown. */
-  save: (shares: Shares) => Promise<unknown>;
+  /** Stores the level of one principal; `null` ends the share. What it fails with is shown. */
+  save: (id: string, level: Level | null) => Promise<unknown>;
   onClose: () => void;
   /** Shown below the list. */
   note?: ReactNode;
+}
+
+interface ShareChange { id: string; level: Level | null }
+
+function changed(shares: Shares, { id, level }: ShareChange): Shares {
+  return level ? { ...shares, [id]: level } : Object.fromEntries(Object.entries(shares).filter(([other]) => other !== id));
 }
 
 /** Who else sees a folder of any kind. Each change is stored at once. */
@@ -95,11 +101,16 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
     queryFn: async () => (await call<Got<Principal>>("Principal/get", { ids, properties })).list,
     enabled: ids.length > 0,
   });
-  const change = useMutation({ mutationFn: save, onSuccess: (_, shares) => setStored(shares), scope: { id: "sharing" }, networkMode: "always" });
-  const shares = change.isPending ? change.variables : stored;
+  const change = useMutation({
+    mutationFn: (one: ShareChange) => save(one.id, one.level),
+    onSuccess: (_, one) => setStored((all) => changed(all, one)),
+    scope: { id: "sharing" },
+    networkMode: "always",
+  });
+  const shares = change.isPending ? changed(stored, change.variables) : stored;
   const add = (principal: Principal) => {
     setChosen([...chosen, principal]);
-    change.mutate({ ...shares, [principal.id]: "read" });
+    change.mutate({ id: principal.id, level: "read" });
   };
   const done = () => (text.trim() ? setError(t("Select an entry from the list or clear this field.")) : onClose());
   return (
@@ -117,9 +128,9 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
                   <div style={{ overflowWrap: "anywhere" }}><Text size="sm" fw={500}><bdi>{called}</bdi></Text><Text size="xs" c="dimmed">{who?.email}</Text></div>
                   <Group gap="xs">
                     <NativeSelect aria-label={t("Permission for {name}", { name: called })} value={level} data={levels.map((value) => ({ value, label: words()[value] }))}
-                      onChange={(event) => change.mutate({ ...shares, [id]: event.currentTarget.value as Level })} />
+                      onChange={(event) => change.mutate({ id, level: event.currentTarget.value as Level })} />
                     <Button variant="default" aria-label={t("Remove {name}", { name: called })}
-                      onClick={() => change.mutate(Object.fromEntries(Object.entries(shares).filter(([other]) => other !== id)))}>{t("Remove")}</Button>
+                      onClick={() => change.mutate({ id, level: null })}>{t("Remove")}</Button>
                   </Group>
                 </Group>
               </Paper>

@@ -78,6 +78,7 @@ function Conditions() {
     <div className="shell-conditions" role="status">
       {!isReachable && <p>{t("You are offline. Changes to messages and notes will be sent when you reconnect.")}</p>}
       {isReachable && isOutdated && <p>{t("A new version is available.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
+      {start.standby && <p>{t("This server was restored from a backup and is on standby. Mail to other servers is not sent yet.")}</p>}
       {reminderBar.use()}
     </div>
   );

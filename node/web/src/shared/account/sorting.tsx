@@ -2,6 +2,7 @@ import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ComponentType, type ReactElement, type ReactNode, useState } from "react";
 
+import { Base, useHeld } from "../api/base";
 import { request, type Schemas } from "../api/client";
 import { appearance } from "../appearance";
 import { t } from "../language";
@@ -37,7 +38,11 @@ export function useOwnRules(home: Home = OWN) {
   const queries = useQueryClient();
   const sorting = useQuery({ queryKey: ["own-rules", home], queryFn: () => request<Schemas["UserRulesView"]>("get", `${home}/rules`), staleTime: 0 });
   const save = useMutation({
-    mutationFn: (body: Rules & { confirmation?: Proof }) => request<Schemas["UserRulesView"]>("put", `${home}/rules`, body),
+    /** `shown` is the part that the user started from. The other part is kept as the server has it. */
+    mutationFn: ({ shown, ...changes }: Partial<Rules> & { confirmation?: Proof; shown: Partial<Rules> }) => {
+      const rules = { ...sorting.data?.rules, ...shown };
+      return request<Schemas["UserRulesView"]>("put", `${home}/rules`, { ...rules, ...changes }, new Base({ rules }, { part: "rules" }));
+    },
     onSuccess: (saved) => queries.setQueryData(["own-rules", home], saved),
   });
   return { sorting, save };
@@ -55,14 +60,14 @@ export function SortingPage({ rulesOnly, sender, home = OWN, mailboxSelect, Scri
         {(found) => (
           <Stack gap="lg">
             <ScriptAlert view={found} />
-            {!rulesOnly && <AwayForm before={awayOf(found)} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
+            {!rulesOnly && <AwayForm before={awayOf(found)} stored={found.rules.away} busy={save.isPending} save={(away, shown) => save.mutateAsync({ away, shown: { away: shown } })} />}
             {appearance().allow?.rules !== false && (
-              <RuleList home={home} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules, confirmation) => save.mutateAsync({ ...found.rules, rules, confirmation })} />
+              <RuleList home={home} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules, confirmation, shown) => save.mutateAsync({ rules, confirmation, shown: { rules: shown } })} />
             )}
           </Stack>
         )}
       </Loaded>
-      <Senders key={`${home}/senders`} of={home} load={() => request("get", `${home}/senders`)} save={(body) => request("put", `${home}/senders`, body)}
+      <Senders key={`${home}/senders`} of={home} load={() => request("get", `${home}/senders`)} save={(body, base) => request("put", `${home}/senders`, body, base)}
         text={home === OWN
           ? t("These lists apply only to you. Mail from blocked senders goes to Junk, and mail from safe senders does not. Moving a message into or out of Junk also trains the spam filter.")
           : t("These lists apply to the selected mailbox. Mail from blocked senders goes to Junk, and mail from safe senders does not.")} />
@@ -79,10 +84,11 @@ export function CustomScriptAlert({ view }: { view: Schemas["UserRulesView"] }) 
   );
 }
 
-export function AwayForm(props: { before: Away; busy: boolean; periodInputs?: PeriodInputs; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away) => Promise<unknown> }) {
+export function AwayForm(props: { before: Away; stored?: Away; busy: boolean; periodInputs?: PeriodInputs; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away, shown?: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
-  const save = useMutation({ mutationFn: props.save });
+  const save = useMutation({ mutationFn: (next: Away): Promise<unknown> => props.save(next, shown) });
   const unsaved = changed && !(save.isSuccess && save.variables === away);
+  const shown: Away | undefined = useHeld(props.stored, unsaved);
   const inPageForm = useSection(unsaved, () => save.mutateAsync(away));
   useUnsavedWarning(unsaved && !inPageForm);
   const fields = <AwayFields before={props.before} away={away} set={setAway} periodInputs={props.periodInputs} ReplyField={props.ReplyField} />;
@@ -130,13 +136,13 @@ export function AwayFields({ before, away, set, periodInputs, ReplyField = Plain
   );
 }
 
-export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[], confirmation?: Proof) => Promise<unknown> }) {
+export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[], confirmation: Proof | undefined, shown: Rule[]) => Promise<unknown> }) {
   const [opened, setOpened] = useState<number | null>(props.sender ? -1 : null);
   const [sender, setSender] = useState(props.sender);
-  const { rules } = props;
+  const rules = useHeld(props.rules, opened !== null);
   const put = async (at: number, rule: Rule | null, confirmation?: Proof) => {
     const next = at < 0 ? [...rules, ...(rule ? [rule] : [])] : rules.flatMap((one, index) => (index === at ? (rule ? [rule] : []) : [one]));
-    await props.save(next, confirmation);
+    await props.save(next, confirmation, rules);
     setOpened(null);
   };
   return (

@@ -1,4 +1,7 @@
 import { said, t } from "../language";
+import type { Base } from "./base";
+import { Conflict } from "./merge";
+import { once } from "./repetition";
 import type { components, paths } from "./schema";
 
 export type Schemas = components["schemas"];
@@ -36,6 +39,8 @@ interface Options<O> {
   at?: Record<string, string | number>;
   query?: Query<O>;
   body?: Body<O>;
+  /** What the form started from. */
+  base?: Base;
 }
 
 /** One call of the admin API, typed by its OpenAPI document. */
@@ -50,19 +55,43 @@ export async function api<P extends keyof paths, M extends Method & keyof paths[
     if (value !== undefined && value !== null && value !== "") query.set(name, String(value));
   }
   const search = query.size > 0 ? `?${query}` : "";
-  return request(method, `${filled}${search}`, options.body);
+  return request(method, `${filled}${search}`, options.body, options.base);
 }
 
 /** A call outside the OpenAPI document, or with a body that is not JSON. */
-export async function request<T>(method: string, path: string, body?: unknown): Promise<T> {
-  const response = await raw(method, path, body);
-  if (response.status === 204) return undefined as T;
-  return (await response.json()) as T;
+export async function request<T>(method: string, path: string, body?: unknown, base?: Base): Promise<T> {
+  if (base?.fields) return saveMerged(path, body as Record<string, unknown>, base);
+  const send = async (headers?: Record<string, string>) => contentOf<T>(await raw(method, path, body, headers));
+  return method === "post" && body !== undefined && !(body instanceof Blob) ? once(path + JSON.stringify(body), send) : send();
+}
+
+const contentOf = async <T>(response: Response): Promise<T> => (response.status === 204 ? (undefined as T) : response.json());
+
+/** How often a save reads and merges again because another one came between. */
+const MAX_MERGES = 3;
+
+async function saveMerged<T>(path: string, mine: Record<string, unknown>, base: Base): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const read = await raw("get", base.readPath(path));
+      const theirs = base.find(await read.json());
+      if (!theirs) throw new Conflict();
+      const [sent, version] = [base.merge(mine, theirs), read.headers.get("ETag")];
+      const saved = await contentOf<T>(await raw("put", path, sent, version ? { "If-Match": version } : {}));
+      if (saved) base.saved(mine, sent, saved as Record<string, unknown>);
+      return saved;
+    } catch (error) {
+      const isOvertaken = error instanceof Problem && error.status === 412;
+      if (isOvertaken && attempt < MAX_MERGES) continue;
+      if (!isOvertaken && !(error instanceof Conflict)) throw error;
+      throw new Problem(409, "conflict", t("This has been changed elsewhere since you opened it. Nothing was saved."), t("Reload the page and repeat your change."));
+    }
+  }
 }
 
 /** The response itself, for streams. Fails with a [Problem] unless it is a success. */
-export async function raw(method: string, path: string, body?: unknown): Promise<Response> {
-  const headers: Record<string, string> = { "X-Posthouse-Request": "1" };
+export async function raw(method: string, path: string, body?: unknown, more: Record<string, string> = {}): Promise<Response> {
+  const headers: Record<string, string> = { "X-Posthouse-Request": "1", ...more };
   const binary = body instanceof Blob;
   if (body !== undefined) headers["Content-Type"] = binary ? "application/octet-stream" : "application/json";
   const content = body === undefined ? undefined : binary ? body : JSON.stringify(body);

@@ -62,5 +62,8 @@ export function useUnsavedWarning(changed: boolean): void {
 export function useDraft<T>(stored: T): [value: T, set: (value: T) => void, changed: boolean] {
   const [edit, setEdit] = useState<{ value: T }>();
   const value = edit ? edit.value : stored;
-  return [value, (next) => setEdit({ value: next }), JSON.stringify(value) !== JSON.stringify(stored)];
+  const changed = JSON.stringify(value) !== JSON.stringify(stored);
+  // Once the edit is stored, the field follows again, or the next save would undo later changes.
+  if (edit && !changed) setEdit(undefined);
+  return [value, (next) => setEdit({ value: next }), changed];
 }

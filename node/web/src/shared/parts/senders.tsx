@@ -1,6 +1,7 @@
 import { Button, Group, Paper, SimpleGrid, Stack, Text, Textarea, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
+import { type Base, useBase } from "../api/base";
 import type { Schemas } from "../api/client";
 import { lines } from "../format";
 import { t } from "../language";
@@ -10,7 +11,7 @@ import { useDraft, useSection, useUnsavedWarning } from "./form";
 type Lists = Schemas["SenderList"];
 
 /** Whose mail is always or never wanted: of all, of a domain, or one's own. */
-export function Senders(props: { of: string; load: () => Promise<Lists>; save: (lists: Lists) => Promise<Lists>; readOnly?: boolean; text: string }) {
+export function Senders(props: { of: string; load: () => Promise<Lists>; save: (lists: Lists, base: Base) => Promise<Lists>; readOnly?: boolean; text: string }) {
   const lists = useQuery({ queryKey: ["senders", props.of], queryFn: props.load });
   return (
     <Paper withBorder p="md">
@@ -23,13 +24,19 @@ export function Senders(props: { of: string; load: () => Promise<Lists>; save: (
   );
 }
 
-function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>; found: Lists; readOnly?: boolean }) {
+function SendersForm(props: { of: string; save: (lists: Lists, base: Base) => Promise<Lists>; found: Lists; readOnly?: boolean }) {
   const queries = useQueryClient();
   const [allow, setAllow, allowChanged] = useDraft((props.found.allow ?? []).join("\n"));
   const [block, setBlock, blockChanged] = useDraft((props.found.block ?? []).join("\n"));
+  const base = useBase(props.found, { isEdited: allowChanged || blockChanged });
   const save = useMutation({
-    mutationFn: () => props.save({ allow: lines(allow), block: lines(block) }),
-    onSuccess: (saved) => queries.setQueryData(["senders", props.of], saved),
+    mutationFn: () => props.save({ allow: lines(allow), block: lines(block) }, base),
+    onSuccess: (saved) => {
+      queries.setQueryData(["senders", props.of], saved);
+      setAllow((saved.allow ?? []).join("\n"));
+      setBlock((saved.block ?? []).join("\n"));
+      base.follow(saved);
+    },
   });
   const changed = (allowChanged || blockChanged) && !save.isSuccess;
   const inDialog = useSection(changed, save.mutateAsync);

@@ -4,6 +4,7 @@ import { Alert, Button, Group, NativeSelect, Stack, Switch, Text, Textarea, Text
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { lines, when } from "../../../shared/format";
 import { t } from "../../../shared/language";
@@ -80,6 +81,7 @@ export function Channels(): ReactNode {
 }
 
 function ChannelEditor({ before, close }: { before?: Channel; close: () => void }): ReactNode {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const [name, setName] = useState(before?.name ?? "");
   const [kind, setKind] = useState<Kind>(before?.kind ?? "mail");
@@ -90,7 +92,7 @@ function ChannelEditor({ before, close }: { before?: Channel; close: () => void 
   const save = useMutation({
     mutationFn: () => {
       const body = { name, kind, min_severity: severity, disabled, ...(kind === "mail" ? { addresses: lines(addresses) } : { url }) };
-      return before ? api("put", "/alerts/channels/{id}", { at: { id: before.id }, body }) : api("post", "/alerts/channels", { body });
+      return before ? api("put", "/alerts/channels/{id}", { at: { id: before.id }, body, base }) : api("post", "/alerts/channels", { body });
     },
     onSuccess: async () => {
       close();

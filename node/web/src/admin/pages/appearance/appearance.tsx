@@ -2,6 +2,7 @@ import { Box, Button, CloseButton, FileButton, Flex, Group, Input, NativeSelect,
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { request, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { LANGUAGES, t } from "../../../shared/language";
@@ -64,7 +65,8 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
   const [look, setLook] = useState(saved);
   const [hosts, setHosts] = useState((saved.hosts ?? []).join("\n"));
   const onSuccess = (answer: Look) => queries.setQueryData(["appearance", domain], answer);
-  const save = useMutation({ mutationFn: () => request<Look>("put", pathOf(domain), { ...look, hosts: lines(hosts) }), onSuccess });
+  const base = useBase(saved);
+  const save = useMutation({ mutationFn: () => request<Look>("put", pathOf(domain), { ...look, hosts: lines(hosts) }, base), onSuccess });
   const logo = useMutation({ mutationFn: (file: Blob) => request<Look>("put", `${pathOf(domain)}/logo`, file), onSuccess });
   const [initial] = useState({ look, hosts });
   useUnsavedWarning((look !== initial.look || hosts !== initial.hosts) && !save.isSuccess);

@@ -12,6 +12,7 @@ import { type Plan, PlanCard } from "./plan";
 import { PlanEditor } from "./plan-editor";
 import { RestoreDialog, Restores } from "./restores";
 import { Last, Take } from "./take";
+import { Takeover } from "./takeover";
 
 export function BackupPage() {
   const rights = useRights();
@@ -38,6 +39,7 @@ export function BackupPage() {
   return (
     <Page title={t("Backup")} about={t("Backups are encrypted and contain users, settings, certificates and the mail in all stores. Replication does not replace a backup, because deletions are replicated too.")}
       actions={rights.full && <Button onClick={() => setEdited({})}>{t("Add a backup job")}</Button>}>
+      <Takeover />
       <Loaded query={plans}>
         {({ items }) => (
           <Stack gap="lg">

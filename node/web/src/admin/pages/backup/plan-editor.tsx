@@ -2,6 +2,7 @@ import { Checkbox, Fieldset, Group, NumberInput, PasswordInput, SimpleGrid, Stac
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, Problem, request } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -14,6 +15,7 @@ import { type Plan, WEEKDAYS } from "./plan";
 const KEPT = [["days", t("Keep all (days)")], ["weeks", t("Keep weekly (weeks)")], ["months", t("Keep monthly (months)")]] as const;
 
 export function PlanEditor({ before, close }: { before?: Plan; close: () => void }) {
+  const base = useBase(before);
   const queries = useQueryClient();
   const [name, setName] = useState(before?.name ?? t("Nightly"));
   const [place, setPlace] = useState(before ? { location: before.location, secret: "" } : NEW_PLACE);
@@ -34,7 +36,7 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
         name, location: place.location, secret: place.secret || null, passphrase: passphrase || null, timetable, paused, rehearsal_days: Number(rehearsal),
         retention: kept,
       };
-      return before ? api("put", "/backup-plans/{id}", { at: { id: before.id }, body }) : api("post", "/backup-plans", { body });
+      return before ? api("put", "/backup-plans/{id}", { at: { id: before.id }, body, base }) : api("post", "/backup-plans", { body });
     },
     onSuccess: async () => {
       close();

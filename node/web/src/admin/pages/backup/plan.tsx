@@ -9,6 +9,7 @@ import { bytes, span, when } from "../../../shared/format";
 import { plural, said, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import { useRights } from "../../../shared/session";
+import { useDownload } from "../../parts/download";
 
 export type Plan = Schemas["BackupPlan"];
 
@@ -28,6 +29,7 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
       await queries.invalidateQueries({ queryKey: ["backup-plans"] });
     },
   });
+  const report = useDownload();
   const { timetable, retention, progress, last_good: good } = plan;
   const days = timetable.weekdays.length === 7 ? t("Every day") : timetable.weekdays.map((day) => WEEKDAYS[day - 1]).join(", ");
   const schedule = { days, time: timetable.time, zone: plan.zone };
@@ -70,14 +72,15 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
           <Fact label={t("Last run")}>{plan.last ? <Run run={plan.last} /> : t("None yet")}</Fact>
           <Fact label={t("Last restore test")}>{plan.rehearsal ? <Rehearsal rehearsal={plan.rehearsal} /> : t("None yet")}</Fact>
         </SimpleGrid>
-        {!takingOver && <ProblemAlert error={ask.error} />}
+        {!takingOver && <ProblemAlert error={ask.error ?? report.error} />}
         {rights.full && (
           <Group>
             <Button onClick={onBrowse}>{t("Restore items")}</Button>
             {plan.foreign
               ? <Button variant="default" onClick={() => setTakingOver(true)}>{t("Take over")}</Button>
               : <Button variant="default" onClick={() => ask.mutate("runs")}>{t("Back up now")}</Button>}
-            <Button variant="default" onClick={() => ask.mutate("restore-tests")}>{t("Run restore test")}</Button>
+            <Button variant="default" onClick={() => ask.mutate("restore-tests")}>{t("Run recovery drill")}</Button>
+            {plan.rehearsal && <Button variant="default" loading={report.isPending} onClick={() => report.mutate(`/backup-plans/${plan.id}/drill-report`)}>{t("Download drill report")}</Button>}
             <Button variant="default" onClick={onEdit}>{t("Edit")}</Button>
           </Group>
         )}
@@ -131,6 +134,7 @@ function Rehearsal({ rehearsal }: { rehearsal: Schemas["RestoreTestReport"] }) {
       {when(rehearsal.began)}: {rehearsal.passed
         ? t("passed. {messages} restored and verified.", { messages: messageCount(rehearsal.messages) })
         : t("failed. {error}", { error: said(sentence(rehearsal.error ?? "")) })}
+      {!!rehearsal.recovery_ms && <Text size="sm">{t("Recovery time: {time}", { time: span(Math.max(rehearsal.recovery_ms, 1000)) })}</Text>}
       <Lines title={t("Not restored correctly")} lines={rehearsal.differences} />
       <Lines title={t("Missing or damaged")} lines={rehearsal.damaged} />
     </>

@@ -53,7 +53,7 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
             {lacksServer && <Alert color="yellow" variant="light">{t("Mail for {name} is delivered to this server until you enter the source server’s SMTP address.", { name })}</Alert>}
             {shown === id && (
               <RelayForm of={`elsewhere of ${id}`} without={t("no mail is routed to the source server")} load={() => api("get", "/domains/{id}/split-domain", { at: { id } })}
-                save={(body) => api("put", "/domains/{id}/split-domain", { at: { id }, body }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
+                save={(body, base) => api("put", "/domains/{id}/split-domain", { at: { id }, body, base }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
             )}
           </Stack>
         );

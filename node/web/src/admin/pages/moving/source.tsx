@@ -4,6 +4,7 @@ import { Button, Fieldset, Group, NativeSelect, NumberInput, PasswordInput, Stac
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -51,6 +52,7 @@ const imap = (preset: Preset) => row({ kind: "imap", host: preset.host ?? "", po
 const files = () => row({ kind: "files", place: NEW_PLACE.location });
 
 export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Plan) => void }) {
+  const base = useBase(plan);
   const queries = useQueryClient();
   const [name, setName] = useState(plan?.settings.name ?? t("Old server"));
   const [rows, setRows] = useState<Row[]>(plan?.settings.origins.map((origin, at) => ({ ...row(origin), kept: plan.has_passwords[at] ?? false })) ?? [imap(OTHER)]);
@@ -61,7 +63,7 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
       const origins = rows.map(({ origin }) => (origin.kind === "dav" ? { ...origin, urls: origin.urls.map((url) => url.trim()).filter(Boolean) } : origin));
       const excluded_folders = excluded.split("\n").map((line) => line.trim()).filter(Boolean);
       const body = { settings: { ...plan?.settings, ...pace, name: name.trim(), origins, excluded_folders }, passwords: rows.map((one) => one.password || null) };
-      return plan ? api("put", "/migrations/{id}", { at: { id: plan.id }, body }) : api("post", "/migrations", { body });
+      return plan ? api("put", "/migrations/{id}", { at: { id: plan.id }, body, base }) : api("post", "/migrations", { body });
     },
     onSuccess: async (saved) => {
       await queries.invalidateQueries({ queryKey: ["migrations"] });

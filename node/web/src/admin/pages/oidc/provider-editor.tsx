@@ -2,6 +2,7 @@ import { NativeSelect, PasswordInput, Switch, Textarea, TextInput } from "@manti
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -20,12 +21,13 @@ const PRESETS: Record<string, { subject_claim: string; login_claim: string; exam
 };
 
 export function ProviderEditor({ before, close }: { before: Schemas["OidcProviderView"]; close: () => void }): ReactNode {
+  const base = useBase(before);
   const queries = useQueryClient();
   const [settings, setSettings] = useState<Settings>(before.settings);
   const [secret, setSecret] = useState("");
   const [product, setProduct] = useState("");
   const save = useMutation({
-    mutationFn: () => api("put", "/oidc", { body: { settings, client_secret: secret || null } }),
+    mutationFn: () => api("put", "/oidc", { body: { settings, client_secret: secret || null }, base }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

@@ -2,6 +2,7 @@ import { Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -11,13 +12,14 @@ import { isComplete, LimitFields, limits, limitsInput } from "./limits";
 
 /** Changes what a service account may, or takes it back. */
 export function ChangeServiceAccount({ before, close }: { before: Schemas["ProxyView"]; close: () => void }) {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const [form, setForm] = useState(limits(before));
   const [tried, setTried] = useState(false);
   const at = { id: before.id };
   const save = useMutation({
-    mutationFn: () => api("put", "/proxies/{id}", { at, body: limitsInput(form) }),
+    mutationFn: () => api("put", "/proxies/{id}", { at, body: limitsInput(form), base }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

@@ -2,6 +2,7 @@ import { Button, Fieldset, Group, Select, SimpleGrid, Stack, Text, TextInput } f
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Loaded, ProblemAlert } from "../../../shared/parts/feedback";
@@ -47,10 +48,11 @@ export function SiteRulesPanel({ source, readOnly }: SourceProps) {
 function RulesForm({ source, readOnly, stored }: SourceProps & { stored: Schemas["SiteRulesView"] }) {
   const queries = useQueryClient();
   const [body, setBody, changed] = useDraft(stored);
+  const base = useBase(stored, { isEdited: changed });
   const [page, setPage] = useState(1);
   const at = { id: source.id };
   const save = useMutation({
-    mutationFn: () => api("put", "/sources/{id}/sites", { at, body }),
+    mutationFn: () => api("put", "/sources/{id}/sites", { at, body, base }),
     onSuccess: () => queries.invalidateQueries(),
   });
   useSection(changed, save.mutateAsync);

@@ -2,6 +2,7 @@ import { Button, NumberInput, Select, Stack, Switch, Textarea, TextInput } from 
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
@@ -52,6 +53,7 @@ export function TemplatesPage() {
 }
 
 function TemplateEditor({ before, close }: { before?: Template; close: () => void }) {
+  const base = useBase(before, { listedBy: "id" });
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const domains = useDomains().data ?? [];
@@ -73,7 +75,7 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
         quota_bytes: quota === "" ? null : Math.round(Number(quota) * MIB), quota_items: items === "" ? null : Number(items),
         own_domain_only: inside, max_message_bytes: largest === "" ? null : Math.round(Number(largest) * MIB),
       };
-      return before ? api("put", "/templates/{id}", { at: { id: before.id }, body }) : api("post", "/templates", { body });
+      return before ? api("put", "/templates/{id}", { at: { id: before.id }, body, base }) : api("post", "/templates", { body });
     },
     onSuccess: async () => {
       close();

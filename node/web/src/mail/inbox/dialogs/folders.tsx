@@ -94,7 +94,7 @@ export function Share({ account, folder }: Props) {
     gcTime: 0,
     networkMode: "always",
   });
-  const save = (all: Shares) => store(account, { update: { [folder.id]: { shareWith: Object.fromEntries(Object.entries(all).map(([id, level]) => [id, LEVELS[level]])) } } });
+  const save = (id: string, level: keyof typeof LEVELS | null) => store(account, { update: { [folder.id]: { [`shareWith/${id}`]: level && LEVELS[level] } } });
   if (!shares) return error && <Dialog title={t("Share “{name}”", { name: folderName(folder) })}><ProblemAlert error={error} /></Dialog>;
   const note = account.id === ownAccount() && <InheritingFolders home={OWN} isRoot={({ id }) => `f${id}` === folder.id} />;
   return <SharingDialog name={folderName(folder)} accountId={account.id} levels={["read", "write", "manage"]} shares={shares} save={save} onClose={close} note={note} />;
