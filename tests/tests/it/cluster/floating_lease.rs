@@ -258,6 +258,10 @@ fn configuration_is_probed_changed_and_inactive_after_a_restore() -> Result<()> 
     // The original cluster is running again, so that saving the address must be refused.
     let original = (ADDRESS.to_owned(), 0);
     fixture.subnet.lock().assigned.insert(original.clone(), Instant::now() + TIMEOUT);
+    assert!(fixture.refusal(&["set", ADDRESS])?.contains("standby"));
+    let takeover = fixture.node().command(["backup", "take-over", "--yes"])?;
+    let steps = String::from_utf8(takeover.stdout)?;
+    assert!(!takeover.status.success() && steps.contains("is in use"), "{steps}");
     assert!(fixture.refusal(&["set", ADDRESS])?.contains("is in use"));
     assert_eq!(fixture.subnet.lock().holders(ADDRESS), [0]);
     fixture.subnet.lock().assigned.remove(&original);

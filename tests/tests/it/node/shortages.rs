@@ -135,7 +135,8 @@ fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
     let lines: Vec<_> = attachment.chunks(57).map(|line| STANDARD.encode(line)).collect();
     let message = format!(
         "Subject: Film\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nHi\r\n--b\r\n\
-         Content-Type: video/mp4; name=a.mp4\r\nContent-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
+         Content-Disposition: attachment; filename=a.mp4\r\nContent-Type: video/mp4\r\n\
+         Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
         lines.join("\r\n")
     );
     let reply = Smtp::connect(node.port("smtp"))?.deliver("all@example.test", &message)?;

@@ -44,8 +44,11 @@ fn restored_copy_changes_nothing_outside_until_it_takes_over() -> Result<()> {
     cli(&original, "setting set smtp.relay_networks 127.0.0.1")?;
     cli(&original, "queue hold")?;
     queue(&original)?;
-    add(&original, &provider, 1, "bob", "--deliver-to bob@example.test")?;
-    provider.store("bob", &message("", "waiting"))?;
+    // Anna's mail is collected on request, and Bob's by the schedule.
+    for user in ["anna", "bob"] {
+        add(&original, &provider, 1, user, &format!("--deliver-to {user}@example.test"))?;
+        provider.store(user, &message("", "waiting"))?;
+    }
     let backup = original.scratch().join("backup");
     run_ok(&original, &["backup", "create"], &backup);
 
@@ -59,13 +62,14 @@ fn restored_copy_changes_nothing_outside_until_it_takes_over() -> Result<()> {
     cli(&copy, "collection set bob --enabled true")?;
     queue(&copy)?;
     cli(&copy, "queue retry")?;
-    for line in ["queue flush", "collection run bob", "relay test friend@partner.test"] {
+    for line in ["queue flush", "collection run anna", "relay test friend@partner.test"] {
         let text = refusal(&copy, line);
         ensure!(text.contains("standby"), "{line}: {text}");
     }
     let waiting = cli(&copy, "queue list --domain partner.test")?;
     assert_eq!(waiting.to_string().matches("standby").count(), 2, "{waiting}");
-    assert_eq!((connections.load(Ordering::SeqCst), provider.count("bob")), (0, 1));
+    assert_eq!(connections.load(Ordering::SeqCst), 0);
+    assert_eq!(["anna", "bob"].map(|user| provider.count(user)), [1, 1]);
 
     let text = refusal(&copy, "backup take-over --yes");
     ensure!(text.contains("still accepts connections"), "{text}");
