@@ -105,7 +105,8 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
     cluster.restart(1)?;
     let node = cluster.node(1);
     let annika = wait(TIMEOUT, || Client::new(node, "annika", NEW))?;
-    annika.cli("backup take-over --yes")?;
+    // The relay in front of the killed node still accepts connections.
+    annika.cli("backup take-over --yes --force")?;
     wrong.extend(wrong_cells(DisasterRecovery, &annika));
 
     // The migration must be assigned to the restored node, which has the host name of a removed one.

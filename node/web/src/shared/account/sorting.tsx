@@ -98,7 +98,7 @@ export function AwayForm(props: { before: Away; stored?: Away; busy: boolean; pe
       <Stack>
         {fields}
         <ProblemAlert error={save.error} />
-        <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && save.variables === away && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
+        <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && !unsaved && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
       </Stack>
     </Paper>
   );
