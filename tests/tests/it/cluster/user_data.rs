@@ -72,6 +72,7 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
         ensure!((kind.exists)(&anna).context(kind.name)?, "{} were not created", kind.name);
     }
     back_up(&anna)?;
+    let point = anna.cli("backup points")?["items"][0]["id"].take();
 
     cluster.move_mailbox("anna", if anna.cli("user show USER")?["store"] == 1 { 2 } else { 1 })?;
     let mut wrong = wrong_cells(Move, &anna);
@@ -134,7 +135,7 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
     let added = add.stdin(password).output()?;
     ensure!(added.status.success(), "{added:?}");
     let anna = wait(TIMEOUT, || Client::new(node, "anna", NEW))?;
-    anna.cli("backup restore-items anna --to anna --way missing --yes")?;
+    anna.cli(&format!("backup restore-items anna --point {point} --to anna --way missing --yes"))?;
     wrong.extend(wrong_cells(RestoreToRecreatedUser, &anna));
     ensure!(wrong.is_empty(), "{wrong:#?}");
     Ok(())
