@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 
 use crate::{calendars::send, support::TestNode};
 
+/// Returns a request that contains the text.
+type Body<'a> = &'a dyn Fn(&'static str) -> Value;
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_save_from_the_same_version_is_refused() {
     let node = TestNode::start().await;
@@ -19,7 +22,7 @@ async fn second_save_from_the_same_version_is_refused() {
     let script = |name| json!({"text": format!("# {name}")});
     let user = |name| json!({"name": "anna", "display_name": name});
     let network = |name| json!({"networks": "192.0.2.0/24", "description": name});
-    let cases: [(&str, &str, &dyn Fn(&'static str) -> Value); 7] = [
+    let cases: [(&str, &str, Body<'_>); 7] = [
         ("users/anna/rules", "users/anna/rules", &rule),
         ("mail-rules", "mail-rules", &flow),
         ("senders", "senders", &block),

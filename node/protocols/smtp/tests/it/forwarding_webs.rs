@@ -5,6 +5,9 @@ use posthouse_testkit::account;
 
 use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
+/// Returns the name to which the member with this number forwards.
+type Target<'a> = &'a dyn Fn(usize) -> String;
+
 async fn receive(site: &TestServer, from: &str, to: &str, subject: &str) {
     let text = format!("From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\n\r\nx\r\n");
     let reply = site.transfer().await.mail(from, &[to], &text).await;
@@ -25,7 +28,7 @@ async fn message_reaches_each_mailbox_once_through_any_web_of_forwards() {
     dept.addresses = vec!["dept".into()];
     site.put_account(dept).await;
     site.add_alias("everyone", &["dept@example.test", "member0@example.test"]).await;
-    let webs: [(&str, &str, &dyn Fn(usize) -> String); 4] = [
+    let webs: [(&str, &str, Target<'_>); 4] = [
         ("group", "dept", &|_| "dept".into()),
         ("alias", "everyone", &|_| "everyone".into()),
         ("ring", "member0", &|number| format!("member{}", (number + 1) % 8)),

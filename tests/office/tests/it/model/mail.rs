@@ -151,7 +151,8 @@ impl Model {
                 _ => mailboxes.extend([recipient]),
             }
         }
-        mailboxes.into_iter().for_each(|mailbox| self.deliver(mailbox, message));
+        let mut reached = BTreeSet::new();
+        mailboxes.into_iter().for_each(|mailbox| self.deliver(mailbox, message, &mut reached));
         Ok(())
     }
 
@@ -160,9 +161,10 @@ impl Model {
         if !self.is_member(author, Role::List) {
             return self.store(Role::List.at(Folder::Inbox), message);
         }
+        let mut reached = BTreeSet::new();
         for member in self.members_of(Role::List) {
             if self.is_active(member) {
-                self.deliver(member, message);
+                self.deliver(member, message, &mut reached);
             }
         }
     }
@@ -172,11 +174,15 @@ impl Model {
         self.store(to.at(Folder::Inbox), Message { content: Content::Bounce, ..message });
     }
 
-    fn deliver(&mut self, mailbox: Role, message: Message) {
+    /// One original reaches a local mailbox once, by whatever forwards.
+    fn deliver(&mut self, mailbox: Role, message: Message, reached: &mut BTreeSet<Role>) {
+        if mailbox != Role::Outsider && !reached.insert(mailbox) {
+            return;
+        }
         match self.rules.get(&mailbox).copied() {
             Some(Rule::File(folder)) => return self.store(mailbox.at(folder), message),
             Some(Rule::Forward(Some(Role::Outsider))) if !self.is_active(mailbox) => {}
-            Some(Rule::Forward(Some(to))) => self.deliver(to, message),
+            Some(Rule::Forward(Some(to))) => self.deliver(to, message, reached),
             Some(Rule::Forward(None)) => {
                 let returned = Message { content: Content::Returned, ..message };
                 self.store(mailbox.at(Folder::Inbox), returned);
@@ -185,7 +191,7 @@ impl Model {
                 return self.passing.push((mailbox, Marker::Topic(message.topic)));
             }
             Some(Rule::Divert(to)) if self.is_active(to) && self.is_member(to, mailbox) => {
-                self.deliver(to, message)
+                self.deliver(to, message, reached)
             }
             Some(Rule::Divert(_)) | None => {}
         }
