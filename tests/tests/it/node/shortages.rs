@@ -17,10 +17,10 @@ use crate::cluster::user_data::client::Client;
 const ATTACHMENT_BYTES: usize = 25_000_000;
 const PIECE_BYTES: usize = 500_000;
 /// A client waits for its turn.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 
 fn connect(node: &TestNode, service: &str) -> Result<LineStream> {
-    LineStream::tls_with_timeout(node.port(service), &tls_config(&node.ca())?, PATIENCE)
+    LineStream::tls_with_timeout(node.port(service), &tls_config(&node.ca())?, TRANSFER_TIMEOUT)
 }
 
 /// Reads as many bytes as the attachment has, at 10 MB per second.
@@ -141,7 +141,7 @@ fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
     );
     let reply = Smtp::connect(node.port("smtp"))?.deliver("all@example.test", &message)?;
     ensure!(reply.starts_with("250"), "{reply}");
-    wait(PATIENCE, || {
+    wait(TRANSFER_TIMEOUT, || {
         ensure!(node.json(["queue", "list"])? == json!([]), "the message is still queued");
         Ok(())
     })?;

@@ -21,12 +21,15 @@ impl From<TakeoverError> for Problem {
         let message = error.to_string();
         match error {
             TakeoverError::NotOnStandby => Self::new(StatusCode::CONFLICT, "refused", message),
-            TakeoverError::OriginalIsRunning(_) => {
-                Self::new(StatusCode::CONFLICT, "original_running", message).remedy(
-                    "Shut down its nodes for good. If another machine has the address, take over \
+            TakeoverError::OriginalIsRunning(_) => Self::new(
+                StatusCode::CONFLICT,
+                "original_running",
+                message,
+            )
+            .remedy(
+                "Shut down its nodes permanently. If another machine has the address, take over \
                      with --force.",
-                )
-            }
+            ),
             TakeoverError::Change(error) => error.into(),
         }
     }

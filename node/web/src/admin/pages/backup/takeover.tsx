@@ -75,7 +75,7 @@ export function Takeover(): ReactElement | null {
         onClose={() => setAsking(false)}
       >
         {t(
-          "Take over only if the original cluster is shut down for good. It loses single sign-on and its backup destinations.",
+          "Take over only if the original cluster is shut down permanently. It loses single sign-on and its backup destinations.",
         )}
         {shown.running_nodes.length > 0 && (
           <Checkbox
