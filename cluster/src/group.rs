@@ -49,6 +49,7 @@ mod registry;
 mod service;
 mod staleness;
 mod status;
+mod synchronous;
 
 pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
 pub(crate) use divergence::DivergenceState;
@@ -151,6 +152,7 @@ pub(crate) struct GroupInner {
     pub leaving: AtomicBool,
     pub state: watch::Sender<GroupState>,
     pub snapshots: SnapshotTransfers,
+    pub synchronous: Mutex<synchronous::SynchronousCandidates>,
 }
 
 impl GroupInner {
@@ -204,6 +206,7 @@ impl Group {
         let written = raft.client_write(Proposal(command));
         let response =
             self.with_quorum_timeout(written).await?.map_err(|error| self.write_error(error))?;
+        self.wait_for_learners(response.log_id.index).await;
         failpoint::hit(failpoint::BEFORE_RESPONSE);
         Ok((response.log_id.index, response.data))
     }

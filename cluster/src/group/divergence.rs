@@ -95,11 +95,8 @@ impl Group {
         let position = AppliedPosition { index: request.index, opaque: request.opaque.clone() };
         let history = codec::decode_history(Some(&position));
         let samples = history.samples_up_to(committed.index);
-        let Some(last) = samples.last() else {
-            tracing::warn!(target: "warning", group = self.inner.spec.name,
-                "the snapshot that replaces this replica has no history to compare it with");
-            return Ok(());
-        };
+        // A replica that cannot be checked may hold the only copy of a change.
+        let Some(last) = samples.last() else { return Err(self.mark_diverged(committed.index)) };
         if committed.index <= request.index && last.log_id().leader_id != committed.leader_id {
             return Err(self.mark_diverged(committed.index));
         }

@@ -27,6 +27,7 @@ mod disk;
 mod lease;
 mod skip;
 mod snapshots;
+mod synchronous;
 
 use local::{Failure, Switch};
 

@@ -108,6 +108,7 @@ impl Node {
                     refill: Mutex::new(RefillState::new(refill, inner.env.clock.monotonic())),
                     refill_marker,
                     commits: Mutex::default(),
+                    synchronous: Mutex::default(),
                     is_complete,
                     env: inner.env.clone(),
                     network,
