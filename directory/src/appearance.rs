@@ -57,6 +57,14 @@ impl Document for Logo {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Preferences(pub serde_json::Map<String, serde_json::Value>);
 
+impl Preferences {
+    /// Returns the time zone that the user has chosen, if it is known.
+    pub fn time_zone(&self) -> Option<jiff::tz::TimeZone> {
+        jiff::tz::TimeZone::get(self.0.get("timeZone")?.as_str().filter(|name| !name.is_empty())?)
+            .ok()
+    }
+}
+
 impl Document for Preferences {
     const SPACE: DocumentSpace = DocumentSpace::Preferences;
     type Key = AccountId;

@@ -201,6 +201,10 @@ pub enum Change {
     /// A precondition that fails the enclosing [`Change::All`] unless the document has this text,
     /// or is absent for `None`.
     IfDocument { space: DocumentSpace, key: Vec<u8>, value: Option<String> },
+
+    /// A precondition that fails the enclosing [`Change::All`] unless this is the sequence number of
+    /// the latest audit entry.
+    IfLastAudit(u64),
 }
 
 impl Change {

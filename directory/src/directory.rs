@@ -9,6 +9,7 @@ pub(crate) mod copied_shares;
 mod documents;
 mod former_addresses;
 mod former_grants;
+pub(crate) mod guard;
 mod inheritance;
 pub(crate) mod level;
 mod local_blocks;
@@ -204,6 +205,14 @@ impl Directory {
         change: Change,
     ) -> Result<ChangeOutcome, ChangeError> {
         let change = self.with_user_limits(change)?;
+        Box::pin(guard::guarded(change, |change| self.submit_change(actor, change))).await
+    }
+
+    async fn submit_change(
+        &self,
+        actor: Actor,
+        change: Change,
+    ) -> Result<ChangeOutcome, ChangeError> {
         self.require_level(&change).await?;
         let environment = &self.inner.environment;
         let proposal =

@@ -13,18 +13,30 @@ use crate::{Account, Change, DocumentSpace, SourceTls, UpdateConfig, settings};
 pub enum Feature {
     /// [`crate::AccountStates`] of mapped accounts.
     AccountStates,
+    /// The archive is searched in attachments.
+    ArchiveAttachments,
+    /// Old mail from a provider keeps its arrival time.
+    BackdatedDelivery,
     /// A registered certificate records that its issuer was trusted.
     CertificateIssuer,
+    /// The guarded time records how far it has run ahead.
+    ClockGain,
     /// The devices of a user stay with a [`crate::DeletedDeviceUser`].
     DevicesOutliveUser,
-    /// [`Change::IfDocument`].
+    /// [`Change::IfDocument`] and [`Change::IfLastAudit`].
     DocumentConditions,
+    /// A store skips the numbers that it may have used while it seemed to be down.
+    DowntimeSkip,
     /// The [`crate::ForcedRemoval`] record.
     ForcedRemoval,
     /// The [`crate::Inheritance`] of shares.
     InheritedShares,
     /// Sources that use [`crate::SourceTls::Kerberos`].
     KerberosSealing,
+    /// Scheduling messages that precede their event are kept.
+    KeptSchedulingMessages,
+    /// Backups contain the ledgers of migrations.
+    LedgerBackups,
     /// The separate NTLM channel binding setting for mail clients.
     NtlmMailBinding,
     /// A scheduled message is released for only some of its recipients.
@@ -33,6 +45,8 @@ pub enum Feature {
     PersonDetails,
     /// Recoverable items that a hold preserves or a removal restricts, and [`crate::RemovedEvent`].
     PreservedItems,
+    /// The ledger of a collection account outlives the account.
+    RemovedCollections,
     /// The URLs of Internet calendars are encrypted.
     SealedCalendarUrls,
     /// The authors of mail rules are recorded, and a rule ends with its author's access.
@@ -90,7 +104,7 @@ impl Change {
                 (source.tls == SourceTls::Kerberos).then_some(Feature::KerberosSealing)
             }
             Self::Set(setting) => settings::required_feature(setting),
-            Self::IfDocument { .. } => Some(Feature::DocumentConditions),
+            Self::IfDocument { .. } | Self::IfLastAudit(_) => Some(Feature::DocumentConditions),
             Self::PutDocument { space: DocumentSpace::UpdateConfig, value: Some(json), .. } => {
                 let config: UpdateConfig = serde_json::from_str(json).ok()?;
                 config.index_url.is_empty().then_some(Feature::UpdateChecksOff)
@@ -109,6 +123,8 @@ impl DocumentSpace {
             Self::SyncOmissions => Some(Feature::SyncOmissions),
             Self::RuleAuthor => Some(Feature::RuleAuthors),
             Self::DeletedDeviceUser => Some(Feature::DevicesOutliveUser),
+            Self::EarlyReply | Self::OpenInvitation => Some(Feature::KeptSchedulingMessages),
+            Self::RemovedCollection => Some(Feature::RemovedCollections),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::Standby => Some(Feature::Standby),
             Self::RemovedEvent => Some(Feature::PreservedItems),

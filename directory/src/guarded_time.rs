@@ -37,6 +37,10 @@ pub struct GuardedTime {
     /// The periods in which records may have been dated too early. The age of a record with a date
     /// in such a period counts from the end of the period.
     uncertain: Vec<Range<Timestamp>>,
+    /// How far the time has run ahead to meet the wall clock, up to [`TOLERANCE`], and when it last
+    /// did. That may have been a clock error, so older records are kept that much longer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gain: Option<(Duration, Timestamp)>,
 }
 
 impl Document for GuardedTime {
@@ -60,7 +64,12 @@ impl GuardedTime {
 
     pub(crate) fn starting_at(time: Timestamp) -> Self {
         let behind_since = (time < Self::EARLIEST).then_some(time);
-        Self { time: time.max(Self::EARLIEST), behind_since, uncertain: Vec::new() }
+        Self { time: time.max(Self::EARLIEST), behind_since, ..Self::default() }
+    }
+
+    /// Drops what nodes of the previous level would not honour.
+    pub(crate) fn readable(self, has_gain: bool) -> Self {
+        Self { gain: self.gain.filter(|_| has_gain), ..self }
     }
 
     /// Returns the change that stores this document.
@@ -115,6 +124,12 @@ impl ClockStatus {
     /// Sets `now` back as far as necessary for records with an uncertain date to be kept for all of
     /// `retention`.
     pub fn adjust_for(&self, now: Timestamp, retention: Duration) -> Timestamp {
+        let now = match self.stored.gain {
+            Some((gain, at)) if now < at.after(retention) => {
+                Timestamp(now.0.saturating_sub(gain.as_millis() as u64))
+            }
+            _ => now,
+        };
         let open = self.stored.behind_since.map(|start| start..Timestamp(u64::MAX));
         let periods = self.stored.uncertain.iter().chain(&open);
         periods
@@ -136,7 +151,7 @@ impl ClockStatus {
     /// Returns the document that declares the wall clock correct. With `restart_periods`, the age
     /// of all existing records counts from now.
     pub fn confirmed(&self, restart_periods: bool) -> GuardedTime {
-        let mut next = GuardedTime { time: self.clock, ..(*self.stored).clone() };
+        let mut next = GuardedTime { time: self.clock, gain: None, ..(*self.stored).clone() };
         for period in &mut next.uncertain {
             period.end = period.end.min(self.clock);
         }
@@ -156,6 +171,11 @@ impl ClockStatus {
             next.time =
                 self.clock.min(latest).max(self.stored.time.after(Duration::from_millis(1)));
             next.end_uncertain_period(self.clock);
+            let gain = next.time.since(self.guarded_time());
+            if gain > STAMP_TOLERANCE {
+                let earlier = next.gain.map_or(Duration::ZERO, |(earlier, _)| earlier);
+                next.gain = Some(((earlier + gain).min(TOLERANCE), next.time));
+            }
         } else if self.clock < next.time {
             // The guarded time stands still during a shutdown, so it may be behind as well.
             next.behind_since.get_or_insert(self.stored.time);

@@ -86,6 +86,7 @@ pub use change::*;
 pub use cluster::*;
 pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use deleted_device_user::DeletedDeviceUser;
+pub use directory::guard::ChangeGuard;
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery,
     copied_shares::{Adoption, ShareHistory},

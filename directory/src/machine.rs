@@ -297,6 +297,7 @@ impl CommandContext<'_> {
             Change::IfDocument { space, key, value } => {
                 self.check_document(space, &key, value.as_deref())
             }
+            Change::IfLastAudit(sequence) => self.check_last_audit(sequence),
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
@@ -313,6 +314,13 @@ impl CommandContext<'_> {
                 Ok(())
             }
             other => self.apply_cluster_change(other),
+        }
+    }
+
+    fn check_last_audit(&self, expected: u64) -> CommandResult<()> {
+        match last_audit_sequence(self.db)? == expected {
+            true => Ok(()),
+            false => Err(ChangeRefusedError::ConcurrentModification.into()),
         }
     }
 
@@ -342,6 +350,11 @@ impl CommandContext<'_> {
             }
         }
     }
+}
+
+pub(crate) fn last_audit_sequence(db: &Connection) -> rusqlite::Result<u64> {
+    let mut statement = db.prepare_cached("select coalesce(max(sequence), 0) from audit")?;
+    statement.query_row([], |row| row.get(0).map(i64::unsigned_abs))
 }
 
 /// Returns whether the change contains a source sync, which must not be refused.
@@ -382,6 +395,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::CountSpamMarkings { .. }
         | Change::IfUnchanged { .. }
         | Change::IfDocument { .. }
+        | Change::IfLastAudit(_)
         | Change::IfWatermark { .. }
         | Change::IfUsersAtMost { .. }
         | Change::Audit(_)

@@ -196,6 +196,7 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     backup.read_directory(|part| io::Write::write_all(&mut file, part)).await?;
     drop(file);
     let queue = SavedQueue::extract(&database).await?;
+    posthouse_control::nodes::tracking_backup::restore(&queue, &layout.data).await?;
     let prepared = prepare_data_dir(layout, &start).await?;
     let (host, site) = (start.host.clone(), start.site.clone());
     let config = NodeConfig { id: prepared.node, host, site, ..config.clone() };
@@ -239,7 +240,7 @@ async fn restore_queue(
 ) -> Result<u64> {
     let now = parts.env.clock.now();
     let NodeState { directory, stores, .. } = parts;
-    let RestoredQueue { queued, skipped } = queue.restore(directory, store).await?;
+    let RestoredQueue { queued, skipped } = queue.restore(directory, stores, store).await?;
     for skipped in skipped {
         let notice =
             unsent_notice(directory, stores, host, now, &skipped, UnsentReason::NotRestored).await;

@@ -123,6 +123,9 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     }
     // The site may have blocked a user while this node was down.
     cluster::exchange_blocks(&open.parts, &open.links).await;
+    if let Err(error) = open.downtimes.skip(&open.parts).await {
+        tracing::warn!(target: "warning", "cannot skip the UIDs of the downtime: {error:#}");
+    }
     if let Err(error) = vm_generation::check(&layout, &open.parts).await {
         tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
     }

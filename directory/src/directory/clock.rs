@@ -86,7 +86,7 @@ impl Directory {
 
     fn next_guarded_time(&self, clock: Timestamp) -> Option<GuardedTime> {
         let status = ClockStatus { clock, ..self.clock_status() };
-        let next = status.advanced();
+        let next = status.advanced().readable(self.supports(crate::Feature::ClockGain));
         (status.is_write_due(&next) || !self.contains::<GuardedTime>(Uuid::nil())).then_some(next)
     }
 }

@@ -268,6 +268,13 @@ document_spaces! {
     DeletedDeviceUser: "deleted device user", "record of a deleted user's devices", Nothing;
     /// The [`crate::Standby`] of a restored cluster. Key: the nil UUID.
     Standby: "standby", "standby after a restore", Nothing;
+    /// A reply that has arrived before its meeting was stored. Only stores hold this space. Key: account
+    /// id, then hashes of the UID and of the reply, 16 bytes each.
+    EarlyReply: "early reply", "early reply to a meeting", Account;
+    /// An invitation that was not added to the calendar. The key and the place are those of `EarlyReply`.
+    OpenInvitation: "open invitation", "open invitation", Account;
+    /// A collection account whose ledger is kept. Key: its id.
+    RemovedCollection: "removed collection", "record of a removed collection account", Nothing;
 }
 
 impl DocumentSpace {

@@ -124,3 +124,15 @@ fn oldest_uncertain_periods_are_merged() {
     assert_eq!(stored.uncertain.len(), MAX_UNCERTAIN_PERIODS);
     assert_eq!(stored.uncertain[0], day(0)..day(5));
 }
+
+#[test]
+fn adopted_error_expires_no_earlier_record_early() {
+    let mut stored = GuardedTime::starting_at(day(0));
+    for writes in 1..=144 {
+        stored = reading(stored, WRITE_INTERVAL, day(2).after(WRITE_INTERVAL * writes)).advanced();
+    }
+    assert_eq!(stored.time, day(3));
+    // One real day has passed.
+    assert_eq!([28, 29].map(|days| has_expired(&stored, days, day(0))), [false, true]);
+    assert_eq!([29, 30].map(|days| has_expired(&stored, days, day(3))), [false, true]);
+}

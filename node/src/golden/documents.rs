@@ -84,6 +84,10 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             // The rule editor stores its state inside the script that it generates.
             json::<rules::UserRules>("/rule editor"),
         ],
+        DocumentSpace::EarlyReply | DocumentSpace::OpenInvitation => {
+            vec![json::<posthouse_calendar::KeptMessage>("")]
+        }
+        DocumentSpace::RemovedCollection => vec![json::<posthouse_collection::RemovedAccount>("")],
         DocumentSpace::RuleAuthor => vec![json::<posthouse_mailbox::RuleAuthor>("")],
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],

@@ -12,6 +12,7 @@ use posthouse_backup::{
     restore::{self, RestoreService},
 };
 use posthouse_cluster::Timestamp;
+use posthouse_control::nodes::{Nodes, tracking_backup};
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Actor, Change};
 use posthouse_jobs::{NodeState, ServiceTasks, low_priority};
@@ -29,6 +30,7 @@ const MAX_CERTIFICATE_FILE_BYTES: u64 = 1 << 20;
 pub(super) struct BackupService {
     parts: NodeState,
     layout: DataDirectory,
+    tracking: posthouse_backup::TrackingSource,
     host: String,
     site: String,
     /// Allows only one backup at a time, because each reads all data.
@@ -36,9 +38,15 @@ pub(super) struct BackupService {
 }
 
 impl BackupService {
-    pub(super) fn new(parts: NodeState, layout: DataDirectory, config: &NodeConfig) -> Self {
-        let (host, site) = (config.host.clone(), config.site.clone());
-        Self { parts, layout, host, site, exclusive: Arc::new(Semaphore::new(1)) }
+    pub(super) fn new(nodes: &Arc<Nodes>, config: &NodeConfig) -> Self {
+        Self {
+            parts: nodes.state.clone(),
+            layout: nodes.layout.clone(),
+            tracking: tracking_backup::source(nodes.clone()),
+            host: config.host.clone(),
+            site: config.site.clone(),
+            exclusive: Arc::new(Semaphore::new(1)),
+        }
     }
 
     /// Starts the jobs that run scheduled backups and requested restores.
@@ -60,10 +68,11 @@ impl BackupService {
     }
 
     async fn run_plans(self, plans: BackupPlans, alerts: Alerts) {
-        let parts = self.parts.clone();
+        let (parts, tracking) = (self.parts.clone(), self.tracking.clone());
         let folder = self.layout.data.join("backups");
         let header = Arc::new(move |at| self.backup_header(at));
         let mut runner = BackupRunner::new(parts, plans, folder, header);
+        runner.set_tracking_source(tracking);
         runner.set_report_sender(Arc::new(move |report| {
             let alerts = alerts.clone();
             Box::pin(async move { alerts.send_report(&report.subject, &report.text).await })
@@ -136,7 +145,15 @@ impl BackupService {
         let this = self.clone();
         let header = self.parts.env.blocking(move || this.backup_header(at)).await;
         let header = header.map_err(BackupError::Storage)?;
-        backup::write_backup(&self.parts, header, passphrase, &self.layout.data, out).await
+        backup::write_backup(
+            &self.parts,
+            Some(&self.tracking),
+            header,
+            passphrase,
+            &self.layout.data,
+            out,
+        )
+        .await
     }
 
     async fn record_last_backup(

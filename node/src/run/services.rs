@@ -172,7 +172,7 @@ fn start_local_jobs(
     tasks.spawn_job("quarantine-scan", &(parts.clone(), components.mta.clone()), |(parts, mta)| {
         quarantine::scan_pending(parts, posthouse_mta::Quarantine::new(mta))
     });
-    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    let backups = BackupService::new(&components.nodes, node.config);
     backups.start(api.alerts.clone(), tasks);
     components.nodes.antivirus.start(tasks);
     tasks.spawn_graceful_job("queue", &components.queue, posthouse_mta::run_queue);

@@ -54,17 +54,9 @@ impl DetachedStore {
         opened.await.map_err(StoreError::Unavailable)?
     }
 
-    /// Lists the mailboxes, including those that a move has frozen. The hidden copies of moves and
-    /// the mailboxes that are being erased are omitted.
+    /// Lists the mailboxes, including those that a move has frozen.
     pub async fn mailboxes(&self) -> Result<Vec<MailboxId>, StoreError> {
-        let sql = "SELECT uuid FROM mailboxes WHERE uuid < x'ffffffffffffffff'
-                   AND uuid NOT IN (SELECT id FROM arrivals UNION SELECT id FROM departures)";
-        let found = self.readers.read(move |db| {
-            let mut statement = db.prepare(sql)?;
-            let ids = statement.query_map([], |row| row.get(0).map(uuid::Uuid::from_bytes))?;
-            ids.map(|id| Ok(MailboxId(id?))).collect()
-        });
-        Ok(found.await?)
+        Ok(self.readers.read(|db| Ok(read::mailbox_ids(db)?)).await?)
     }
 
     /// Executes a request that lists items or reads a body. Objects are listed without content.

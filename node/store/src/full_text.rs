@@ -35,7 +35,7 @@ use crate::{
     FolderId, MailboxId, Query, bodylog::BodyLog, error::OperationError, read,
     schema::DATABASE_FILE,
 };
-pub use attachments::AttachmentExtractor;
+pub use attachments::{AttachmentExtractor, AttachmentMatches};
 use index::{MailboxIndex, StoreSnapshot};
 pub(crate) use maintenance::IndexTask;
 pub use query::{FullTextQuery, SearchField};

@@ -66,7 +66,7 @@ pub use documents::*;
 pub use drafts::EditedDraft;
 pub use emails::*;
 pub use fail_points::FAIL_POINTS;
-pub use full_text::{AttachmentExtractor, FullTextQuery, SearchField};
+pub use full_text::{AttachmentExtractor, AttachmentMatches, FullTextQuery, SearchField};
 pub use moves::*;
 pub use objects::*;
 pub use posthouse_mime::{

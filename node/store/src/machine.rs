@@ -80,6 +80,8 @@ pub(crate) struct StoreMachine {
 pub(super) struct ApplyContext<'a> {
     db: &'a Connection,
     at: Timestamp,
+    /// The arrival time of delivered messages.
+    received: Timestamp,
     events: &'a mut Vec<Event>,
     /// The command is a step of a mailbox move. Emails are only being relocated, so no change
     /// events are logged for them.
@@ -216,7 +218,8 @@ fn apply_command(
     let staged = command.bodies.iter().filter(|body| body.inline.is_none());
     staged_bodies.extend(staged.map(|body| (body.hash, body.size)));
     let is_copying = matches!(command.call.request, Request::Moving(_));
-    let mut step = ApplyContext { db, at: command.call.at, events, is_copying, audit: None };
+    let at = command.call.at;
+    let mut step = ApplyContext { db, at, received: at, events, is_copying, audit: None };
     let owner = response_cache::owner(&command.call.request);
     let response = into_response(step.dispatch(command.call.request, command.bodies))?;
     failpoint::after_command(db, || command_kind(data))?;
@@ -277,6 +280,10 @@ impl ApplyContext<'_> {
                 self.run_audited((*by, retention), *request, bodies)
             }
             AfterCopies { folders, request } => self.run_after_copies(&folders, *request, bodies),
+            Backdated { received, request } => {
+                self.received = received.min(self.at);
+                self.dispatch(*request, bodies)
+            }
             Preserving { request } => self.dispatch(*request, bodies),
             ChangeRecoverable { mailbox, change } => {
                 self.change_recoverable(mailbox, change, &bodies)
@@ -306,6 +313,7 @@ impl ApplyContext<'_> {
             | Bodies { .. }
             | Search { .. }
             | Keywords { .. }
+            | SearchAttachments { .. }
             | EditedDrafts { .. }
             | Documents(_)
             | Request::Quota { .. }

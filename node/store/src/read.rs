@@ -73,6 +73,15 @@ pub(crate) struct ReadCaches {
     pub(crate) private: private_items::PrivateItemCache,
 }
 
+/// Lists the mailboxes, without the hidden copies of moves and those that are being erased.
+pub(crate) fn mailbox_ids(db: &Connection) -> rusqlite::Result<Vec<MailboxId>> {
+    let sql = "SELECT uuid FROM mailboxes WHERE uuid < x'ffffffffffffffff'
+               AND uuid NOT IN (SELECT id FROM arrivals UNION SELECT id FROM departures)";
+    let mut statement = db.prepare(sql)?;
+    let ids = statement.query_map([], |row| row.get(0).map(uuid::Uuid::from_bytes))?;
+    ids.map(|id| Ok(MailboxId(id?))).collect()
+}
+
 pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, OperationError> {
     match MailboxRow::load(db, id)? {
         Some(mailbox) => Ok(mailbox),

@@ -402,6 +402,12 @@ pub enum Request {
     /// version that it replaces and the mail that it sends are kept. [`crate::Stores`] adds this
     /// wrapper.
     Preserving { request: Box<Request> },
+
+    /// Wraps a delivery, whose copies get this arrival time instead of the present one.
+    Backdated { received: Timestamp, request: Box<Request> },
+
+    /// Finds the messages whose attachments contain a word. Returns [`Response::AttachmentMatches`].
+    SearchAttachments { mailbox: MailboxId, folder: FolderId, text: String },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -411,6 +417,9 @@ pub enum RenewalScope {
     Store,
     /// The UIDVALIDITY values, UIDs, modseqs and email ids of a mailbox.
     Mailbox(MailboxId),
+    /// The numbers that a lost history of this length may have used, in all mailboxes. They are
+    /// skipped, and clients keep what they have cached.
+    Downtime { millis: u64 },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -478,6 +487,7 @@ impl Request {
             | Self::Sort { mailbox, .. }
             | Self::Thread { mailbox, .. }
             | Self::Keywords { mailbox, .. }
+            | Self::SearchAttachments { mailbox, .. }
             | Self::ChangeFolder { mailbox, .. }
             | Self::CopyWithin { mailbox, .. }
             | Self::Emails { mailbox, .. }
@@ -492,6 +502,7 @@ impl Request {
             Self::ChangeQuarantine(change) => change.mailboxes(),
             Self::Audited { request, .. }
             | Self::AfterCopies { request, .. }
+            | Self::Backdated { request, .. }
             | Self::Preserving { request } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
@@ -511,7 +522,7 @@ impl Request {
             | Self::SpoolBatches { .. }
             // These requests are addressed to a specific store.
             | Self::Sweep
-            | Self::RenewSyncState(RenewalScope::Store)
+            | Self::RenewSyncState(RenewalScope::Store | RenewalScope::Downtime { .. })
             | Self::Submissions(_)
             | Self::Documents(crate::DocumentQuery::InStore { .. })
             | Self::Quarantine(crate::QuarantineQuery::Mailboxes)
@@ -580,6 +591,7 @@ impl Request {
         match self {
             Self::Audited { request, .. }
             | Self::AfterCopies { request, .. }
+            | Self::Backdated { request, .. }
             | Self::Preserving { request }
             | Self::Archived { request, .. } => request.inner(),
             request => request,
@@ -590,6 +602,7 @@ impl Request {
         match self {
             Self::Audited { request, .. }
             | Self::AfterCopies { request, .. }
+            | Self::Backdated { request, .. }
             | Self::Preserving { request }
             | Self::Archived { request, .. } => request.inner_mut(),
             request => request,

@@ -163,6 +163,7 @@ pub enum Response {
     /// Edited drafts, each with its latest version if that exists.
     EditedDrafts(Vec<(crate::EditedDraft, Option<Item>)>),
     Documents(crate::DocumentPage),
+    AttachmentMatches(crate::AttachmentMatches),
 }
 
 /// The reason why a request was refused.

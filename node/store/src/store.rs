@@ -460,6 +460,7 @@ impl Request {
                 | Self::Bodies { .. }
                 | Self::Search { .. }
                 | Self::Keywords { .. }
+                | Self::SearchAttachments { .. }
                 | Self::EditedDrafts { .. }
                 | Self::Documents(_)
                 | Self::Quota { .. }

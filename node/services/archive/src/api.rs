@@ -137,6 +137,9 @@ pub struct ArchiveSearchResults {
     /// The number of archive records that were skipped because they have been altered since they
     /// were written.
     pub damaged: u32,
+    /// The number of messages whose attachments were not searched, because they are not indexed yet.
+    #[serde(default)]
+    pub unexamined: u64,
     /// Whether archiving is turned off, so that only mail from earlier periods can be found.
     #[serde(default)]
     pub archiving_disabled: bool,

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
+use posthouse_directory::Feature;
 use posthouse_store::{
-    ArchiveFilter, CallError, Direction, MailboxId, Month, Query, RecordContent, Uid, UidSet,
-    Volume,
+    ArchiveFilter, AttachmentMatches, CallError, Direction, MailboxId, Month, Query, RecordContent,
+    Uid, UidSet, Volume,
 };
 
 use crate::{
@@ -39,7 +40,7 @@ pub struct SearchQuery {
     pub person: String,
     /// Matches the subject.
     pub subject: String,
-    /// Words that must each occur in the body or the subject.
+    /// Words that must each occur in the body, the subject or an attachment.
     pub words: String,
     /// Matches mail in this direction.
     pub direction: Option<Direction>,
@@ -54,6 +55,8 @@ pub struct SearchPage {
     pub next: Option<String>,
     /// The number of damaged or altered records, which may or may not match.
     pub damaged: u32,
+    /// The number of messages whose attachments have not been indexed yet, and may contain the words.
+    pub unexamined: u64,
 }
 
 impl SearchQuery {
@@ -108,6 +111,10 @@ pub(crate) struct VolumeSearch<'a> {
     words: Vec<String>,
     /// The highest record number that has not been added to [`Self::rows`] yet.
     unread: Uid,
+    /// The result for the attachments of the whole volume, for each word that has been needed.
+    in_attachments: Vec<AttachmentMatches>,
+    /// See [`SearchPage::unexamined`].
+    pub(crate) unexamined: u64,
 }
 
 impl<'a> VolumeSearch<'a> {
@@ -119,7 +126,13 @@ impl<'a> VolumeSearch<'a> {
         let (numbers, filter) = (UidSet::default(), Some(filter));
         let words = query.words.split_whitespace().map(str::to_owned);
         let rows = RecordCursor { archive, volume, numbers, ascending: false, filter };
-        Self { rows, words: words.collect(), unread: last.min(volume.last) }
+        Self {
+            rows,
+            words: words.collect(),
+            unread: last.min(volume.last),
+            in_attachments: Vec::new(),
+            unexamined: 0,
+        }
     }
 
     /// Returns the next batch, which may be empty, or `None` at the end.
@@ -136,12 +149,17 @@ impl<'a> VolumeSearch<'a> {
         self.rows.next(limit as u32).await
     }
 
-    /// Returns the records whose body or subject contains every word. Bodies are in the full-text
+    /// Returns the records that contain every word. Bodies and attachments are in the full-text
     /// index and subjects are in the records, so no message has to be read.
-    async fn match_words(&self, mut numbers: UidSet) -> Result<UidSet> {
+    async fn match_words(&mut self, mut numbers: UidSet) -> Result<UidSet> {
         let RecordCursor { archive, volume, .. } = self.rows;
-        for word in &self.words {
+        for word in self.words.iter().skip(self.in_attachments.len()) {
+            self.in_attachments.push(search_attachments(archive, &volume, word).await?);
+        }
+        for (word, attached) in self.words.iter().zip(&self.in_attachments) {
             let mut found = self.search_bodies(&numbers, word).await?;
+            found.0.extend(numbers.minus(&numbers.minus(&attached.uids)).0);
+            let mut found = UidSet::from_ranges(found.0);
             let sought = ArchiveFilter { subject: word.to_lowercase(), ..ArchiveFilter::default() };
             let mut rows = RecordCursor {
                 filter: Some(&sought),
@@ -150,7 +168,10 @@ impl<'a> VolumeSearch<'a> {
             while let Some(batch) = rows.next(FULL_TEXT_WINDOW).await? {
                 found.0.extend(batch.iter().map(|row| (row.stored.number, row.stored.number)));
             }
-            numbers = UidSet::from_ranges(found.0);
+            let found = UidSet::from_ranges(found.0);
+            let excluded = numbers.minus(&found);
+            self.unexamined += excluded.count() - excluded.minus(&attached.unexamined).count();
+            numbers = found;
             if numbers.is_empty() {
                 break;
             }
@@ -175,6 +196,24 @@ impl<'a> VolumeSearch<'a> {
             }
         }
     }
+}
+
+async fn search_attachments(
+    archive: &Archive,
+    volume: &Volume,
+    word: &str,
+) -> Result<AttachmentMatches> {
+    if !archive.directory.supports(Feature::ArchiveAttachments) {
+        return Ok(AttachmentMatches {
+            unexamined: uid_range(1, volume.last),
+            ..Default::default()
+        });
+    }
+    let client = archive.stores.in_store(volume.store).mailbox(volume.id);
+    let found = client.search_attachments(volume.folder, word).await;
+    found.map_err(|error| {
+        ArchiveError::Unavailable(format!("the search of attachments failed: {error}"))
+    })
 }
 
 /// The position at which a search resumes: for each volume of one month, the highest record that
@@ -288,6 +327,7 @@ async fn fill_page(
             {
                 found.extend(rows);
             }
+            page.unexamined += std::mem::take(&mut search.unexamined);
         }
         all.retain(|(_, found)| !found.is_empty());
         if page.messages.len() >= limit && !all.is_empty() {

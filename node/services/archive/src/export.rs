@@ -80,7 +80,7 @@ impl ArchiveSearcher {
         query.validate()?;
         self.audit(format!("started an archive export of {}", query.describe())).await?;
         let (filter, mut found, mut count) = (self.filter(query), Vec::new(), 0);
-        let volumes = self.archive.stores.volumes().await?;
+        let (volumes, mut unexamined) = (self.archive.stores.volumes().await?, 0);
         for volume in volumes.into_iter().filter(|volume| query.may_match(volume)) {
             let mut finder =
                 VolumeSearch::new(&self.archive, (volume, volume.last), (query, &filter));
@@ -96,6 +96,7 @@ impl ArchiveSearcher {
                 }
                 numbers.extend(rows.iter().map(|row| row.stored.number));
             }
+            unexamined += finder.unexamined;
             found.push((volume, UidSet::from_uids(numbers.into_iter().rev())));
         }
         let made = format_time(self.archive.env.clock.now().0);
@@ -103,6 +104,7 @@ impl ArchiveSearcher {
             made,
             by: self.name(),
             question: query.describe(),
+            problems: Vec::from_iter((unexamined > 0).then(|| format!("the attachments of {unexamined} messages were not searched, because they were not indexed yet"))),
             ..ExportMetadata::default()
         };
         Ok(ArchiveExport { searcher: self.clone(), metadata, found })

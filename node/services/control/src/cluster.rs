@@ -171,6 +171,7 @@ impl Cluster {
         tasks.spawn_job("migrations", self, Self::run_migrations);
         tasks.spawn_job("retention", self, retention::run);
         tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
+        tasks.spawn_job("archive", self, archive::run);
         tasks.also_on_standby(|tasks| self.start_local_jobs(nodes, tasks));
     }
 
@@ -190,7 +191,6 @@ impl Cluster {
         tasks.spawn_interruptible(floating_address::holder::run(self.clone()));
         tasks.spawn_job("mailbox-move-settings", self, mailbox_moves::run);
         tasks.spawn_job("mailbox-transfers", self, mailbox_transfer::run);
-        tasks.spawn_job("archive", self, archive::run);
         tasks.spawn_job("message-removal", self, retention::remove_messages);
         tasks.spawn_job("diverged-replicas", self, snapshot_jobs::process_diverged);
         tasks.spawn_job("sync-state-renewal", self, snapshot_jobs::renew_sync_states);

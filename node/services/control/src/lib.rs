@@ -20,7 +20,7 @@ mod orphaned_store;
 pub mod replica_removal;
 pub mod sources;
 pub mod start;
-mod sync_renewal;
+pub mod sync_renewal;
 pub mod takeover;
 pub mod vm_generation;
 

@@ -13,6 +13,7 @@ pub mod stores;
 #[cfg(test)]
 mod tests;
 mod top_addresses;
+pub mod tracking_backup;
 
 use std::{sync::Arc, time::Duration};
 
@@ -57,6 +58,7 @@ const HANDLERS: &[(&str, Handler)] = &[
     handler::<performance::Performance>(),
     handler::<stores::RebuildSearchIndex>(),
     handler::<top_addresses::Ranking>(),
+    handler::<tracking_backup::Export>(),
 ];
 
 /// A request that each node answers for itself. Its name and the JSON of the query and its items

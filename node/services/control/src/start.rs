@@ -20,6 +20,7 @@ use crate::{
     identity::NodeIdentity,
     listen::{self, UnboundPorts},
     replica_removal,
+    sync_renewal::Downtimes,
 };
 
 /// The number of threads that read a store's index.
@@ -43,6 +44,8 @@ pub struct OpenNode {
     pub parts: NodeState,
     /// The ports that could not be bound yet.
     pub unbound: UnboundPorts,
+    /// How long the stores have been closed.
+    pub downtimes: Downtimes,
     _gate: egress::Gate,
 }
 
@@ -77,9 +80,13 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
     let followed = directory.clone();
     let _gate = egress::install(move || followed.is_on_standby());
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
+    let mut downtimes = Downtimes::default();
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
-            Ok(store) => stores.add(store),
+            Ok(store) => {
+                downtimes.measure(&store, env.clock.now()).await;
+                stores.add(store);
+            }
             // A lost store that other nodes have is reseeded later.
             Err(error) => drop(corruption::quarantine_store(&node, layout, &info, error).await?),
         }
@@ -89,7 +96,7 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
         .await
         .map_err(|error| anyhow::anyhow!("cannot start the authentication service: {error}"))?;
     let parts = NodeState { directory, auth, stores, env, node: config.id };
-    Ok(OpenNode { node, links, identity, parts, unbound, _gate })
+    Ok(OpenNode { node, links, identity, parts, unbound, downtimes, _gate })
 }
 
 /// Opens the directory. A lost directory is first fetched from `others`.

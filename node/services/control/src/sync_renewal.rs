@@ -4,17 +4,21 @@
 use std::{fs, io, path::PathBuf};
 
 use anyhow::Result;
-use posthouse_cluster::GroupId;
+use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_datadir::{DataDirectory, write_file};
-use posthouse_directory::{Actor, Change};
+use posthouse_directory::{Actor, Change, Feature};
 use posthouse_jobs::NodeState;
-use posthouse_store::RequestId;
+use posthouse_store::{RequestId, Store, proposed_at};
 use uuid::Uuid;
 
 use crate::replica_removal::{file_names, sync_directory};
 
 /// Marks a request that lacks only its audit entry, for example because the directory has diverged.
 const APPLIED_EXTENSION: &str = "applied";
+/// The downtime that is assumed if the log no longer has a command.
+const UNKNOWN_DOWNTIME_MILLIS: u64 = 24 * 3_600_000;
+/// Keeps a wrong clock from using up the UIDs.
+const MAX_DOWNTIME_MILLIS: u64 = 30 * UNKNOWN_DOWNTIME_MILLIS;
 
 /// A renewal that has not finished.
 pub(crate) struct PendingRenewal {
@@ -49,6 +53,47 @@ pub(crate) fn pending(layout: &DataDirectory) -> io::Result<Vec<PendingRenewal>>
         })
     };
     Ok(file_names(&layout.renewals())?.iter().filter_map(from_name).collect())
+}
+
+/// For each local store, the milliseconds since its last command. A restored
+/// disk looks like a node that was off.
+#[derive(Clone, Default)]
+pub struct Downtimes(Vec<(GroupId, u64)>);
+
+impl Downtimes {
+    /// Must precede the store's first command.
+    pub(crate) async fn measure(&mut self, store: &Store, now: Timestamp) {
+        let Ok(end) = store.group().log_end().await else { return };
+        let millis = match end.command.as_deref().and_then(proposed_at) {
+            Some(last) => now.0.saturating_sub(last.0).min(MAX_DOWNTIME_MILLIS),
+            None if store.group().status().checkpoint == 0 => return,
+            None => UNKNOWN_DOWNTIME_MILLIS,
+        };
+        self.0.push((store.id(), millis));
+    }
+
+    /// Makes the stores that only this node decides skip the numbers that they may have assigned in that time. This must run
+    /// before clients connect.
+    pub async fn skip(&self, parts: &NodeState) -> Result<()> {
+        let is_supported = parts.directory.supports(Feature::DowntimeSkip);
+        let mut outcome = Ok(());
+        for store in
+            stores_decided_here(parts).filter(|one| is_supported && one.group().failure().is_none())
+        {
+            if let Some(&(id, millis)) = self.0.iter().find(|(id, _)| *id == store.id()) {
+                outcome = outcome.and(parts.stores.skip_downtime(id, millis).await);
+            }
+        }
+        Ok(outcome?)
+    }
+}
+
+/// Returns the stores of which this node is the only voter. Other voters would still have what a
+/// replica has lost.
+pub(crate) fn stores_decided_here(parts: &NodeState) -> impl Iterator<Item = Store> {
+    let is_only_voter =
+        |store: &Store| store.group().members().voters.iter().map(|node| node.0).eq([parts.node]);
+    parts.stores.local().into_iter().filter(is_only_voter)
 }
 
 /// Attempts all pending renewals, and returns the first error.

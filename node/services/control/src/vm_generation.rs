@@ -63,11 +63,8 @@ pub async fn require_quorum(layout: &DataDirectory, parts: &NodeState, stop: &Ca
 async fn request_renewals(layout: &DataDirectory, parts: &NodeState) -> Result<()> {
     tracing::warn!(target: "warning",
         "the VM generation ID has changed: this node was restored from a snapshot or a backup");
-    for store in parts.stores.local() {
-        // Other voters still have what this replica has lost.
-        if store.group().members().voters.iter().map(|node| node.0).eq([parts.node]) {
-            sync_renewal::request(layout, store.id()).await?;
-        }
+    for store in sync_renewal::stores_decided_here(parts) {
+        sync_renewal::request(layout, store.id()).await?;
     }
     Ok(())
 }

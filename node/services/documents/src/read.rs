@@ -157,6 +157,18 @@ impl<'a> MailboxDocuments<'a> {
         })
     }
 
+    /// Returns the time zone that the owner has chosen.
+    pub async fn chosen_time_zone(self) -> CallResult<Option<jiff::tz::TimeZone>> {
+        let stored = self.load_cached(DocumentSpace::Preferences).await?;
+        let preferences = stored.get::<posthouse_directory::Preferences>(self.owner).ok().flatten();
+        Ok(preferences.and_then(|preferences| preferences.time_zone()))
+    }
+
+    /// Returns the owner's time zone, which is that of the server unless the owner has chosen one.
+    pub async fn time_zone(self) -> CallResult<jiff::tz::TimeZone> {
+        Ok(self.chosen_time_zone().await?.unwrap_or_else(jiff::tz::TimeZone::system))
+    }
+
     /// Reads one document. An unreadable one is logged and counts as missing.
     pub async fn get<T: Document>(self, key: T::Key) -> CallResult<Option<T>> {
         let set = self.select(T::SPACE, DocumentKeys::Exact(key.encode())).await?;

@@ -41,6 +41,8 @@ pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::DeviceActivity, MIB, Visibility::Silent),
     rules(DocumentSpace::ClientData, 64 * MIB, Visibility::Silent),
     rules(DocumentSpace::DuplicateRecord, 16 * MIB, Visibility::Silent),
+    rules(DocumentSpace::EarlyReply, 4 * MIB, Visibility::Silent),
+    rules(DocumentSpace::OpenInvitation, 8 * MIB, Visibility::Silent),
     rules(DocumentSpace::PendingAudit, 4 * MIB, Visibility::Silent),
     rules(DocumentSpace::ConversationNote, 64 * MIB, Visibility::Announced),
     rules(DocumentSpace::MessageAuthor, 64 * MIB, Visibility::Announced),

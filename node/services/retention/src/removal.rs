@@ -19,7 +19,7 @@ use posthouse_store::{Actor, MailboxId};
 use uuid::Uuid;
 
 pub use preview::{CopyPreview, RemovalPreview, preview};
-pub use recognition::RemovedMail;
+pub use recognition::{RemovedMail, has_copy};
 pub use runner::RemovalRunner;
 
 const ACTOR_PREFIX: &str = "message removal ";

@@ -149,7 +149,7 @@ pub(super) fn api_context(
     let token =
         LocalToken::create(&node.layout.data).context("the data directory is not writable")?;
     let (metrics, tls) = (node.metrics.clone(), node.tls.clone());
-    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    let backups = BackupService::new(&components.nodes, node.config);
     let calendar = calendar_service(node, &components.mta);
     let transport = Arc::new(HttpTransport::new(components.resolver.clone()));
     let internet_calendars = InternetCalendars::new(calendar.clone(), auth.clone(), transport);

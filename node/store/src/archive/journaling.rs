@@ -66,7 +66,11 @@ fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
         };
     // A message without its own delivery id uses the request id.
     let by_request = DeliveryId(call.id.0);
-    match &call.request {
+    let request = match &call.request {
+        Request::Backdated { request, .. } => request,
+        request => request,
+    };
+    match request {
         Request::Deliver { envelope, local, relay, message } => {
             only(by_request, &envelope.sender, &message.0, local.iter().collect(), relay)
         }
@@ -132,5 +136,38 @@ fn provenance(
     match by.and_then(|by| Some((by.account?, by.address.parse().ok()))) {
         Some((account, client)) => Provenance { client, authenticated: vec![account], recipients },
         None => Provenance { recipients, ..Provenance::default() },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_cluster::Timestamp;
+
+    use super::*;
+    use crate::{Envelope, Message, RequestId};
+
+    #[test]
+    fn backdated_delivery_is_archived_too() {
+        let (delivery, envelope, message) = (
+            DeliveryId(1),
+            Envelope {
+                sender: String::new(),
+                envelope_id: None,
+                return_full: false,
+                eight_bit: false,
+                utf8: false,
+            },
+            Message("old".into()),
+        );
+        let request = Box::new(Request::DeliverTo {
+            delivery,
+            envelope,
+            local: Vec::new(),
+            relay: Vec::new(),
+            message,
+        });
+        let request = Request::Backdated { received: Timestamp(1), request };
+        let call = Call { id: RequestId(2), at: Timestamp(2), request };
+        assert_eq!(Vec::from_iter(messages(&call).iter().map(|one| one.message)), [b"old"]);
     }
 }

@@ -1,6 +1,8 @@
 //! Calls that accept a message for mailboxes, the spool or the quarantine, and the quarantine's
 //! other calls.
 
+use posthouse_cluster::Timestamp;
+
 use super::{CallResult, MailboxClient, StoreClient, call};
 use crate::{
     DeliveryId, Envelope, FolderDelivery, HeldMessage, HoldRecord, LocalRecipient, MailboxId,
@@ -38,19 +40,29 @@ impl StoreClient<'_> {
 
     /// Sends [`Request::DeliverTo`].
     pub async fn deliver_to(self, new: NewDelivery<FolderDelivery>) -> CallResult<()> {
+        self.deliver_backdated(new, None).await
+    }
+
+    /// Sends [`Request::DeliverTo`], for a message that arrived elsewhere at `received`.
+    pub async fn deliver_backdated(
+        self,
+        new: NewDelivery<FolderDelivery>,
+        received: Option<Timestamp>,
+    ) -> CallResult<()> {
         let NewDelivery { delivery, envelope, local, relay, message } = new;
         let request = Request::DeliverTo { delivery, envelope, local, relay, message };
-        call!(self, request, Response::Accepted { .. } => ())
+        call!(self, backdated(request, received), Response::Accepted { .. } => ())
     }
 
     /// Sends [`Request::DeliverRepeatable`], and returns the mailboxes that had the message.
     pub async fn deliver_repeatable(
         self,
         new: NewDelivery<FolderDelivery>,
+        received: Option<Timestamp>,
     ) -> CallResult<Vec<MailboxId>> {
         let NewDelivery { delivery, envelope, local, relay, message } = new;
         let request = Request::DeliverRepeatable { delivery, envelope, local, relay, message };
-        call!(self, request, Response::Delivered { duplicates } => duplicates)
+        call!(self, backdated(request, received), Response::Delivered { duplicates } => duplicates)
     }
 
     /// Sends [`Request::SpoolBatches`].
@@ -101,5 +113,12 @@ impl MailboxClient<'_> {
         let change = QuarantineChange::MarkAnnounced { mailbox: self.mailbox, uids };
         let request = Request::ChangeQuarantine(change);
         call!(self, request, Response::Done => ())
+    }
+}
+
+fn backdated(request: Request, received: Option<Timestamp>) -> Request {
+    match received {
+        Some(received) => Request::Backdated { received, request: Box::new(request) },
+        None => request,
     }
 }

@@ -208,6 +208,17 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Threads(threads) => threads)
     }
 
+    /// Sends [`Request::SearchAttachments`].
+    pub async fn search_attachments(
+        self,
+        folder: FolderId,
+        text: &str,
+    ) -> CallResult<crate::AttachmentMatches> {
+        let request =
+            Request::SearchAttachments { mailbox: self.mailbox, folder, text: text.into() };
+        call!(self, request, Response::AttachmentMatches(found) => found)
+    }
+
     /// Sends [`Request::Keywords`].
     pub async fn keywords(self, folder: FolderId) -> CallResult<Vec<String>> {
         let request = Request::Keywords { mailbox: self.mailbox, folder };

@@ -9,13 +9,14 @@ use posthouse_smime::open_opaque;
 use rusqlite::{Connection, OptionalExtension};
 
 use super::{
-    FullTextIndexes, IndexError,
-    database::{self, DocumentId},
+    FullTextIndexes, FullTextQuery, IndexError, QueryContext, SearchField,
+    database::{self, DocumentId, DocumentSet},
     document::Document,
+    document_map::NOT_INDEXED,
     index::{MailboxIndex, StoreSnapshot},
 };
 use crate::{
-    BodyHash, BodyPart, MailboxId, MessageStructure,
+    BodyHash, BodyPart, FolderId, MailboxId, MessageStructure, UidSet,
     error::OperationError,
     read::{self, text::SearchableText},
     rows::cached,
@@ -57,6 +58,14 @@ pub trait AttachmentExtractor: Send + Sync {
     fn extract(&self, file: Vec<u8>) -> BoxFuture<'_, io::Result<String>>;
 }
 
+/// The result of [`crate::Request::SearchAttachments`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct AttachmentMatches {
+    pub uids: UidSet,
+    /// The messages that may match, because their attachments have not been indexed yet.
+    pub unexamined: UidSet,
+}
+
 /// A sequence of examined messages, of which only the last can have text to add.
 pub(crate) struct AttachmentBatch {
     mailbox: MailboxId,
@@ -86,12 +95,46 @@ impl FullTextIndexes {
     /// Moves a mailbox to the front of the extraction queue, and restarts it at the most recently
     /// indexed message.
     pub(super) fn schedule_extraction(&self, mailbox: MailboxId) {
-        // An archive search matches substrings as IMAP does, so it cannot use the text.
-        if !mailbox.is_archive() {
-            let mut queue = self.extraction_queue.lock();
-            queue.retain(|(queued, _)| *queued != mailbox);
-            queue.push_front((mailbox, DocumentId::MAX));
-        }
+        let mut queue = self.extraction_queue.lock();
+        queue.retain(|(queued, _)| *queued != mailbox);
+        queue.push_front((mailbox, DocumentId::MAX));
+    }
+
+    /// Returns the messages of a folder whose attachments contain the words of `text`.
+    pub(crate) fn match_attachments(
+        &self,
+        context: QueryContext,
+        folder: FolderId,
+        text: String,
+    ) -> Result<AttachmentMatches, OperationError> {
+        let expression =
+            FullTextQuery { field: SearchField::Body, text }.attachment_expression()?;
+        let matches = self.query(context, |index, source| {
+            index.list_items(
+                source,
+                &[read::folder(source.db, source.mailbox.id, folder)?],
+                true,
+            )?;
+            create_backlog(index)?;
+            let (db, mut matches) = (&index.db, AttachmentMatches::default());
+            let mut found = DocumentSet::new(db, false)?;
+            if !expression.is_empty() {
+                found.add_matching(db, &expression)?;
+            }
+            let mut backlog = cached(db, "SELECT id FROM unextracted")?;
+            let backlog: HashSet<DocumentId> =
+                backlog.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+            for &(uid, id) in index.map.items(folder) {
+                if id != NOT_INDEXED && found.contains(id) {
+                    matches.uids.push(uid);
+                } else if id == NOT_INDEXED || backlog.contains(&id) {
+                    matches.unexamined.push(uid);
+                }
+            }
+            Ok(matches)
+        })?;
+        self.schedule_extraction(context.mailbox);
+        Ok(matches)
     }
 
     /// Returns whether a mailbox is queued for extraction. This function does not block.

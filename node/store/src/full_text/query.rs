@@ -137,6 +137,12 @@ impl FullTextQuery {
         Ok(each.collect::<Vec<_>>().join(" AND "))
     }
 
+    /// Like [`Self::expression`], for the text of attachments alone.
+    pub(super) fn attachment_expression(&self) -> Result<String, Refusal> {
+        let each = self.phrases()?.into_iter().map(|it| it.to_expression(ATTACHMENT_PREFIX));
+        Ok(each.map(|phrase| format!("body : {phrase}")).collect::<Vec<_>>().join(" AND "))
+    }
+
     fn phrases(&self) -> Result<Vec<Phrase>, Refusal> {
         let too_long = || Refusal::Limit("words in a search".into());
         if self.text.len() > Self::MAX_BYTES {

@@ -187,7 +187,7 @@ impl ApplyContext<'_> {
                     modseq: 0,
                     flags: copy.system,
                     size: body.size,
-                    received: self.at,
+                    received: self.received,
                     sent: body.sent,
                     body: body_row,
                     keywords: copy.keywords.take(),

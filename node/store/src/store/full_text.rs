@@ -84,6 +84,21 @@ impl Store {
         self.query_index(mailbox, move |indexes, context| indexes.matches(context, &query)).await
     }
 
+    pub(super) async fn search_attachments(
+        &self,
+        mailbox: MailboxId,
+        folder: FolderId,
+        text: String,
+    ) -> QueryResult<crate::Response> {
+        let has_extractor =
+            self.inner.full_text.coordinator.lock().has_extractor.load(Ordering::Relaxed);
+        let search = move |indexes: &FullTextIndexes, context| {
+            let found = has_extractor.then(|| indexes.match_attachments(context, folder, text));
+            Ok(crate::Response::AttachmentMatches(found.transpose()?.unwrap_or_default()))
+        };
+        self.query_index(mailbox, search).await
+    }
+
     /// Returns how long ago this process found a damaged search index, and began to rebuild it.
     pub fn since_index_damage(&self) -> Option<Duration> {
         self.inner.full_text.indexes.damaged.lock().map(|found| found.elapsed())

@@ -40,6 +40,9 @@ impl Store {
             Request::Search { mailbox, folder, query } => {
                 self.search(mailbox, folder, &query).await?
             }
+            Request::SearchAttachments { mailbox, folder, text } => {
+                self.search_attachments(mailbox, folder, text).await?
+            }
             request @ (Request::Sort { .. } | Request::Thread { .. }) => {
                 self.sort_or_thread(request).await?
             }

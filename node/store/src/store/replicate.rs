@@ -3,16 +3,21 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream::FuturesUnordered};
-use posthouse_cluster::{NodeId, Timestamp};
+use futures_util::{
+    StreamExt,
+    future::{Either, join_all, select},
+    stream::FuturesUnordered,
+};
+use posthouse_cluster::{Group, NodeId, Timestamp};
 use tokio::sync::oneshot;
 
 use super::Store;
 use crate::{BodyHash, StoreError};
 
 impl Store {
-    /// Sends bodies to all replicas concurrently. Returns when each body is durable on this node
-    /// and on a quorum of the voters. The remaining transfers continue in the background.
+    /// Sends bodies to all replicas concurrently. Returns when each body is durable on this node,
+    /// on a quorum of the voters and on the synchronous learners. The remaining transfers continue
+    /// in the background.
     pub(super) async fn stage(
         &self,
         staged: Vec<(BodyHash, Bytes)>,
@@ -36,14 +41,16 @@ impl Store {
         voters: &BTreeSet<NodeId>,
         peers: &[NodeId],
     ) -> Result<(), StoreError> {
-        let mut remote: FuturesUnordered<_> = peers
-            .iter()
-            .map(|node| {
-                let done = self.stage_at(*node, (hash, body.clone()), at);
-                let votes = voters.contains(node);
-                async move { votes && done.await.unwrap_or(false) }
-            })
-            .collect();
+        let synchronous = self.inner.group.synchronous_learners();
+        let (mut remote, mut learners) = (FuturesUnordered::new(), Vec::new());
+        for node in peers {
+            let done = self.stage_at(*node, (hash, body.clone()), at);
+            if voters.contains(node) {
+                remote.push(done);
+            } else if synchronous.contains(node) {
+                learners.push((*node, done));
+            }
+        }
         self.inner.bodies.put(hash, body, at).await?;
         // The local copy counts towards the quorum only if this node is a voter, which a leader
         // always is.
@@ -51,13 +58,20 @@ impl Store {
         let needed = voters.len() / 2 + 1;
         while acks < needed {
             match remote.next().await {
-                Some(stored) => acks += usize::from(stored),
+                Some(stored) => acks += usize::from(stored.unwrap_or(false)),
                 None => {
                     let text = format!("{acks} of {needed} replicas have the message on disk");
                     return Err(StoreError::Unavailable(text));
                 }
             }
         }
+        join_all(learners.into_iter().map(|(node, done)| async move {
+            let timeout = self.inner.env.clock.sleep(Group::SYNCHRONOUS_TIMEOUT);
+            if let Either::Right(_) = select(done, timeout).await {
+                self.inner.group.report_slow_learner(node);
+            }
+        }))
+        .await;
         Ok(())
     }
 

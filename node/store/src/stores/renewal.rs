@@ -22,6 +22,16 @@ impl Stores {
         outcome.map_err(|refusal| StoreError::Unavailable(refusal.to_string()))
     }
 
+    /// Skips the UIDs, modseqs and ids that a store may have assigned in the last `millis`
+    /// milliseconds, if its data has gone back in time.
+    pub async fn skip_downtime(&self, store: GroupId, millis: u64) -> Result<(), StoreError> {
+        let request = Request::RenewSyncState(RenewalScope::Downtime { millis });
+        match self.request_in(store, request).await? {
+            Response::Refused(refusal) => Err(StoreError::Unavailable(refusal.to_string())),
+            _ => Ok(()),
+        }
+    }
+
     async fn renew(
         &self,
         store: GroupId,

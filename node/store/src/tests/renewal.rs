@@ -32,3 +32,24 @@ fn reverting_to_one_snapshot_twice_reuses_no_value() {
         }
     }
 }
+
+#[test]
+fn skipping_the_downtime_reuses_no_number_and_keeps_the_validity() {
+    let mut bench = TestBench::with_ada();
+    bench.append_many(ADA, "INBOX", 1);
+    let (snapshot, stopped) = (bench.copy_database(), bench.now);
+    let mut lost = bench.folder(ADA, "INBOX");
+    for minutes in 1..=3 {
+        bench = bench.roll_back(&snapshot);
+        bench.now = stopped.after(Duration::from_mins(minutes));
+        let millis = minutes * 60_000;
+        bench.request_ok(Request::RenewSyncState(RenewalScope::Downtime { millis }));
+        let start = bench.folder(ADA, "INBOX");
+        assert_eq!((start.uid_validity, bench.uids(ADA, start.id)), (lost.uid_validity, vec![1]));
+        assert!(start.uid_next > lost.uid_next);
+        bench.append_many(ADA, "INBOX", 1);
+        assert!(bench.folder(ADA, "INBOX").highest_modseq > lost.highest_modseq);
+        bench.append_many(ADA, "INBOX", 50);
+        lost = bench.folder(ADA, "INBOX");
+    }
+}

@@ -57,6 +57,7 @@ impl Cluster {
         }
         plan.steps.extend([
             "missing messages, events, tasks, notes and contacts are added to their folders".into(),
+            "missing rules and settings of mailboxes are added, and later versions restored".into(),
             "missing queued, scheduled, quarantined and archived mail is added".into(),
         ]);
         plan.warnings.extend([

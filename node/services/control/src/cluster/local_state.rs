@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use posthouse_cluster::GroupId;
+use posthouse_cluster::{GroupId, NodeId};
 use posthouse_directory::{DirectoryUpdate, StoreInfo, key};
 use posthouse_jobs::{fail_run, finish_run};
 use tokio::sync::broadcast::error::RecvError;
@@ -35,6 +35,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             fail_run(error);
         }
         cluster.sync_replicas().await;
+        cluster.set_nearby_nodes();
         finish_run();
         let rate = cluster.parts.directory.integer(key::CLUSTER_RESEED_RATE);
         cluster.node.set_copy_rate(if rate == 0 { u64::MAX } else { rate });
@@ -54,6 +55,16 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 }
 
 impl Cluster {
+    /// Makes the groups of which this node is the only voter wait for the replicas in its site.
+    fn set_nearby_nodes(&self) {
+        let (nodes, own) = (self.parts.directory.nodes(), self.parts.node);
+        let site = nodes.iter().find(|node| node.id == own).map(|node| &node.site);
+        let nearby = nodes.iter().filter(|node| node.id != own && Some(&node.site) == site);
+        let nearby = nearby.filter(|node| node.is_member()).map(|node| NodeId(node.id)).collect();
+        self.parts.directory.group().set_nearby_nodes(&nearby);
+        self.parts.stores.local().iter().for_each(|store| store.group().set_nearby_nodes(&nearby));
+    }
+
     /// Opens the replicas that are assigned to this node, and removes those whose group has dropped
     /// this node. Until then an unassigned replica keeps running, even after a restart, because its
     /// vote may be needed for its own removal.

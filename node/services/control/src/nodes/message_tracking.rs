@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Answers, Nodes, Query, SCAN_TIMEOUT};
 
+/// The folder of the tracking log in the data directory.
+pub(super) const FOLDER: &str = "history";
+
 /// Converts between two types with the same field names, by way of JSON. Missing fields get their
 /// default values.
 fn convert<T: DeserializeOwned>(value: impl Serialize) -> Result<T> {
@@ -211,7 +214,7 @@ pub fn open_tracking_log(
     folder: &std::path::Path,
     directory: posthouse_directory::Directory,
 ) -> Option<MessageTracker> {
-    MessageTracker::open(&folder.join("history"), directory)
+    MessageTracker::open(&folder.join(FOLDER), directory)
         .inspect_err(|error| {
             tracing::warn!(target: "warning", error, "cannot record message tracking events");
         })

@@ -158,6 +158,16 @@ impl<'a> CopySearch<'a> {
         Ok(found)
     }
 
+    /// Counts the withheld items that the current actor has deleted.
+    pub(super) async fn count_removed(&self, mailbox: MailboxId) -> Result<u64, RetentionError> {
+        if !self.restricts {
+            return Ok(0);
+        }
+        let items = self.recently_deleted(mailbox, RecoverableScope::Restricted).await?;
+        let actor = posthouse_store::Actor::current();
+        Ok(items.iter().filter(|item| item.by == actor.name).count() as u64)
+    }
+
     /// Deletes the copies in a mailbox with their events, and returns the number of both. The search
     /// is repeated until it finds nothing, because the owner may move or recover a copy meanwhile.
     pub(super) async fn remove(&self, mailbox: MailboxId) -> Result<u64, RetentionError> {

@@ -10,7 +10,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Directory, RemovedEvent, RemovedMessage};
 use posthouse_groupware::global_object_id::unwrap_uid;
 use posthouse_mime::Header;
-use posthouse_store::{MailboxId, Query};
+use posthouse_store::{CallError, CallResult, MailboxClient, MailboxId, Query};
 use uuid::Uuid;
 
 const LOG_ID_LENGTH: usize = 16;
@@ -44,6 +44,30 @@ pub(super) fn query(messages: &[RemovedMessage]) -> Query {
             Query::And(vec![any_with("message-id", "<"), is_generated]),
         ]),
     ])
+}
+
+/// Returns whether any folder of a mailbox has a copy of the message that was accepted under this id.
+pub async fn has_copy(
+    mailbox: MailboxClient<'_>,
+    log_id: String,
+    accepted: Timestamp,
+) -> CallResult<bool> {
+    let query =
+        query(&[RemovedMessage { log_id, accepted: accepted.0, ..RemovedMessage::default() }]);
+    for folder in
+        mailbox.folders().await?.iter().filter(|one| one.is_present() && one.purpose.is_mail())
+    {
+        let matches = loop {
+            match mailbox.search(folder.id, query.clone()).await {
+                Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+                found => break found?,
+            }
+        };
+        if !matches.uids.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the log ids under which [`query`] finds a message. Only its header is needed.

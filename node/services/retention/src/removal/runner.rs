@@ -40,6 +40,8 @@ struct Remainder {
 #[derive(Default)]
 struct MailboxOutcome {
     copies: u64,
+    /// The copies that all passes have removed, as far as they are still recoverable.
+    withheld: u64,
     is_full: bool,
 }
 
@@ -94,7 +96,7 @@ impl RemovalRunner {
         let mut remainder = Remainder { is_undone, restricts, backlog, mailboxes: Vec::new() };
         let mut progress = self.directory.removal_progress(id, removal);
         let mut obstacles = remainder.backlog.obstacles();
-        let mut unprocessed = mailboxes.len();
+        let (mut unprocessed, mut withheld) = (mailboxes.len(), 0);
         for batch in mailboxes.chunks(BATCH_SIZE) {
             if self.directory.get::<MessageRemoval>(id)?.as_ref() != Some(removal) {
                 return Ok(None);
@@ -107,6 +109,7 @@ impl RemovalRunner {
                 let count =
                     if removal.is_undone { &mut progress.restored } else { &mut progress.removed };
                 *count += result.as_ref().map_or(0, |outcome| outcome.copies);
+                withheld += result.as_ref().map_or(0, |outcome| outcome.withheld);
                 if let Some(obstacle) = self.obstacle(mailbox, &result) {
                     obstacles.insert(obstacle);
                     remainder.mailboxes.push(mailbox);
@@ -118,6 +121,8 @@ impl RemovalRunner {
                 self.save(id, removal, &progress).await?;
             }
         }
+        // An interrupted pass has removed copies without recording them.
+        progress.removed = progress.removed.max(withheld);
         progress.is_finished = obstacles.is_empty();
         progress.is_restricted = restricts && progress.is_finished;
         progress.obstacles = obstacles.into_iter().take(MAX_OBSTACLES).collect();
@@ -213,10 +218,15 @@ async fn process(
     still_removed: Option<&RemovedMail>,
 ) -> Result<MailboxOutcome, RetentionError> {
     let Some(still_removed) = still_removed else {
-        return Ok(MailboxOutcome { copies: search.remove(mailbox).await?, is_full: false });
+        let copies = search.remove(mailbox).await?;
+        return Ok(MailboxOutcome {
+            copies,
+            withheld: search.count_removed(mailbox).await?,
+            is_full: false,
+        });
     };
     let result = search.restore(mailbox, still_removed).await?;
-    Ok(MailboxOutcome { copies: result.items, is_full: result.is_over_quota })
+    Ok(MailboxOutcome { copies: result.items, withheld: 0, is_full: result.is_over_quota })
 }
 
 impl Backlog {

@@ -271,3 +271,14 @@ async fn removal_of_the_previous_release_is_repeated_once() {
     assert_eq!(incident.deleted(&anna).await, [0, 1]);
     assert!(!incident.runner.run().await.unwrap());
 }
+
+#[tokio::test]
+async fn copies_that_an_interrupted_pass_has_removed_are_counted() {
+    let mut incident = Incident::new().await;
+    let anna = incident.site.user("anna").await;
+    incident.site.append(&anna, "INBOX", 0, &[&message(PHISHING), &message(PHISHING)]).await;
+    incident.run(false).await;
+    incident.site.change(Change::remove::<RemovalProgress>(incident.id)).await;
+    incident.runner = RemovalRunner::new(incident.site.directory.clone(), &incident.site.stores);
+    assert_eq!(incident.run(false).await.removed, 2);
+}

@@ -192,6 +192,12 @@ async fn blocked_extractor_delays_neither_append_nor_query_and_only_errors_are_r
     retried.send(Ok("walnut".into())).unwrap();
     let _blocked = next("%last").await;
     assert_eq!(count_matches(&store, "walnut").await, 1);
+    let inbox = stores.mailbox(ADA).folder("INBOX").await.unwrap().id;
+    for (word, expected) in [("walnut", &[1][..]), ("note", &[])] {
+        let found = stores.mailbox(ADA).search_attachments(inbox, word).await.unwrap();
+        assert_eq!(Vec::from_iter(found.uids.iter()), expected);
+        assert_eq!(Vec::from_iter(found.unexamined.iter()), [3]);
+    }
 
     task.abort();
     drop((stores, store));
