@@ -11,6 +11,6 @@ mod spill;
 #[cfg(test)]
 mod tests;
 
-pub use pool::{Pool, RECEIVING, RECEIVING_BYTES, Share, WORKING};
-pub use request::{LARGE_BYTES, charge, in_request, in_same_request, take_share};
-pub use spill::{ReceiveError, receive, send, set_spill_folder};
+pub use pool::{Pool, RECEIVING, RECEIVING_BYTES, SENDING, Share, WORKING};
+pub use request::{LARGE_BYTES, charge, in_request, in_same_request, read_charged, take_share};
+pub use spill::{ReceiveError, Spill, receive, send, set_spill_folder};

@@ -1,4 +1,4 @@
-//! The two parts of the budget.
+//! The parts of the budget.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -14,6 +14,8 @@ pub static RECEIVING: Pool = Pool::new(RECEIVING_BYTES);
 pub const RECEIVING_BYTES: usize = 256 << 20;
 /// The messages that are being read, converted or delivered.
 pub static WORKING: Pool = Pool::new(384 << 20);
+/// The large messages that are leaving by SMTP. A slow server holds its share for the whole transfer.
+pub static SENDING: Pool = Pool::new(256 << 20);
 
 #[derive(Debug)]
 pub struct Pool {

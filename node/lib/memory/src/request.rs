@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use tokio::sync::Mutex;
 
 use crate::{Share, WORKING};
@@ -44,6 +45,22 @@ pub async fn charge(bytes: usize) {
         }
     })
     .await;
+}
+
+/// Reads and charges content whose size is known only afterwards. If the request must wait, the
+/// content is dropped and read again.
+pub async fn read_charged<T, E, F: Future<Output = Result<T, E>>>(
+    read: impl Fn() -> F,
+    size_of: impl FnOnce(&T) -> usize,
+) -> Result<T, E> {
+    let content = read().await?;
+    let bytes = size_of(&content);
+    if charge(bytes).now_or_never().is_some() {
+        return Ok(content);
+    }
+    drop(content);
+    charge(bytes).await;
+    read().await
 }
 
 /// Takes the share of the current request, for a response that is still to be sent.

@@ -42,6 +42,41 @@ async fn rewound(mut file: BufWriter<File>) -> io::Result<File> {
     Ok(file)
 }
 
+/// Content that waits in a temporary file until its receiver has a share.
+#[derive(Debug)]
+pub struct Spill {
+    file: BufWriter<File>,
+    size: usize,
+}
+
+impl Spill {
+    /// Returns `None` if there is no room for a temporary file.
+    pub async fn new() -> Option<Self> {
+        Some(Self { file: temporary_file().await?, size: 0 })
+    }
+
+    pub fn size(&self) -> usize {
+        self.size
+    }
+
+    pub async fn write(&mut self, content: &[u8]) -> io::Result<()> {
+        // A file keeps a buffer of the size of its largest write.
+        for piece in content.chunks(4 * CHUNK_BYTES) {
+            self.file.write_all(piece).await?;
+        }
+        self.size += content.len();
+        Ok(())
+    }
+
+    /// Returns the content, preceded by `start`.
+    pub async fn read(self, mut start: Vec<u8>) -> io::Result<Vec<u8>> {
+        let from = start.len();
+        start.resize(from + self.size, 0);
+        rewound(self.file).await?.read_exact(&mut start[from..]).await?;
+        Ok(start)
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum ReceiveError {
     #[error("the content exceeds the limit")]
@@ -76,33 +111,20 @@ async fn receive_large(
     mut chunks: impl Stream<Item = Result<Bytes, ReceiveError>> + Unpin,
     limit: usize,
 ) -> Result<Bytes, ReceiveError> {
-    let Some(mut file) = temporary_file().await else {
+    let Some(mut spill) = Spill::new().await else {
         charge(limit).await;
         while let Some(chunk) = chunks.next().await {
             content.extend_from_slice(&chunk?);
         }
         return Ok(content.freeze());
     };
-    let mut size = content.len();
-    write_in_pieces(&mut file, &content).await?;
+    spill.write(&content).await?;
     drop(content);
     while let Some(chunk) = chunks.next().await.transpose()? {
-        size += chunk.len();
-        write_in_pieces(&mut file, &chunk).await?;
+        spill.write(&chunk).await?;
     }
-    let mut file = rewound(file).await?;
-    charge(size).await;
-    let mut content = vec![0; size];
-    file.read_exact(&mut content).await?;
-    Ok(content.into())
-}
-
-/// A file keeps a buffer of the size of its largest write.
-async fn write_in_pieces(file: &mut BufWriter<File>, content: &[u8]) -> io::Result<()> {
-    for piece in content.chunks(4 * CHUNK_BYTES) {
-        file.write_all(piece).await?;
-    }
-    Ok(())
+    charge(spill.size()).await;
+    Ok(spill.read(Vec::new()).await?.into())
 }
 
 /// Returns `content` in pieces for a client. `share` is held for as long as the content is in

@@ -82,3 +82,16 @@ async fn upload_takes_its_share_only_when_it_is_complete() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn content_is_not_kept_while_its_request_waits() {
+    let (other, content) = (WORKING.reserve(usize::MAX).await, std::sync::Arc::new(()));
+    let read = || std::future::ready(Ok::<_, Infallible>(content.clone()));
+    let mut request = Box::pin(in_request(async {
+        read_charged(read, |_| LARGE_BYTES).await.map(|_| take_share().bytes())
+    }));
+    assert!((&mut request).now_or_never().is_none());
+    assert_eq!(std::sync::Arc::strong_count(&content), 1);
+    drop(other);
+    assert!(request.await.unwrap() >= LARGE_BYTES);
+}

@@ -15,6 +15,14 @@ pub enum DataError {
     NoMemory,
 }
 
+/// A part of a message that its reader no longer holds. It still counts towards the size limit.
+#[derive(Debug)]
+pub struct TakenBody {
+    /// The length of the header, after which all parts must be put back in their order.
+    pub offset: usize,
+    pub bytes: Vec<u8>,
+}
+
 /// Accumulates a message and normalises its line endings to CRLF.
 #[derive(Debug)]
 struct MessageBuffer {
@@ -75,6 +83,16 @@ impl MessageBuffer {
             self.flush_pending_crs();
         }
         self.append(run);
+    }
+
+    /// Removes what follows the header, but for the last line ending.
+    fn take_body(&mut self) -> Option<TakenBody> {
+        let offset = memchr::memmem::find(&self.bytes, b"\r\n\r\n")? + 4;
+        let end = (self.bytes.len() - 2).max(offset);
+        let bytes = Vec::from_iter(self.bytes.drain(offset..end));
+        self.bytes.shrink_to_fit();
+        self.max -= bytes.len() as u64;
+        Some(TakenBody { offset, bytes })
     }
 
     /// Returns the message, adding the final CRLF if it is missing.
@@ -212,6 +230,11 @@ impl DataReader {
         self.text.bytes.len()
     }
 
+    /// Moves the body so far out of the buffer, if the header is complete.
+    pub fn take_body(&mut self) -> Option<TakenBody> {
+        self.text.take_body()
+    }
+
     /// Frees the buffer. The rest of the message is read and discarded.
     pub fn drop_content(&mut self) {
         self.text.fail(DataError::NoMemory);
@@ -266,6 +289,11 @@ impl ChunkReader {
     /// Returns the number of bytes held in memory.
     pub fn buffered_len(&self) -> usize {
         self.text.bytes.len()
+    }
+
+    /// Moves the body so far out of the buffer, if the header is complete.
+    pub fn take_body(&mut self) -> Option<TakenBody> {
+        self.text.take_body()
     }
 
     /// Frees the buffer. The remaining chunks are read and discarded.

@@ -13,7 +13,7 @@ mod xtext;
 
 pub use address::{Address, Path};
 pub use command::{Auth, Chunk, Command, HeloName, MailFrom, RcptTo, decode_sasl};
-pub use data::{ChunkReader, DataError, DataReader, dot_stuff};
+pub use data::{ChunkReader, DataError, DataReader, TakenBody, dot_stuff};
 pub use line::{LineError, LineReader};
 pub use parameter::{BodyType, MAX_MAIL_LINE, MailParameters, RcptParameters};
 pub use reply::{Rejection, Reply};

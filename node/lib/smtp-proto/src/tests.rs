@@ -477,3 +477,25 @@ fn dot_stuffing_round_trips() {
         assert!(read.starts_with(message), "{message:?}");
     }
 }
+
+#[test]
+fn body_can_be_taken_at_any_point_and_still_counts() {
+    let message = b"A: 1\r\n\r\nfirst\r\n\r\nsecond\r\n";
+    for (max, step) in [message.len() - 1, message.len()]
+        .into_iter()
+        .flat_map(|max| (1..9).map(move |step| (max, step)))
+    {
+        let (mut reader, mut taken) = (ChunkReader::new(max as u64), Vec::new());
+        reader.expect(message.len() as u64);
+        for piece in message.chunks(step) {
+            reader.feed(piece);
+            taken.extend(reader.take_body().into_iter().flat_map(|part| part.bytes));
+            assert!(reader.buffered_len() <= 10);
+        }
+        let whole = reader.finish().map(|rest| [&rest[..8], &taken, &rest[8..]].concat());
+        assert_eq!(
+            whole,
+            if max < message.len() { Err(DataError::TooLarge) } else { Ok(message.to_vec()) }
+        );
+    }
+}

@@ -4,6 +4,7 @@
 mod auth;
 mod connection;
 mod greeting_delay;
+mod message_memory;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 

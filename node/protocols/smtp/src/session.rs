@@ -183,6 +183,8 @@ pub enum ExpectedInput {
 pub struct Session {
     settings: SessionConfig,
     buffer: Vec<u8>,
+    /// Where the body of the latest message was taken out of it.
+    taken_at: Option<usize>,
     output: Vec<u8>,
     lines: LineReader,
     state: SessionState,
@@ -206,6 +208,7 @@ impl Session {
         Self {
             settings,
             buffer: Vec::new(),
+            taken_at: None,
             output,
             lines: LineReader::default(),
             state: SessionState::Idle,

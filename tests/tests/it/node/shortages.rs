@@ -161,6 +161,62 @@ fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
 }
 
 #[test]
+fn unfinished_uploads_exceed_the_budget_and_all_arrive_whole() -> Result<()> {
+    let node = TestNode::start()?;
+    let body = String::from_iter((0..ATTACHMENT_BYTES / 100).map(|line| format!("{line:098}\r\n")));
+    let message = |number| format!("Message-ID: <{number}@client.test>\r\n\r\n{body}");
+    let mut uploads = Vec::new();
+    for number in 0..14 {
+        let (message, by_imap) = (message(number), number < 2);
+        let (mut stream, start) = if by_imap {
+            let append = format!("b APPEND INBOX {{{}}}", message.len());
+            (connect(&node, "imaps")?, [format!("a LOGIN anna \"{PASSWORD}\""), append].to_vec())
+        } else {
+            let login = format!("AUTH PLAIN {}", STANDARD.encode(format!("\0anna\0{PASSWORD}")));
+            let envelope = ["MAIL FROM:<anna@example.test>", "RCPT TO:<anna@example.test>", "DATA"];
+            (
+                connect(&node, "submissions")?,
+                [&["EHLO client.test", &login][..], &envelope]
+                    .concat()
+                    .into_iter()
+                    .map(String::from)
+                    .collect(),
+            )
+        };
+        stream.send(format!("{}\r\n", start.join("\r\n")).as_bytes())?;
+        while !["+ ", "354 "]
+            .contains(&stream.line()?.split_inclusive(' ').next().unwrap_or_default())
+        {}
+        message.as_bytes().chunks(PIECE_BYTES).try_for_each(|piece| stream.send(piece))?;
+        uploads.push((stream, if by_imap { ("\r\n", "b OK") } else { (".\r\n", "250") }));
+    }
+    for (stream, (end, _)) in &mut uploads {
+        stream.send(end.as_bytes())?;
+    }
+    for (mut stream, (_, success)) in uploads {
+        let reply = stream.line()?;
+        ensure!(reply.starts_with(success), "{reply}");
+    }
+    let mut imap = connect(&node, "imaps")?;
+    imap.send(
+        format!("a LOGIN anna \"{PASSWORD}\"\r\nb EXAMINE INBOX\r\nc FETCH 1:* BODY[TEXT]\r\n")
+            .as_bytes(),
+    )?;
+    let mut whole = 0;
+    loop {
+        match imap.line()? {
+            line if line.starts_with("c ") => break,
+            line if line.contains("BODY[TEXT] {") => {
+                whole += usize::from(imap.bytes(body.len())? == body.as_bytes())
+            }
+            _ => {}
+        }
+    }
+    assert_eq!(whole, 14);
+    Ok(())
+}
+
+#[test]
 fn connections_cannot_take_the_descriptors_that_the_node_needs() -> Result<()> {
     let node = TestNode::start()?;
     let mut smtp = Smtp::connect(node.port("smtp"))?;

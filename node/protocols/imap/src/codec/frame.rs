@@ -154,6 +154,12 @@ impl Framer {
         synchronizing
     }
 
+    /// Supplies the literal for which memory was granted, if the caller has read it from the input.
+    pub fn put_literal(&mut self, literal: Bytes) {
+        self.state = FramerState::Line;
+        self.command.literals.push(literal);
+    }
+
     /// Reports that the requested memory is unavailable, and returns the frame that rejects the
     /// command.
     pub fn deny_memory(&mut self) -> Frame {

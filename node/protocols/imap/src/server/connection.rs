@@ -7,7 +7,7 @@ use posthouse_auth::{
     client::{Client, ClientStream},
 };
 use posthouse_directory::key;
-use posthouse_memory::{RECEIVING, Share};
+use posthouse_memory::{LARGE_BYTES, RECEIVING, Share, Spill};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -108,7 +108,15 @@ impl ImapConnection {
                 Frame::Command(raw) => return Ok(Some(raw)),
                 Frame::Continue => self.send_continuation(),
                 Frame::NeedsMemory { bytes } => {
-                    if self.reserve_memory(bytes).await {
+                    // A command that already has a share must not wait for another without a limit.
+                    if bytes >= LARGE_BYTES
+                        && self.memory.bytes() == 0
+                        && let Some(spill) = Spill::new().await
+                    {
+                        if !Box::pin(self.receive_literal(bytes, spill, stop)).await? {
+                            return Ok(None);
+                        }
+                    } else if self.reserve_memory(bytes).await {
                         if self.framer.grant_memory() {
                             self.send_continuation();
                         }
@@ -130,6 +138,34 @@ impl ImapConnection {
                 }
             }
         }
+    }
+
+    /// Receives a literal into a file, so that a slow client holds no share of the memory budget.
+    /// Returns whether the connection stays open.
+    async fn receive_literal(
+        &mut self,
+        bytes: usize,
+        mut spill: Spill,
+        stop: &CancellationToken,
+    ) -> Result<bool, ClosedError> {
+        let failed = |error: std::io::Error| {
+            tracing::warn!(target: "warning", %error, "cannot buffer an IMAP literal");
+            ClosedError
+        };
+        if self.framer.grant_memory() {
+            self.send_continuation();
+        }
+        while spill.size() < bytes {
+            let input = self.framer.input();
+            let part = input.split_to(input.len().min(bytes - spill.size()));
+            if part.is_empty() && !self.wait_for_input(Instant::now(), stop).await? {
+                return Ok(false);
+            }
+            spill.write(&part).await.map_err(failed)?;
+        }
+        self.memory = RECEIVING.reserve(bytes).await;
+        self.framer.put_literal(spill.read(Vec::new()).await.map_err(failed)?.into());
+        Ok(true)
     }
 
     fn send_continuation(&mut self) {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use posthouse_mailbox::FlagUpdate;
-use posthouse_memory::{in_request, take_share};
+use posthouse_memory::{LARGE_BYTES, in_request, take_share};
 use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure};
 
 use super::{
@@ -255,6 +255,14 @@ fn body_values(
         } else if let FetchItem::BinarySize { part } = requested {
             let bytes = decode_part(message, structure, part)?;
             values.push(BodyValue::Size(bytes.map_or(0, |bytes| bytes.len())));
+        }
+    }
+    // A slice that waits behind a slow literal would keep the whole message in memory.
+    for value in values.iter_mut().skip(1).filter(|_| message.len() >= LARGE_BYTES) {
+        if let BodyValue::Bytes(bytes) = value
+            && bytes.len() < LARGE_BYTES
+        {
+            *bytes = Bytes::copy_from_slice(bytes);
         }
     }
     Ok(values)

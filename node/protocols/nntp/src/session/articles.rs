@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use posthouse_mailbox::news::{Article, Newsgroup};
 use posthouse_memory::{Share, WORKING};
 use posthouse_mime::decode_words;
+use posthouse_smtp_proto::dot_stuff;
 use posthouse_store::{Item, UidSet};
 use tokio::time::timeout;
 
-use super::{Failure, NntpSession, ResponseSink};
+use super::{ClosedError, Failure, NntpSession, ResponseSink};
 use crate::codec::{ArticlePart, HeaderQuery, Selection};
 
 /// The fields of an overview line, as LIST OVERVIEW.FMT names them (RFC 3977 §8.4).
@@ -33,7 +35,7 @@ struct Cursor {
 struct LoadedArticle {
     number: u32,
     article: Article,
-    _memory: Share,
+    memory: Share,
 }
 
 impl<S: ResponseSink> NntpSession<S> {
@@ -69,13 +71,13 @@ impl<S: ResponseSink> NntpSession<S> {
             let Some(item) = cursor.page.pop() else { return Ok(None) };
             // The stored message, the article and its dot-stuffed form can be in memory together.
             let memory = timeout(MEMORY_TIMEOUT, WORKING.reserve(3 * item.size as usize));
-            let Ok(_memory) = memory.await else {
+            let Ok(memory) = memory.await else {
                 return Err(Failure::Response("403 the server is busy; try again later"));
             };
             if let Some(mut article) = self.news.article(&cursor.group, &item).await? {
                 let location = (&cursor.group, &item);
                 self.cross_posts.add_xref(&self.news, self.user, location, &mut article).await?;
-                return Ok(Some(LoadedArticle { number: item.uid, article, _memory }));
+                return Ok(Some(LoadedArticle { number: item.uid, article, memory }));
             }
         }
     }
@@ -99,9 +101,12 @@ impl<S: ResponseSink> NntpSession<S> {
             ArticlePart::Body => vec![body],
             ArticlePart::Status => return Ok(self.status(&status).await?),
         };
+        let stuffed = Vec::from_iter(texts.into_iter().map(|text| Ok(dot_stuff(text).into())));
+        drop(loaded.article);
+        let mut pieces = posthouse_memory::send(stream::iter(stuffed), loaded.memory);
         self.begin_block(&status).await?;
-        for text in texts {
-            self.block_text(text).await?;
+        while let Some(piece) = pieces.next().await {
+            self.sink.write(&piece.map_err(|_| ClosedError)?).await?;
         }
         Ok(self.end_block().await?)
     }

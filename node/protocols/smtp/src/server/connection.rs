@@ -8,17 +8,16 @@ use posthouse_auth::{
     Service, SessionEndReason, SessionWatch, TlsSessionInfo,
 };
 use posthouse_directory::key;
-use posthouse_memory::{RECEIVING, Share};
 use posthouse_mta::{Accepted, Peer, Recipient, SenderKind};
 use posthouse_net::{ClientSocket, Endpoints, Route, Stream};
-use posthouse_smtp_proto::{RcptTo, Rejection, Reply};
+use posthouse_smtp_proto::{DataError, RcptTo, Rejection, Reply};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{SmtpContext, greeting_delay};
+use super::{SmtpContext, greeting_delay, message_memory::MessageMemory};
 use crate::session::{
     ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig, SessionLimits,
 };
@@ -35,7 +34,7 @@ pub(super) struct SmtpConnection {
     peer: Peer,
     tls: Option<TlsSessionInfo>,
     pub(super) session: Session,
-    memory: Share,
+    memory: MessageMemory,
     pub(super) permit: ConnectionPermit,
     pub(super) registered: RegisteredConnection,
 }
@@ -89,7 +88,7 @@ pub(super) async fn run(
         peer,
         tls: facts,
         session,
-        memory: Share::default(),
+        memory: MessageMemory::default(),
         permit,
         registered,
     };
@@ -186,10 +185,7 @@ impl SmtpConnection {
                 since = Instant::now();
                 expected = self.session.expects();
             }
-            if !RECEIVING.try_resize(&mut self.memory, self.session.buffered_len()) {
-                self.session.drop_message();
-                RECEIVING.try_resize(&mut self.memory, self.session.buffered_len());
-            }
+            self.memory.adjust(&mut self.session).await;
             match self.read(&mut stream, &mut buffer, since, &stop).await? {
                 Some(0) => return Ok(()),
                 Some(count) => self.session.receive(buffer.get(..count).unwrap_or_default()),
@@ -297,7 +293,14 @@ impl SmtpConnection {
             SessionAction::Resolve { rcpt, size } => {
                 ActionResult::Resolved(self.resolve(*rcpt, size).await)
             }
-            SessionAction::Accept(transaction) => {
+            SessionAction::Accept(mut transaction) => {
+                let completed =
+                    self.memory.complete(self.session.taken_at(), &mut transaction.message);
+                if Box::pin(completed).await.is_err() {
+                    return self
+                        .session
+                        .answer(ActionResult::Rejected(Reply::from(DataError::NoMemory).into()));
+                }
                 self.peer.helo = self.session.helo();
                 self.peer.extended = self.session.is_extended();
                 let user = self.session.user();

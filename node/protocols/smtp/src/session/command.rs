@@ -238,6 +238,7 @@ impl Session {
             }
             SessionState::Mail(transaction) => {
                 self.reply(Reply::StartMail);
+                self.taken_at = None;
                 let reader = DataReader::new(self.size_limit().0);
                 self.state = SessionState::Data(transaction, reader);
             }
@@ -253,6 +254,7 @@ impl Session {
         let (transaction, mut reader) = match std::mem::take(&mut self.state) {
             SessionState::BetweenChunks(transaction, reader) => (transaction, reader),
             SessionState::Mail(transaction) if !transaction.recipients.is_empty() => {
+                self.taken_at = None;
                 (transaction, ChunkReader::new(limit))
             }
             SessionState::Mail(transaction) => {

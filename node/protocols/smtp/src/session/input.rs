@@ -26,6 +26,25 @@ impl Session {
         message + self.buffer.len()
     }
 
+    /// Moves the body that has been received so far out of memory. The caller must put it back into
+    /// the accepted message at [`Self::taken_at`].
+    pub fn take_body(&mut self) -> Option<Vec<u8>> {
+        let taken = match &mut self.state {
+            SessionState::Data(_, reader) => reader.take_body(),
+            SessionState::Chunk(_, reader, _) | SessionState::BetweenChunks(_, reader) => {
+                reader.take_body()
+            }
+            _ => None,
+        }?;
+        self.taken_at = Some(taken.offset);
+        Some(taken.bytes)
+    }
+
+    /// Returns `None` unless a part of the latest message has been taken.
+    pub fn taken_at(&self) -> Option<usize> {
+        self.taken_at
+    }
+
     /// Discards the message that is being received, for lack of memory.
     pub fn drop_message(&mut self) {
         match &mut self.state {

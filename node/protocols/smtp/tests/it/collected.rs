@@ -16,6 +16,7 @@ const NEW: CollectedMessage<'static> = CollectedMessage {
     sender_hop: 1,
     is_catch_all: false,
     is_old: false,
+    received: None,
     provider_addresses: &[],
 };
 const OLD: CollectedMessage<'static> = CollectedMessage { is_old: true, ..NEW };

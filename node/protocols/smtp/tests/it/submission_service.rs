@@ -319,6 +319,38 @@ async fn notice_of_a_cancellation_waits_until_a_full_mailbox_has_room() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cancelled_message_returns_whole_from_sent_to_drafts() {
+    for is_cancelled_early in [true, false] {
+        let site = TestServer::new().await;
+        let text = format!("Message-ID: <1@example.test>\n{TEXT}").replace('\n', "\r\n");
+        let request = submission(&site, 1, &["ben@example.test"], from_now(DAY / 24));
+        let held = site
+            .mta
+            .submit(SubmissionRequest { message: text.clone().into(), ..request })
+            .await
+            .unwrap();
+        site.create_mailbox(AccountId(held.owner.0), None).await;
+        let mailbox = site.stores.mailbox(held.owner);
+        let message = posthouse_store::Message(text.into());
+        let (flags, received) = Default::default();
+        mailbox
+            .append("Sent", vec![posthouse_store::NewItem { message, flags, received }])
+            .await
+            .unwrap();
+        if is_cancelled_early {
+            assert!(ScheduledMail::new(site.mta.clone()).cancel(GroupId(1), &held).await.unwrap());
+        } else {
+            let state = posthouse_directory::AccountState::Disabled("left".into());
+            site.change(Change::SetState { account: AccountId(held.owner.0), state }).await;
+            site.advance_clock(DAY / 12);
+        }
+        site.wait_for_event(&held.id.log_id(), |event| event.cause == "cancelled").await;
+        let count = async |name| mailbox.folder(name).await.unwrap().exists;
+        assert_eq!((count("Sent").await, count("Drafts").await), (0, 1));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removed_message_is_neither_released_nor_sent_from_the_queue() {
     let site = TestServer::new().await;
     let scheduled = submission(&site, 1, &["ben@example.test"], from_now(DAY / 24));
