@@ -134,10 +134,29 @@ pub(crate) fn omit_if_too_large(part: &mut IcalCst<'_>, calendar: &Calendar<'_>)
     if has_files
         && calendar.tree.to_bytes().len() + part.to_bytes().len() + mail::RESERVED_BYTES > MAX_SIZE
     {
-        part.items
-            .retain(|item| !matches!(item, IcalItem::Prop(line) if is_inline(Property(line))));
-        part.items.insert(0, IcalItem::Prop(IcalLine::text(FILES_OMITTED, "TRUE")));
+        omit(part);
     }
+}
+
+fn omit(part: &mut IcalCst<'_>) {
+    part.items.retain(|item| !matches!(item, IcalItem::Prop(line) if is_inline(Property(line))));
+    part.items.insert(0, IcalItem::Prop(IcalLine::text(FILES_OMITTED, "TRUE")));
+}
+
+/// Returns `new` without the files of the overrides that `stored` lacks, for a mailbox that has no
+/// room for the copies.
+pub fn omit_from_new_overrides(
+    new: &Calendar<'_>,
+    stored: &Calendar<'_>,
+    zones: &TimeZones,
+) -> Vec<u8> {
+    let (known, mut changed) = (recurrence_ids(stored, zones), new.editable());
+    for (part, id) in components_mut(&mut changed.tree).zip(recurrence_ids(new, zones)) {
+        if !known.contains(&id) && Component(part).properties().any(is_inline) {
+            omit(part);
+        }
+    }
+    changed.to_bytes()
 }
 
 /// Returns the recurrence ID of each of [`Calendar::components`].

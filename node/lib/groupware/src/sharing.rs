@@ -156,6 +156,21 @@ pub fn without_alarms(calendar: &Calendar<'_>) -> Vec<u8> {
     calendar.to_bytes()
 }
 
+/// Returns the alarms with what [`with_owner_alarms`] needs to place them, or `None` if there are none.
+pub fn only_alarms(calendar: &Calendar<'_>) -> Option<String> {
+    calendar.items().flat_map(|item| item.components()).find(|part| part.is("VALARM"))?;
+    let mut calendar = calendar.editable();
+    for part in components_mut(&mut calendar.tree).filter(|part| Component(part).is_item()) {
+        let names = ["UID", "DTSTART", "DUE", "RRULE", "RECURRENCE-ID"];
+        part.items.retain(|item| match item {
+            IcalItem::Prop(line) => names.iter().any(|name| Property(line).is(name)),
+            IcalItem::Component(inner) => Component(inner).is("VALARM"),
+            _ => false,
+        });
+    }
+    String::from_utf8(calendar.to_bytes()).ok()
+}
+
 /// Returns the data to store after a user other than the owner has edited an object: with the
 /// owner's alarms, and without the editor's.
 pub fn with_owner_alarms(new: &Calendar<'_>, stored: &Calendar<'_>, zones: &TimeZones) -> Vec<u8> {

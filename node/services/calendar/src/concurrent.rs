@@ -116,6 +116,9 @@ impl CalendarService {
         if let Some(error) = failure.filter(|_| applied.is_empty() && !overwrites) {
             return Err(error);
         }
+        if !overwrites && self.may_conflict(view, &applied, current).await? {
+            return Ok(None);
+        }
         if let Some(AppliedEdit { base, content, .. }) = unambiguous_edit(applied) {
             let texts = Versions { base, edited: content.text.clone(), current: text_of(current) };
             let merged = self.merge_texts(view, texts).await?;
@@ -124,6 +127,30 @@ impl CalendarService {
             }
         }
         if overwrites { Box::pin(edit(current.clone())).await.map(Some) } else { Ok(None) }
+    }
+
+    /// Returns whether the edit conflicts if it was made to an older version that fits it as well as
+    /// the newest. The client has then set a field that somebody else may have set unnoticed.
+    async fn may_conflict(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        newest_first: &[AppliedEdit],
+        current: &Object,
+    ) -> Result<bool, CalendarError> {
+        let Some((newest, older)) = newest_first.split_first() else { return Ok(false) };
+        for AppliedEdit { base, content, .. } in
+            older.iter().filter(|it| it.changes == newest.changes)
+        {
+            let texts = Versions {
+                base: base.clone(),
+                edited: content.text.clone(),
+                current: text_of(current),
+            };
+            if self.merge_texts(view, texts).await?.is_some_and(|merged| merged.has_conflict) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the kept versions without their content, followed by `current`.

@@ -2,7 +2,7 @@
 
 use posthouse_directory::{ChangeError, ShareAccess};
 use posthouse_groupware::{InvalidObjectError, itip};
-use posthouse_store::{CallError, Refusal, StoreError};
+use posthouse_store::{CallError, RecoverableItemsError, Refusal, StoreError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum CalendarError {
@@ -86,6 +86,15 @@ impl From<CallError> for CalendarError {
         match error {
             CallError::Refused(refusal) => refusal.into(),
             CallError::Failed(error) => error.into(),
+        }
+    }
+}
+
+impl From<RecoverableItemsError> for CalendarError {
+    fn from(error: RecoverableItemsError) -> Self {
+        match error {
+            RecoverableItemsError::Refused(refusal) => refusal.into(),
+            RecoverableItemsError::Store(error) => error.into(),
         }
     }
 }

@@ -9,6 +9,7 @@ mod addresses;
 mod delegated;
 mod files;
 mod invitation;
+mod kept;
 mod refresh;
 mod room_booking;
 
@@ -33,6 +34,7 @@ use crate::{
 };
 
 pub use invitation::{Invitation, MessageOrigin};
+pub use kept::KeptMessage;
 pub use room_booking::BookingResult;
 
 /// The number of threads that process calendars concurrently.
@@ -293,7 +295,7 @@ impl ItipReceiver {
         if !invitation.is_internal && !invitation.is_authenticated {
             return skip("The sender is not authenticated.");
         }
-        let uid = &invitation.uid;
+        let (uid, mut is_kept) = (&invitation.uid, false);
         for attempt in 0..MAX_CONFLICT_RETRIES {
             let Some((folder, existing)) = self.find_event(mailbox, uid).await? else {
                 create_mailbox(&self.stores, &self.directory, mailbox).await?;
@@ -303,7 +305,18 @@ impl ItipReceiver {
                 && existing.is_none()
                 && !(self.mta.is_known_correspondent)(&self.directory, &invitation.address)
             {
+                self.keep_open_invitation(AccountId(mailbox.0), invitation).await?;
                 return skip("No local user has sent mail to this sender.");
+            }
+            if invitation.is_reply && existing.is_none() {
+                if is_kept {
+                    return skip("The reply is kept for a week, until the meeting is stored.");
+                }
+                is_kept = self.keep_early_reply(AccountId(mailbox.0), invitation).await?;
+                // The meeting may have been stored in the meantime, without finding the reply.
+                if is_kept {
+                    continue;
+                }
             }
             let stored = match &existing {
                 Some(event) => self.content_with_sender(mailbox, event, invitation).await?,

@@ -27,12 +27,14 @@ mod managed;
 mod outgoing;
 mod outlook;
 mod participants;
+mod personal_alarms;
 mod private_cards;
 mod private_meetings;
 pub mod property;
 mod proposals;
 mod read;
 mod readpst_events;
+mod recovery;
 mod room_booking;
 mod scheduling;
 mod screening;
@@ -63,12 +65,13 @@ pub use forward::ForwardRequest;
 pub use free_busy::MAX_FREE_BUSY_RANGE;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
 pub use incoming::{
-    BookingResult, Invitation, ItipReceiver, MessageOrigin, MtaHooks, unchanged_note,
+    BookingResult, Invitation, ItipReceiver, KeptMessage, MessageOrigin, MtaHooks, unchanged_note,
 };
 pub use managed::{ManagedChanges, ManagedKind};
 pub use outlook::{CreatedObject, OutlookMail};
 pub use participants::with_addresses_of;
 pub use proposals::ProposalRequest;
+pub use recovery::BeforeRecovery;
 pub use room_booking::is_orphaned_booking;
 pub use scheduling::SchedulingAgent;
 pub use stamps::modified;

@@ -13,14 +13,9 @@ use posthouse_groupware::{
         outgoing::{self, SendersCopy},
     },
 };
-use posthouse_store::{FolderUse, MailboxId, Object, RecoverableFilter, RecoverableItemsError};
+use posthouse_store::{FolderUse, MailboxId, Object, RecoverableItem};
 
 use crate::{CalendarError, CalendarService, NewContent, Update, modified};
-
-/// The number of characters of a UID that are found in an object however its lines are folded.
-const SEARCHED_UID_CHARS: usize = 60;
-/// The maximum number of deleted items among which a meeting is looked for.
-const MAX_DELETED_ITEMS: u32 = 20;
 
 /// Returns the sender's copy of a meeting after a message, or `None` if it stays the same.
 type Record = fn(&Calendar<'_>, &Calendar<'_>, CalendarOwner<'_>) -> Option<Vec<u8>>;
@@ -150,25 +145,9 @@ impl CalendarService {
         owner: &Account,
         uid: &str,
     ) -> Result<Option<i64>, CalendarError> {
-        let mailbox = MailboxId(owner.id.0);
-        let query = (RecoverableFilter::default(), uid.chars().take(SEARCHED_UID_CHARS).collect());
-        let page =
-            match self.stores.recoverable_items(mailbox, query, None, MAX_DELETED_ITEMS).await {
-                Ok(page) => page,
-                Err(RecoverableItemsError::Store(error)) => return Err(error.into()),
-                Err(_) => return Ok(None),
-            };
-        for item in page.items.iter().filter(|item| item.from.purpose == FolderUse::Calendar) {
-            let text = self.stores.mailbox(mailbox).body(item.body).await?;
-            let uid = uid.to_owned();
-            let read = move |_: &Self| {
-                let event = Calendar::parse(&text).ok().filter(|event| event.uid() == Some(uid));
-                Ok::<_, CalendarError>(event.map(|event| itip::cancel_sequence(&event)))
-            };
-            if let Some(sequence) = self.compute(false, read).await? {
-                return Ok(Some(sequence));
-            }
-        }
-        Ok(None)
+        let is_event = |item: &RecoverableItem| item.from.purpose == FolderUse::Calendar;
+        let read = |event: &Calendar<'_>| itip::cancel_sequence(event);
+        let found = self.find_deleted(MailboxId(owner.id.0), uid, is_event, read).await?;
+        Ok(found.map(|(_, sequence)| sequence))
     }
 }

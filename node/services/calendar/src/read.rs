@@ -4,9 +4,14 @@ use std::sync::Arc;
 
 use posthouse_directory::AccountId;
 use posthouse_groupware::TimeZones;
+use posthouse_memory::read_charged;
 use posthouse_store::{MailboxId, Object, ObjectFolder, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, are_cheap, property};
+
+fn content_bytes(objects: &[Object]) -> usize {
+    objects.iter().filter_map(|object| object.content.as_ref()).map(|content| content.len()).sum()
+}
 
 impl CalendarService {
     /// Returns a user's views of their own folders, and creates the default ones on first access.
@@ -34,7 +39,8 @@ impl CalendarService {
     ) -> Result<Option<Object>, CalendarError> {
         let selector = ObjectSelector::Names(vec![name.to_owned()]);
         let store = self.stores.mailbox(view.mailbox());
-        let mut found = store.objects(view.folder.id, selector, true).await?;
+        let read = || store.objects(view.folder.id, selector.clone(), true);
+        let mut found = read_charged(read, |found| content_bytes(found)).await?;
         self.mark_private_cards(view, &mut found).await?;
         Ok(self.with_current_addresses(found).await?.pop())
     }
@@ -79,7 +85,8 @@ impl CalendarService {
         after: String,
     ) -> Result<(Vec<Object>, Option<String>), CalendarError> {
         let store = self.stores.mailbox(view.mailbox());
-        let mut page = store.objects_page(view.folder.id, selector, after, content).await?;
+        let read = || store.objects_page(view.folder.id, selector.clone(), after.clone(), content);
+        let mut page = read_charged(read, |page| content_bytes(&page.objects)).await?;
         let last = page.continues_after();
         self.mark_private_cards(view, &mut page.objects).await?;
         page.objects.retain(|object| view.is_visible(object));

@@ -49,7 +49,7 @@ pub(crate) struct PreparedPut {
     /// Whether the change is insignificant for scheduling, so that `Schedule-Tag` stays the same.
     keeps_schedule_tag: bool,
     /// The messages that are queued together with the change.
-    mail: Vec<OutgoingMessage>,
+    pub(crate) mail: Vec<OutgoingMessage>,
 }
 
 impl PreparedPut {
@@ -137,8 +137,16 @@ impl CalendarService {
         self.check_may_send(viewer, view, &prepared.mail).await?;
         let is_hidden_silently =
             was_open && is_private_meeting(&prepared.facts) && prepared.mail.is_empty();
-        let text = prepared.text.clone();
+        let is_mailed_by_client = replaced.is_none()
+            && prepared.facts.flags & ObjectMetadata::MEETING != 0
+            && prepared.mail.is_empty();
+        let (text, uid) = (prepared.text.clone(), prepared.facts.ident.clone());
         let stored = self.commit_put(view, name, prepared, precondition, device).await?;
+        if is_mailed_by_client
+            && let Err(error) = Box::pin(self.apply_early_replies(view.owner, &uid)).await
+        {
+            tracing::warn!(target: "warning", %error, "cannot record the early replies to a meeting");
+        }
         // The change is stored, and a periodic job repeats this step.
         if is_hidden_silently && let Err(error) = self.hide_copies(view.owner, text).await {
             tracing::warn!(target: "warning", %error, "cannot make the copies of a meeting private");
@@ -261,7 +269,7 @@ impl CalendarService {
     ///
     /// Thunderbird moves an event by storing it in the new calendar and deleting it from the old
     /// one, which must not send scheduling messages.
-    async fn find_copy(
+    pub(crate) async fn find_copy(
         &self,
         view: &CollectionView,
         uid: &str,
@@ -300,7 +308,7 @@ impl CalendarService {
 
     /// Validates an event, generates its scheduling messages, and restores the data that the client
     /// may not change.
-    fn prepare_event(
+    pub(crate) fn prepare_event(
         &self,
         viewer: &Arc<Account>,
         view: &CollectionView,

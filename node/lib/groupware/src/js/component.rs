@@ -24,7 +24,7 @@ use crate::{
 #[rustfmt::skip]
 const MAPPED_PROPERTIES: &[&str] = &[
     "@type", "id", "uid", "created", "updated", "sequence", "method", "prodId", "calendarIds", "taskListId", "notebookId", "baseEventId",
-    "isOrigin", "isDraft", "utcStart", "utcEnd", "title", "description", "color", "privacy", "priority", "status", "freeBusyStatus",
+    "isOrigin", "isDraft", "nextOccurrence", "utcStart", "utcEnd", "title", "description", "color", "privacy", "priority", "status", "freeBusyStatus",
     "progress", "percentComplete", "keywords", "locations", "virtualLocations", "links", "alerts", "participants", participants::ORGANIZER,
     "start", "due", "duration", "timeZone", "endTimeZone", "showWithoutTime", "recurrenceRule", "recurrenceOverrides", "recurrenceId",
     "recurrenceIdTimeZone", "excluded", SHOW_AS,

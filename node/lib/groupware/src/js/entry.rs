@@ -240,6 +240,15 @@ impl<'c> CalendarEntry<'c> {
         self.series.within(span).take(MAX_EXPANDED_INSTANCES).map(entry_instance)
     }
 
+    /// Returns the `recurrenceId` that follows `key`.
+    pub fn instance_after(&self, key: i64) -> Option<i64> {
+        // Each rule yields its instances in order, so the next one is among the first.
+        const CANDIDATES: usize = 100;
+        let from = self.key_to_utc(key);
+        let later = self.series.within(TimeRange { from, to: i64::MAX }).take(CANDIDATES);
+        later.map(|instance| self.to_key(instance.recurrence_id)).filter(|next| *next > key).min()
+    }
+
     /// Returns the instance with the `recurrenceId` `key`.
     pub fn instance(&self, key: i64) -> Option<EntryInstance<'c>> {
         let instance =

@@ -12,7 +12,13 @@ pub(super) fn etag(view: &CollectionView, object: &Object) -> String {
         // A content hash would let a viewer with free/busy access confirm guesses about the
         // content.
         Some(_) => format!("\"{}{}\"", object.row.modseq, view.access_suffix()),
-        None => content_etag(view, object.body),
+        None => match view.personal_alarms(object) {
+            Some(alarms) => {
+                let hash = blake3::keyed_hash(&object.body.0, alarms.as_bytes());
+                content_etag(view, BodyHash(hash.into()))
+            }
+            None => content_etag(view, object.body),
+        },
     }
 }
 

@@ -47,8 +47,8 @@ fn put_response(view: &CollectionView, stored: PutResult, is_converted: bool) ->
 }
 
 /// Returns the content that a GET serves for an object.
-fn served_content(view: &CollectionView, object: &Object) -> Bytes {
-    let text = view.visible_content(object);
+fn served_content(context: &DavContext, view: &CollectionView, object: &Object) -> Bytes {
+    let text = view.content_with_personal_alarms(object, &context.zones);
     let upgraded = view.is_address_book().then(|| upgrade_vcard_21(&text)).flatten();
     upgraded.map_or(text, Bytes::from)
 }
@@ -114,8 +114,9 @@ impl DavContext {
                 ];
                 let is_cheap =
                     (view.access.is_none() && !view.is_address_book()) || are_cheap([&object]);
-                let text =
-                    self.compute(is_cheap, move |_| Ok(served_content(&view, &object))).await?;
+                let text = self
+                    .compute(is_cheap, move |context| Ok(served_content(context, &view, &object)))
+                    .await?;
                 Ok((fixed, text).into_response())
             }
             DavPath::Collection(home, slug) => {
@@ -139,8 +140,8 @@ impl DavContext {
             view,
             (ObjectSelector::All, true),
             state,
-            |_, (view, texts), object| {
-                texts.push(served_content(view, &object));
+            |context, (view, texts), object| {
+                texts.push(served_content(context, view, &object));
                 Ok(())
             },
         );
@@ -208,6 +209,12 @@ impl DavContext {
         };
         let target = WriteTarget::named(name.clone(), existing);
         match self.service.write(&request.viewer.account, &view, target, edit).await {
+            Ok((stored, ())) if view.has_personal_alarms() => {
+                let sent = converted.unwrap_or(request.body);
+                let recorded = self.service.set_personal_alarms(&view, sent).await;
+                recorded.map_err(|error| view.to_dav_error(error))?;
+                Ok(put_response(&view, stored, true))
+            }
             Ok((stored, ())) => Ok(put_response(&view, stored, converted.is_some())),
             Err(error) => Err(self.write_error(&request, &view, error).await),
         }

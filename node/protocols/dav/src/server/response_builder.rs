@@ -100,7 +100,10 @@ impl ResponseBuilder {
         builder: &mut Self,
         object: Object,
     ) -> Result<(), DavError> {
-        let text = object.content.is_some().then(|| builder.view.visible_content(&object));
+        let text = object
+            .content
+            .is_some()
+            .then(|| builder.view.content_with_personal_alarms(&object, &builder.zones));
         builder.add_object(context, &object, text.as_deref())
     }
 

@@ -420,6 +420,28 @@ async fn only_a_delegate_reads_and_replaces_the_owners_reminder() {
 }
 
 #[tokio::test]
+async fn colleague_has_personal_reminders_in_a_shared_calendar() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("a", ALARM).await;
+    let folder = site.share(Some(ShareAccess::Write)).await;
+    let (path, mut tags) = (format!("{folder}a.ics"), std::collections::HashSet::new());
+    for trigger in [Some("-PT9M"), Some("-PT1H"), None] {
+        let lines = trigger.map_or("SUMMARY:x".into(), |it| ALARM.replace("-PT5M", it));
+        assert_eq!(ben.put(&path, &event("a", &lines)).await.status, 204);
+        let (own, report) =
+            (ben.get(&path).await, ben.sync(&folder, "", "<C:calendar-data/>").await);
+        for text in [&own.text, &report.text] {
+            assert_eq!(text.matches("TRIGGER").count(), usize::from(trigger.is_some()), "{text}");
+            assert!(text.contains(trigger.unwrap_or_default()), "{text}");
+        }
+        assert!(tags.insert(own.header("etag").to_owned()));
+        let stored = anna.get(&anna.path("calendar/a.ics")).await.text;
+        assert!(stored.contains("-PT5M") && stored.matches("TRIGGER").count() == 1, "{stored}");
+    }
+}
+
+#[tokio::test]
 async fn copy_from_before_reminders_were_shared_fails_its_precondition() {
     for (condition, tag) in [("if-match", "etag"), ("if-schedule-tag-match", "schedule-tag")] {
         let site = TestServer::new().await;

@@ -35,6 +35,8 @@ struct SetOperation<'c> {
     call: &'c MethodCall,
     kind: RecordKind,
     send_scheduling: bool,
+    /// Whether a creation brings back the deleted object with the same UID, if that is possible.
+    recovers: bool,
     /// The modseq of `ifInState`, if given. An object that changed after it is not modified, unless
     /// this call made that change.
     unchanged_since: Option<ModSeq>,
@@ -64,6 +66,7 @@ pub(super) async fn set(
         call,
         kind,
         send_scheduling: arguments.get("sendSchedulingMessages") == Some(&json!(true)),
+        recovers: arguments.get("recoverDeleted") == Some(&json!(true)),
         unchanged_since: set.if_in_state.map(|_| state.modseq),
         changed: BTreeSet::new(),
     };
@@ -152,6 +155,25 @@ impl SetOperation<'_> {
         let requested = Value::from(self.inline_blobs(None, requested).await?);
         let views = self.call.folder_views(self.kind).await?;
         let view = self.target_folder(&views, &requested)?;
+        let uid = requested["uid"].as_str().filter(|_| self.recovers);
+        let recovered = match uid {
+            Some(uid) => self.calendar_service().undelete(view, uid).await?,
+            None => None,
+        };
+        let id = RecordId::from_object(match recovered {
+            Some(id) => id,
+            None => self.store_new(view, requested).await?,
+        });
+        let mut server_set = self.read_back(view, id, submitted).await.unwrap_or_else(|| json!({}));
+        server_set["id"] = json!(id.to_string());
+        Ok(server_set)
+    }
+
+    async fn store_new(
+        &self,
+        view: &CollectionView,
+        requested: Value,
+    ) -> Result<ObjectId, SetError> {
         let service = self.calendar_service();
         let reader = RecordReader::new(service, self.kind, view, None);
         let text = service
@@ -163,16 +185,12 @@ impl SetOperation<'_> {
             text: text.into(),
             send_messages: self.send_scheduling,
         };
-        let id = match service.put_object(&self.call.viewer.identity.account, view, put).await {
+        match service.put_object(&self.call.viewer.identity.account, view, put).await {
             Err(CalendarError::Refused(Refusal::UidConflict(other))) => {
-                let other = ObjectSelector::Names(vec![other]);
-                return Err(self.already_exists_error(view, other).await?);
+                Err(self.already_exists_error(view, ObjectSelector::Names(vec![other])).await?)
             }
-            result => RecordId::from_object(result?.id),
-        };
-        let mut server_set = self.read_back(view, id, submitted).await.unwrap_or_else(|| json!({}));
-        server_set["id"] = json!(id.to_string());
-        Ok(server_set)
+            result => Ok(result?.id),
+        }
     }
 
     /// Returns the `alreadyExists` error for a UID conflict, with the id of the conflicting object

@@ -83,6 +83,11 @@ impl RecordReader {
         if self.view.masking_key.is_some() {
             record["privacy"] = json!("private");
         }
+        if self.kind == RecordKind::Task && record["recurrenceRule"].is_object() {
+            let anchor = record["start"].as_str().or(record["due"].as_str());
+            let next = anchor.and_then(|time| entry.instance_after(js::parse_local_time(time)?));
+            record["nextOccurrence"] = json!(next.map(js::format_local_time));
+        }
         if self.kind == RecordKind::Event {
             let organizer = record["organizerCalendarAddress"].as_str();
             let organizer =

@@ -60,10 +60,9 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
         Some(("u", hash)) => match blake3::Hash::from_hex(hash) {
             Ok(hash) => {
                 let mailbox = mail.context.own_account(&mail.viewer).mailbox();
-                let upload = mail.body(mailbox, BodyHash(hash.into())).await?;
-                // The size of an upload is known only when it has been read.
-                posthouse_memory::charge(upload.as_ref().map_or(0, Bytes::len)).await;
-                upload
+                let read = || mail.body(mailbox, BodyHash(hash.into()));
+                posthouse_memory::read_charged(read, |body| body.as_ref().map_or(0, Bytes::len))
+                    .await?
             }
             Err(_) => None,
         },

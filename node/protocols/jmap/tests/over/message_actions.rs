@@ -47,6 +47,8 @@ async fn snoozed_email_returns_once_unless_it_is_moved() {
         assert_eq!(update(anna, email, snooze(&snoozed, until(seconds))).await, Value::Null);
     }
     assert_eq!(anna.get_email(&id, &["snoozed"]).await["snoozed"], until(200));
+    let rename = json!({ "update": { &snoozed: { "name": "Later" } } });
+    assert!(anna.call("Mailbox/set", rename).await["notUpdated"][&snoozed].is_object());
     let imap_move =
         Request::Move { mailbox, folder, uids: UidSet(vec![(1, 1)]), to: "Archive".into() };
     assert!(matches!(stores.request(imap_move).await.unwrap(), Response::Copied { .. }));

@@ -46,7 +46,7 @@ impl TestServer {
         Self::on(TestNode::builder().fixed_clock().start().await).await
     }
 
-    async fn on(node: TestNode) -> Self {
+    pub async fn on(node: TestNode) -> Self {
         let service = node.calendar_service(crate::groupware::send_policy());
         let push_client = Arc::new(crate::push::MockPushClient::default());
         let push = posthouse_push::PushService::new(

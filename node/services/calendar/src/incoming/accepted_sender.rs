@@ -1,19 +1,21 @@
 //! Finds out whether an external sender has sent the invitation from which a user added an event.
 //!
-//! A client that adds an event does not record the sender, so the invitation is looked up in the
-//! mailbox. Only mail that is older than the event counts. Otherwise anybody who knows the UID could
+//! A client that adds an event does not record the sender, so the invitation is looked up among the
+//! kept ones and in the mailbox. Only one that is older than the event counts. Otherwise anybody who knows the UID could
 //! send a copy of the invitation, and then an update.
 
 use std::{cmp::Reverse, sync::Arc};
 
 use bytes::Bytes;
+use posthouse_directory::{AccountId, DocumentSpace};
+use posthouse_documents::MailboxDocuments;
 use posthouse_groupware::{Calendar, itip::agent};
 use posthouse_store::{
     CallError, CallResult, FolderId, FolderUse, Item, ItemParts, MailboxClient, MailboxId, Object,
     Query, UidSet,
 };
 
-use super::{Invitation, ItipProcessor, ItipReceiver};
+use super::{Invitation, ItipProcessor, ItipReceiver, kept};
 use crate::CalendarError;
 
 /// The maximum number and the maximum total size of the messages that are read for one update.
@@ -39,9 +41,14 @@ impl ItipProcessor {
         })
     }
 
-    /// Returns the event with the sender of `update` recorded, if `mail` is that sender's invitation.
-    fn with_sender_of(&self, mail: &[u8], update: &Invitation, event: &[u8]) -> Option<Vec<u8>> {
-        let first = (self.mta.read_invitation)(mail).filter(|first| {
+    /// Returns the event with the sender of `update` recorded, if `first` is that sender's invitation.
+    fn with_sender_of(
+        &self,
+        first: Invitation,
+        update: &Invitation,
+        event: &[u8],
+    ) -> Option<Vec<u8>> {
+        let first = Some(first).filter(|first| {
             first.is_authenticated && first.address == update.address && first.uid == update.uid
         })?;
         let event = Calendar::parse(event).ok()?;
@@ -85,6 +92,18 @@ impl ItipReceiver {
         (event, content): (&Object, &Bytes),
         update: &Arc<Invitation>,
     ) -> Result<Option<Vec<u8>>, CalendarError> {
+        let documents = MailboxDocuments::new(&self.directory, &self.stores, AccountId(mailbox.0));
+        let mut kept = kept::load(documents, DocumentSpace::OpenInvitation, &update.uid).await?;
+        kept.retain(|one| one.modseq < event.row.created);
+        let inputs = (update.clone(), content.clone());
+        let record = move |processor: &ItipProcessor| {
+            let (update, content) = inputs;
+            kept.into_iter()
+                .find_map(|one| processor.with_sender_of(one.message, &update, &content))
+        };
+        if let Some(recorded) = self.run_calendar_task(record).await? {
+            return Ok(Some(recorded));
+        }
         let mut remaining = MAX_BYTES;
         for email in self.earlier_mail(mailbox, &update.address, event).await? {
             let Some(rest) = remaining.checked_sub(email.size.into()) else { continue };
@@ -93,7 +112,7 @@ impl ItipReceiver {
             let inputs = (update.clone(), content.clone());
             let record = move |processor: &ItipProcessor| {
                 let (update, content) = inputs;
-                processor.with_sender_of(&mail, &update, &content)
+                processor.with_sender_of((processor.mta.read_invitation)(&mail)?, &update, &content)
             };
             if let Some(recorded) = self.run_calendar_task(record).await? {
                 return Ok(Some(recorded));

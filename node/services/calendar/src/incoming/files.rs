@@ -39,7 +39,7 @@ impl ItipReceiver {
         mailbox: MailboxId,
         invitation: &Invitation,
     ) -> Result<u64, CalendarError> {
-        if invitation.with_files.is_none() && !invitation.keeps_files {
+        if invitation.with_files.is_none() && !invitation.keeps_files && !invitation.is_reply {
             return Ok(0);
         }
         let QuotaUsage { usage, quota } = self.stores.mailbox(mailbox).quota().await?;
@@ -76,6 +76,13 @@ impl ItipProcessor {
             if !self.restore_files(&mut object, stored, limit) {
                 note = NOT_KEPT;
             }
+        }
+        if let Some(stored) = stored.filter(|_| invitation.is_reply)
+            && object.len().saturating_sub(stored.len()) as u64 > space_for_files
+            && let (Ok(new), Ok(old)) = (Calendar::parse(&object), Calendar::parse(stored))
+        {
+            let reduced = attachment::omit_from_new_overrides(&new, &old, &self.zones);
+            return Ok((self.build_update((reduced, only_replies))?, note));
         }
         Ok((self.build_update((object, only_replies))?, note))
     }

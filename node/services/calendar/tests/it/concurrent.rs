@@ -57,7 +57,7 @@ async fn possible_revert_is_a_conflict_if_the_base_is_unknown() {
     fixture.put(&view, "a.ics", event("a", 9, "SUMMARY:Old")).await.unwrap();
     let current = fixture.put(&view, "a.ics", event("a", 9, "SUMMARY:New")).await.unwrap();
     let copy = ClientCopy { may_be_older: true, ..ClientCopy::at(current.row.modseq) };
-    for (title, is_merged) in [("New", true), ("Old", false)] {
+    for (title, is_merged) in [("New", true), ("Old", false), ("Third", false)] {
         let text = event("a", 9, &format!("SUMMARY:{title}\nLOCATION:Hall"));
         let edit = |_| ready(Ok::<_, CalendarError>(NewContent::new(text.clone(), false)));
         let merged =

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use posthouse_calendar::{Invitation, ItipReceiver, MessageOrigin, MtaHooks};
 use posthouse_groupware::{Calendar, TimeZones, itip};
-use posthouse_store::DeliveryId;
+use posthouse_store::{DeliveryId, MailboxId};
 
 use crate::support::{Fixture, MEETING, event, text};
 
@@ -24,6 +24,18 @@ async fn deliver(
     let from = "anna@example.test".to_owned();
     let origin = MessageOrigin { from, sender: None, is_internal: true, is_authenticated: false };
     let invitation = Invitation::parse(itip, origin).unwrap().with_files_of(mail.as_bytes());
+    let mailbox = node.mailbox("ben");
+    let note = apply(fixture, mailbox, invitation).await;
+    node.deliver(mailbox, mail.as_bytes()).await;
+    let calendar = fixture.calendar(ben, ben.id).await;
+    (note, text(&fixture.get(&calendar, "a.ics").await.unwrap()))
+}
+
+async fn apply(
+    Fixture { node, .. }: &Fixture,
+    mailbox: MailboxId,
+    invitation: Invitation,
+) -> String {
     let hooks = MtaHooks {
         read_invitation: |_| None,
         is_known_correspondent: |_, _| false,
@@ -38,11 +50,70 @@ async fn deliver(
         host,
         hooks,
     );
-    let mailbox = node.mailbox("ben");
-    let note = receiver.apply_to_calendar(mailbox, &Arc::new(invitation), false).await.unwrap();
-    node.deliver(mailbox, mail.as_bytes()).await;
-    let calendar = fixture.calendar(ben, ben.id).await;
-    (note.unwrap(), text(&fixture.get(&calendar, "a.ics").await.unwrap()))
+    receiver.apply_to_calendar(mailbox, &Arc::new(invitation), false).await.unwrap().unwrap()
+}
+
+/// Applies Ben's refusal of the event `a` to Anna's calendar.
+async fn decline(fixture: &Fixture, lines: &str) -> String {
+    let meeting = MEETING.replace("ATTENDEE", "ATTENDEE;PARTSTAT=DECLINED");
+    let itip =
+        event("a", 9, &format!("{meeting}\n{lines}")).replace("VERSION", "METHOD:REPLY\r\nVERSION");
+    let from = "ben@example.test".to_owned();
+    let origin = MessageOrigin { from, sender: None, is_internal: true, is_authenticated: false };
+    apply(fixture, fixture.node.mailbox("anna"), Invitation::parse(itip, origin).unwrap()).await
+}
+
+#[tokio::test]
+async fn reply_that_precedes_its_meeting_is_applied_when_the_meeting_is_stored() {
+    let fixture = Fixture::start().await;
+    let view = fixture.annas_calendar().await;
+    assert!(decline(&fixture, "SEQUENCE:0").await.contains("kept"));
+    for (uid, is_declined) in [("b", false), ("a", true)] {
+        let stored = fixture.put(&view, uid, event(uid, 9, MEETING)).await.unwrap();
+        assert_eq!(text(&stored).contains("DECLINED"), is_declined, "{uid}");
+    }
+}
+
+#[tokio::test]
+async fn booking_service_moves_its_event_only_if_its_invitation_came_first() {
+    for is_first in [true, false] {
+        let fixture = Fixture::start().await;
+        let lines = "ORGANIZER:mailto:doctor@far.test\nATTENDEE:mailto:anna@example.test";
+        let send = async |hour, sequence| {
+            let itip = event("a", hour, &format!("{lines}\nSEQUENCE:{sequence}"))
+                .replace("VERSION", "METHOD:REQUEST\r\nVERSION");
+            let from = "bookings@service.test".to_owned();
+            let origin =
+                MessageOrigin { from, sender: None, is_internal: false, is_authenticated: true };
+            apply(&fixture, fixture.node.mailbox("anna"), Invitation::parse(itip, origin).unwrap())
+                .await
+        };
+        let view = fixture.annas_calendar().await;
+        if is_first {
+            send(9, 0).await;
+        }
+        fixture.put(&view, "a", event("a", 9, lines)).await.unwrap();
+        send(9, 0).await;
+        let note = send(11, 1).await;
+        assert_eq!(
+            text(&fixture.get(&view, "a").await.unwrap()).contains("T110000Z"),
+            is_first,
+            "{note}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn reply_to_an_occurrence_is_recorded_if_the_files_of_the_series_exceed_the_quota() {
+    let fixture = Fixture::start().await;
+    fixture.node.create_mailbox(fixture.anna.id, Some(30_000)).await;
+    let file = format!("ATTACH;ENCODING=BASE64;VALUE=BINARY:{}", "eHh4".repeat(5_000));
+    let (view, lines) =
+        (fixture.annas_calendar().await, format!("{MEETING}\nRRULE:FREQ=DAILY\n{file}"));
+    fixture.put(&view, "a", event("a", 9, &lines)).await.unwrap();
+    decline(&fixture, "RECURRENCE-ID:20900103T090000Z").await;
+    let stored = text(&fixture.get(&view, "a").await.unwrap());
+    assert_eq!((stored.contains("DECLINED"), stored.matches("BASE64").count()), (true, 1));
 }
 
 #[tokio::test]

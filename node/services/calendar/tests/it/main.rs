@@ -6,6 +6,7 @@ mod default_permission;
 mod delegates;
 mod folders;
 mod incoming_files;
+mod late_changes;
 mod objects;
 mod privacy;
 mod renames;

@@ -12,7 +12,7 @@ use posthouse_directory::{
 use posthouse_store::{DeviceId, Object};
 use posthouse_testkit::{Services, TestNode};
 
-fn meeting(uid: &str, organizer: &str, attendee: &str) -> String {
+pub fn meeting(uid: &str, organizer: &str, attendee: &str) -> String {
     format!(
         "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:{uid}\r\nSUMMARY:First\r\n\
          DTSTAMP:20260101T000000Z\r\nDTSTART:20260105T090000Z\r\nDURATION:PT1H\r\n\
@@ -21,37 +21,37 @@ fn meeting(uid: &str, organizer: &str, attendee: &str) -> String {
     )
 }
 
-struct Office {
-    node: TestNode,
-    services: Services,
+pub struct Office {
+    pub node: TestNode,
+    pub services: Services,
 }
 
 impl Office {
-    async fn start() -> Self {
-        let node = TestNode::builder().users(&["mary", "ben"]).start().await;
+    pub async fn start() -> Self {
+        let node = TestNode::builder().recovery_days(30).users(&["mary", "ben"]).start().await;
         let room = AccountKind::Resource(ResourceInfo::default());
         node.add_account("room", room, AccountState::Enabled).await;
         let services = node.start_services().await;
         Self { node, services }
     }
 
-    async fn calendar(&self, user: &str) -> CollectionView {
+    pub async fn calendar(&self, user: &str) -> CollectionView {
         let owner = self.node.directory.user_by_login(user).unwrap();
         let views = self.services.calendar.own_views(owner.id).await.unwrap();
         views.into_iter().find(|view| view.folder.slug == "calendar").unwrap()
     }
 
-    async fn object(&self, user: &str, uid: &str) -> Option<Object> {
+    pub async fn object(&self, user: &str, uid: &str) -> Option<Object> {
         let view = self.calendar(user).await;
         self.services.calendar.object_named(&view, &format!("{uid}.ics")).await.unwrap()
     }
 
-    async fn text(&self, user: &str, uid: &str) -> String {
+    pub async fn text(&self, user: &str, uid: &str) -> String {
         let content = self.object(user, uid).await.unwrap().content.unwrap();
         String::from_utf8_lossy(&content).replace("\r\n ", "")
     }
 
-    async fn put(&self, user: &str, uid: &str, text: String) {
+    pub async fn put(&self, user: &str, uid: &str, text: String) {
         let viewer = self.node.directory.user_by_login(user).unwrap();
         let view = self.calendar(user).await;
         let existing = self.object(user, uid).await;
@@ -63,7 +63,7 @@ impl Office {
     }
 
     /// Returns whether the room accepts a new meeting.
-    async fn books(&self, user: &str, uid: &str) -> bool {
+    pub async fn books(&self, user: &str, uid: &str) -> bool {
         self.put(user, uid, meeting(uid, user, "room")).await;
         let text = self.text(user, uid).await;
         let answer = text.lines().find(|line| line.ends_with("room@example.test")).unwrap();

@@ -43,7 +43,7 @@ impl DavContext {
                 let (builder, filter) = state;
                 // Filters are evaluated on the redacted content, so that a match reveals nothing
                 // hidden.
-                let text = builder.view.visible_content(&object);
+                let text = builder.view.content_with_personal_alarms(&object, &builder.zones);
                 match Calendar::parse(&text).is_ok_and(|one| matches(&one, &builder.zones, filter))
                 {
                     true => builder.add_object(context, &object, Some(&text)),

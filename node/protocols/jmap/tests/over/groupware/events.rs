@@ -414,3 +414,27 @@ async fn update_follows_an_event_that_is_moved_concurrently() {
         assert_eq!(record["calendarIds"], json!({ to: true }));
     }
 }
+
+#[tokio::test]
+async fn recurring_task_names_its_next_occurrence_and_is_recovered_as_it_was() {
+    let node = posthouse_testkit::TestNode::builder().recovery_days(30).start().await;
+    let server = TestServer::on(node).await;
+    let tasks = typed_client(&server.anna, &server.anna, "Task");
+    let list = tasks.for_type("TaskList").first_id().await;
+    let rule = json!({ "frequency": "monthly", "byMonthDay": [10, 27] });
+    let task = json!({ "taskListId": list, "uid": "u", "title": "Stored", "due": "2090-03-27T08:00:00", "recurrenceRule": rule });
+    let id = tasks.create(task).await;
+    assert_eq!(tasks.get(&id).await["nextOccurrence"], "2090-04-10T08:00:00");
+    tasks.update(&id, json!({ "due": "2090-04-10T08:00:00" })).await;
+    assert_eq!(tasks.get(&id).await["nextOccurrence"], "2090-04-27T08:00:00");
+
+    tasks.call("set", json!({ "destroy": [id] })).await;
+    for (uid, title) in [("u", "Stored"), ("never stored", "Sent")] {
+        let create = json!({ "a": { "taskListId": list, "uid": uid, "title": "Sent" } });
+        let created = tasks.call("set", json!({ "create": create, "recoverDeleted": true })).await;
+        assert_eq!(
+            tasks.get(created["created"]["a"]["id"].as_str().unwrap()).await["title"],
+            title
+        );
+    }
+}
