@@ -5,6 +5,7 @@ pub(crate) mod contacts;
 pub(crate) mod mail;
 pub(crate) mod meeting_request;
 pub(crate) mod notes;
+pub(crate) mod placeholder;
 pub(crate) mod recurrence;
 pub(crate) mod rtf;
 pub(crate) mod tasks;
@@ -49,12 +50,18 @@ impl Deref for ObjectContext {
 }
 
 impl ObjectContext {
-    pub(crate) fn new(session: &Session, folder: &ObjectFolder, options: &Options) -> Self {
+    pub(crate) async fn new(session: &Session, folder: &ObjectFolder, options: &Options) -> Self {
+        let mut owner = OwnerContext::new(session, folder);
+        // Before 16.1, an all-day event is sent as the times of midnight, which Android takes literally.
+        let needs_zone = session.line.is_android() && session.version() != Version::V16_1;
+        if needs_zone && let Some(zones) = session.chosen_zones().await {
+            owner.zones = zones;
+        }
         Self {
             version: session.version(),
             device_type: session.line.device_type.clone(),
             is_android: session.line.is_android(),
-            owner: OwnerContext::new(session, folder),
+            owner,
             options: options.clone(),
             supported: None,
         }
@@ -103,15 +110,28 @@ pub(crate) async fn render_object(
         let content = folder.view.visible_content(&object);
         let modified = i64::try_from(object.changed.0 / 1000).unwrap_or(0);
         let server_id = folder.server_id(object.row.id);
-        let object = StoredObject { content: &content, modified };
-        match folder.class() {
-            Class::Calendar => calendar::render(&context, &server_id, &object),
-            Class::Contacts => contacts::render(&context, &object),
-            Class::Tasks => tasks::render(&context, &object),
-            Class::Notes | Class::Email => notes::render(&context, &object),
-        }
+        render_stored(
+            folder.class(),
+            &context,
+            &server_id,
+            &StoredObject { content: &content, modified },
+        )
     };
     objects::convert(session, is_cheap, render).await
+}
+
+fn render_stored(
+    class: Class,
+    context: &ObjectContext,
+    server_id: &str,
+    object: &StoredObject<'_>,
+) -> Result<Vec<Element>> {
+    match class {
+        Class::Calendar => calendar::render(context, server_id, object),
+        Class::Contacts => contacts::render(context, object),
+        Class::Tasks => tasks::render(context, object),
+        Class::Notes | Class::Email => notes::render(context, object),
+    }
 }
 
 /// Returns the content of an object after an edit.
@@ -120,6 +140,14 @@ pub(crate) fn apply(
     context: &ObjectContext,
     edit: &ObjectEdit<'_>,
 ) -> Result<Vec<u8>> {
+    // The device has a placeholder if the object cannot be converted, or could not be earlier.
+    let is_placeholder = |content| {
+        edit.data.is_some_and(placeholder::is_edited)
+            || render_stored(class, context, "", &StoredObject { content, modified: 0 }).is_err()
+    };
+    if edit.existing.is_some_and(is_placeholder) {
+        return Err(Error::conversion("a placeholder cannot be edited"));
+    }
     let data = edit.data.map(rtf::convert_bodies).transpose()?;
     let edit = &ObjectEdit { data: data.as_deref(), ..*edit };
     match class {
@@ -145,8 +173,13 @@ pub(crate) async fn render(
         }
         Collection::Objects(folder) => {
             let object = folder.object(session, folder.object_id(server_id)?).await?;
-            render_object(session, folder, object, &ObjectContext::new(session, folder, options))
-                .await
+            render_object(
+                session,
+                folder,
+                object,
+                &ObjectContext::new(session, folder, options).await,
+            )
+            .await
         }
         Collection::Empty(_) => Err(Error::NoSuchItem),
     }

@@ -78,6 +78,8 @@ async fn post(mut session: Session, user_agent: &str, body: Body) -> Response {
     let response = if let Reply::Document(document) = &reply { Some(document) } else { None };
     let duration = session.service.env.clock.monotonic().saturating_sub(started);
     trace::record(&session, &trace::Exchange { user_agent, request, response, duration });
+    let now = session.service.env.clock.now();
+    session.sent.lock().drain(..).for_each(|request| session.service.answered.add(request, now));
     match reply {
         Reply::Document(document) => encode(document).into_response(),
         Reply::Stream(body) => {

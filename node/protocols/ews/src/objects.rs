@@ -36,9 +36,11 @@ struct Context {
 }
 
 impl Context {
-    fn new(session: &Session, folder: &ObjectFolder) -> Self {
+    async fn new(session: &Session, folder: &ObjectFolder) -> Self {
         let zones = session.service.calendar.time_zones(&folder.view);
-        Self { client: ClientZone::new(session.header.as_ref(), &zones), zones, now: session.now() }
+        let chosen = session.chosen_zones().await;
+        let client = ClientZone::new(session.header.as_ref(), chosen.as_ref().unwrap_or(&zones));
+        Self { client, zones, now: session.now() }
     }
 }
 
@@ -85,7 +87,7 @@ pub(crate) async fn render(session: &Session, item: &ObjectItem, shape: &Shape) 
         element.children.extend(group::render_members(session, item).await?);
     }
     let (context, stored, shape) =
-        (Context::new(session, &item.folder), item.clone(), shape.clone());
+        (Context::new(session, &item.folder).await, item.clone(), shape.clone());
     let fields = read(session, item, move |content| match kind {
         ObjectKind::Contact | ObjectKind::Group => {
             contact::render(&context, &stored, content, &shape)
@@ -128,7 +130,7 @@ async fn edited_content(
     edit: &Edit<'_>,
 ) -> Result<Vec<u8>> {
     common::check_supported(edit, folder.class() == Class::Contacts && !is_group)?;
-    let context = Context::new(session, folder);
+    let context = Context::new(session, folder).await;
     let change = match folder.class() {
         Class::Contacts if is_group => group::parse(session, folder, existing, edit).await?,
         Class::Contacts => contact::parse(&context, edit)?,
@@ -146,7 +148,7 @@ async fn apply(
 ) -> Result<Vec<u8>> {
     let content = existing.and_then(|one| one.object.content.as_deref()).map(<[u8]>::to_vec);
     let target = Target { content, new_uid: Uuid::from_u128(session.new_operation()).to_string() };
-    let context = Context::new(session, folder);
+    let context = Context::new(session, folder).await;
     objects::convert(session, false, move |_| change(&context, target)).await
 }
 

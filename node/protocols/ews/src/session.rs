@@ -5,7 +5,7 @@ use std::{collections::HashMap, net::IpAddr, ops::Deref, sync::Arc};
 use parking_lot::Mutex;
 use posthouse_auth::Identity;
 use posthouse_directory::{AccountId, ShareAccess};
-use posthouse_items::{ItemSession, MailFolder, ObjectFolder};
+use posthouse_items::{ItemSession, MailFolder, ObjectFolder, send::AnonymousRequest};
 use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
 
@@ -20,6 +20,8 @@ pub(crate) struct Session {
     pub(crate) header: Option<Element>,
     pub(crate) read_ahead: ReadAhead,
     pub(crate) series: crate::calendar::SeriesCache,
+    /// The messages of this request. They count as answered only when all its items are done.
+    pub(crate) sent: Mutex<Vec<AnonymousRequest>>,
     mail_folders: FolderCache<MailFolder>,
     object_folders: FolderCache<ObjectFolder>,
 }
@@ -36,9 +38,9 @@ impl Session {
     pub(crate) fn new(server: Arc<Ews>, identity: Identity, client: IpAddr) -> Self {
         let items =
             ItemSession { service: server.items.clone(), identity, client, salt: Uuid::nil() };
-        let (mail_folders, object_folders, series) = Default::default();
+        let (mail_folders, object_folders, series, sent) = Default::default();
         let read_ahead = ReadAhead::default();
-        Self { server, items, header: None, read_ahead, series, mail_folders, object_folders }
+        Self { server, items, header: None, read_ahead, series, sent, mail_folders, object_folders }
     }
 
     pub(crate) fn version(&self) -> Version {

@@ -18,7 +18,7 @@ use posthouse_store::{
     Submission, SubmissionError, SubmissionOptions, SubmissionRequest,
 };
 
-pub use self::repetition::AnsweredRequests;
+pub use self::repetition::{AnonymousRequest, AnsweredRequests};
 use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
 use crate::{ItemError, ItemSession, MailFolder, Result, mail::compute};
 
@@ -123,6 +123,11 @@ impl Attempt {
         Self { copy_flags: Flags { system: draft.system & Flags::FLAGGED, ..draft }, ..self }
     }
 
+    /// Returns what the caller must pass to [`AnsweredRequests::add`] when it responds.
+    pub fn anonymous_request(&self) -> Option<AnonymousRequest> {
+        Some(AnonymousRequest { client_id: self.note.client_id, began: self.anonymous_since? })
+    }
+
     pub fn is_repetition(&self) -> bool {
         matches!(self.verdict, Verdict::Repeats(_))
     }
@@ -162,7 +167,6 @@ impl Attempt {
         let hash = compute(session, &message, |bytes| BodyHash(blake3::hash(bytes).into())).await?;
         let mut flags = self.copy_flags.clone();
         flags.system |= Flags::SEEN;
-        let anonymous_since = self.anonymous_since;
         let submission = match self.verdict {
             Verdict::Repeats(id) => id,
             Verdict::New => {
@@ -171,9 +175,6 @@ impl Attempt {
             Verdict::OverLimit => return Err(ItemError::TooManyMeetingMessages),
         };
         save_copy(session, submission, sender, message, flags, copy).await?;
-        if let Some(began) = anonymous_since {
-            session.service.answered.add(client_id, began, session.service.env.clock.now());
-        }
         Ok(hash)
     }
 

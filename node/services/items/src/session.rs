@@ -36,6 +36,13 @@ impl ItemSession {
         MailboxDocuments::new(&self.service.directory, &self.service.stores, owner)
     }
 
+    /// Returns the time zones with the one that the user has chosen as the default, if any. It stands
+    /// in for the zone of a client that does not state its own.
+    pub async fn chosen_zones(&self) -> Option<posthouse_groupware::TimeZones> {
+        let zone = self.documents(self.account().id).chosen_time_zone().await.ok()??;
+        self.service.calendar.zones.with_default(zone.iana_name()?)
+    }
+
     /// Returns the current time in seconds since the Unix epoch.
     pub fn now(&self) -> i64 {
         self.service.calendar.now()

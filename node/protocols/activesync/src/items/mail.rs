@@ -65,6 +65,17 @@ pub(crate) async fn render(
     options: &Options,
 ) -> Result<Vec<Element>> {
     let bytes = read(session, folder, item).await?;
+    render_content(session, folder, (id, item), options, bytes).await
+}
+
+/// Like [`render`], with other content than the message has.
+pub(crate) async fn render_content(
+    session: &Session,
+    folder: &MailFolder,
+    (id, item): (Uid, &Item),
+    options: &Options,
+    bytes: bytes::Bytes,
+) -> Result<Vec<Element>> {
     let calendar = match may_have_calendar(&bytes) {
         true => compute(session, &bytes, calendar_text).await?,
         false => None,

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, panic::AssertUnwindSafe};
 
 use futures_util::{FutureExt, future::join_all};
-use posthouse_store::{Item, ObjectId, ObjectSelector, Uid, UidSet};
+use posthouse_store::{Item, Object, ObjectId, ObjectSelector, Uid, UidSet};
 
 use super::{
     plan::{Action, Step, Target},
@@ -116,25 +116,25 @@ pub(super) fn command(action: Action, server_id: String, data: Option<Vec<Elemen
         .with_all(data.map(|data| air_sync::ApplicationData.of(data)))
 }
 
-/// Builds a command with data. An item that has vanished or cannot be converted is left out, so that
-/// it does not block the folder.
-fn command_or_skip(
+/// Builds a command with data. An item that has vanished is left out, and one that cannot be
+/// converted is replaced, so that it does not block the folder.
+async fn command_or_placeholder(
     session: &Session,
-    action: Action,
-    server_id: String,
+    (action, server_id): (Action, String),
     data: Result<Vec<Element>>,
+    placeholder: impl Future<Output = Result<Vec<Element>>>,
 ) -> Result<Option<Element>> {
-    match data {
-        Ok(data) => Ok(Some(command(action, server_id, Some(data)))),
-        Err(Error::NoSuchItem) => Ok(None),
+    let data = match data {
+        Err(Error::NoSuchItem) => return Ok(None),
         Err(error @ (Error::Conversion(_) | Error::Malformed)) => {
             tracing::warn!(target: "warning", user = %session.account().name, item = server_id, ?error,
-                "an item cannot be converted for ActiveSync and is not sent to the device");
+                "an item cannot be converted for ActiveSync, so the device gets a placeholder");
             metrics::counter!("posthouse_activesync_skipped_items_total").increment(1);
-            Ok(None)
+            placeholder.await?
         }
-        Err(error) => Err(error),
-    }
+        data => data?,
+    };
+    Ok(Some(command(action, server_id, Some(data))))
 }
 
 /// Returns the command, if any, for each of the first steps. At least one step is covered.
@@ -161,7 +161,7 @@ async fn render_mail(
         let (Step { action, item: uid, .. }, expected) = (*step, upload.expected.get(&step.item));
         async move {
             let server_id = folder.server_id(uid as Uid);
-            let data = match (action, items.get(&uid)) {
+            let (data, item) = match (action, items.get(&uid)) {
                 (Action::Delete, _) if expected == Some(&None) => return Ok(None),
                 (Action::Delete | Action::SoftDelete, _) => {
                     return Ok(Some(command(action, server_id, None)));
@@ -172,17 +172,27 @@ async fn render_mail(
                         flags if expected.and_then(Option::as_ref) == Some(&flags) => {
                             return Ok(None);
                         }
-                        flags => Ok(flags),
+                        flags => (Ok(flags), item),
                     }
                 }
                 (Action::Add | Action::Edit, Some(item)) => {
                     let render = AssertUnwindSafe(items::mail::render(
                         session, folder, uid as Uid, item, options,
                     ));
-                    render.catch_unwind().await.unwrap_or_else(|_| Err(Error::conversion("panic")))
+                    (
+                        render
+                            .catch_unwind()
+                            .await
+                            .unwrap_or_else(|_| Err(Error::conversion("panic"))),
+                        item,
+                    )
                 }
             };
-            command_or_skip(session, action, server_id, data)
+            let placeholder = async {
+                let (bytes, item) = (items::placeholder::message().into(), (uid as Uid, item));
+                Box::pin(items::mail::render_content(session, folder, item, options, bytes)).await
+            };
+            command_or_placeholder(session, (action, server_id), data, placeholder).await
         }
     };
     let renderers: Vec<_> = steps.iter().take_while(fits).map(render).collect();
@@ -198,7 +208,7 @@ async fn render_objects(
     let ids = steps.iter().filter(|step| has_data(step)).map(|step| ObjectId(step.item)).collect();
     let objects = folder.objects(session, ObjectSelector::Ids(ids), true).await?;
     let mut objects: HashMap<_, _> = objects.into_iter().map(|one| (one.row.id.0, one)).collect();
-    let context = ObjectContext::new(session, folder, options);
+    let context = ObjectContext::new(session, folder, options).await;
     let mut commands = Vec::new();
     for step in steps {
         let server_id = folder.server_id(ObjectId(step.item));
@@ -206,8 +216,13 @@ async fn render_objects(
             _ if !has_data(step) => Some(command(step.action, server_id, None)),
             None => None,
             Some(object) => {
-                let data = items::render_object(session, folder, object, &context).await;
-                command_or_skip(session, step.action, server_id, data)?
+                let data = items::render_object(session, folder, object.clone(), &context).await;
+                let placeholder = async {
+                    let content = Some(items::placeholder::object(&object).into());
+                    items::render_object(session, folder, Object { content, ..object }, &context)
+                        .await
+                };
+                command_or_placeholder(session, (step.action, server_id), data, placeholder).await?
             }
         });
     }

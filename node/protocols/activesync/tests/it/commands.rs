@@ -72,3 +72,43 @@ async fn category_that_cannot_be_stored_is_refused() {
     assert_eq!(texts(&response, air_sync::Status), ["1", "6"]);
     assert_eq!(texts(&response, email::Category).first(), Some(&"Red"));
 }
+
+#[tokio::test]
+async fn event_that_cannot_be_converted_is_a_placeholder_that_cannot_be_edited() {
+    use posthouse_activesync::wbxml::tags::{air_sync, calendar};
+
+    use crate::support::{CALENDAR, change, texts};
+
+    let server = Server::start().await;
+    let text = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:u\r\nSUMMARY:Undated\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
+    let store = server.node.stores.mailbox(server.node.mailbox("anna"));
+    let folders = store.object_folders_with_defaults(None).await.unwrap();
+    let (ident, kind) = ("u".to_owned(), posthouse_store::ObjectKind::Event);
+    let put = posthouse_store::ObjectPut {
+        folder: folders.iter().find(|folder| folder.is_ordinary_calendar()).unwrap().id,
+        name: "u.ics".into(),
+        object: posthouse_store::Message(text.into()),
+        facts: posthouse_store::ObjectMetadata {
+            ident,
+            kind,
+            first: i64::MIN,
+            last: i64::MAX,
+            flags: 0,
+        },
+        keep_schedule_tag: false,
+        by: None,
+        precondition: posthouse_store::Precondition::None,
+        mail: Vec::new(),
+    };
+    store.put_object(put).await.unwrap();
+    let mut phone = server.phone("anna", "16.1").await;
+    let download = phone.sync(CALENDAR, []).await;
+    let (id, subject) =
+        (texts(&download, air_sync::ServerId)[0], texts(&download, calendar::Subject)[0]);
+    assert!(subject.contains("cannot be shown"), "{download:?}");
+    for subject in [subject, "Renamed"] {
+        let response = phone.sync(CALENDAR, [change(id, [calendar::Subject.text(subject)])]).await;
+        assert!(texts(&response, air_sync::Status).contains(&"6"), "{response:?}");
+    }
+    assert_eq!(server.event("anna").await, text);
+}

@@ -104,7 +104,10 @@ pub(super) async fn send(
     let context = format!("{identity} {}", release.0);
     let attempt = Attempt::begin(session, identity.as_bytes(), &context, &message).await?;
     let attempt = attempt.with_options(options).with_copy_flags(flags);
-    Ok(attempt.send_and_identify(session, message, copy).await?)
+    let request = attempt.anonymous_request();
+    let hash = attempt.send_and_identify(session, message, copy).await?;
+    session.sent.lock().extend(request);
+    Ok(hash)
 }
 
 /// Converts seconds since the Unix epoch.

@@ -50,9 +50,15 @@ pub(super) enum Verdict {
 #[derive(Default)]
 pub struct AnsweredRequests(Mutex<Cache<u64, (), 4_096>>);
 
+/// A request to send that has no id of the client's.
+pub struct AnonymousRequest {
+    pub(super) client_id: u64,
+    pub(super) began: Timestamp,
+}
+
 impl AnsweredRequests {
     /// A request whose connection is lost is cancelled before it gets here.
-    pub(super) fn add(&self, client_id: u64, began: Timestamp, now: Timestamp) {
+    pub fn add(&self, AnonymousRequest { client_id, began }: AnonymousRequest, now: Timestamp) {
         if now.0.saturating_sub(began.0) < PROMPT_MILLIS {
             self.0.lock().insert(client_id, ());
         }
@@ -153,8 +159,14 @@ mod tests {
     #[test]
     fn only_a_prompt_answer_counts_as_received() {
         let answered = AnsweredRequests::default();
-        answered.add(1, Timestamp(5), Timestamp(4 + PROMPT_MILLIS));
-        answered.add(2, Timestamp(5), Timestamp(5 + PROMPT_MILLIS));
+        answered.add(
+            AnonymousRequest { client_id: 1, began: Timestamp(5) },
+            Timestamp(4 + PROMPT_MILLIS),
+        );
+        answered.add(
+            AnonymousRequest { client_id: 2, began: Timestamp(5) },
+            Timestamp(5 + PROMPT_MILLIS),
+        );
         assert_eq!([1, 2, 3].map(|id| answered.contains(id)), [true, false, false]);
     }
 

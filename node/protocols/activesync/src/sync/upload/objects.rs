@@ -52,7 +52,8 @@ pub(super) async fn add(
     target.known.insert(id.0);
     let data = match folder.class() {
         Class::Calendar => {
-            let uid = items::calendar::add_response(&context(session, target, folder), &content);
+            let uid =
+                items::calendar::add_response(&context(session, target, folder).await, &content);
             [uid, references(&folder.server_id(id), data)].concat()
         }
         _ => Vec::new(),
@@ -112,11 +113,11 @@ async fn remove(session: &Session, folder: &ObjectFolder, id: ObjectId) -> Resul
         .await?)
 }
 
-fn context(session: &Session, target: &Target, folder: &ObjectFolder) -> ObjectContext {
+async fn context(session: &Session, target: &Target, folder: &ObjectFolder) -> ObjectContext {
     let tags =
         |list: &Vec<(u8, u8)>| list.iter().map(|&(page, token)| Tag { page, token }).collect();
     let supported = target.state.supported.as_ref().map(tags);
-    ObjectContext { supported, ..ObjectContext::new(session, folder, &target.state.options) }
+    ObjectContext { supported, ..ObjectContext::new(session, folder, &target.state.options).await }
 }
 
 /// One command that writes an object.
@@ -183,7 +184,7 @@ impl Write<'_> {
         let Self { session, target, folder, command } = self;
         let class = folder.class();
         let owner = folder.view.owner;
-        let context = context(session, target, folder);
+        let context = context(session, target, folder).await;
         let before = existing.cloned();
         let command = command.clone();
         let new_uid = new_uid.to_owned();
