@@ -5,17 +5,22 @@ use posthouse_import::SourceItem;
 use posthouse_mime::{Date, Header};
 use posthouse_mta::CollectedMessage;
 
-/// Returns whether the provider received a message more than [`CollectedMessage::MAX_AGE`] ago.
+/// Returns when the provider received a message, in seconds since the Unix epoch.
 ///
 /// Old mail skips the sender checks, so the Date field, which the sender chooses, is never used. The
 /// provider's Received field precedes INTERNALDATE, which changes when the provider moves a mailbox.
-pub(crate) fn is_old(item: &SourceItem, message: &[u8], now: Timestamp) -> bool {
+pub(crate) fn received(item: &SourceItem, message: &[u8]) -> Option<u64> {
     let header = Header::parse(message);
     let newest = header.all("Received").next().map(|field| header.text(&field));
     let stamped = newest.and_then(|text| Date::parse(text.rsplit_once(';')?.1)).map(Date::seconds);
     let received = stamped.or(item.received).and_then(|seconds| u64::try_from(seconds).ok());
     // Some servers report the epoch if they do not know the time.
-    received.filter(|seconds| *seconds > 0).is_some_and(|seconds| {
+    received.filter(|seconds| *seconds > 0)
+}
+
+/// Returns whether the provider received a message more than [`CollectedMessage::MAX_AGE`] ago.
+pub(crate) fn is_old(item: &SourceItem, message: &[u8], now: Timestamp) -> bool {
+    received(item, message).is_some_and(|seconds| {
         now.seconds().saturating_sub(seconds) > CollectedMessage::MAX_AGE.as_secs()
     })
 }

@@ -9,7 +9,7 @@ use std::{
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Change, ChangeError, Directory, key};
+use posthouse_directory::{Change, ChangeError, Directory, Feature, key};
 use posthouse_import::FetchResult;
 use posthouse_jobs::{Job, Leadership};
 use posthouse_mta::Mta;
@@ -18,8 +18,8 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use crate::{
-    CollectionAccount, CollectionResult, CollectionTest, age,
-    ledger::{Ledger, actor},
+    CollectionAccount, CollectionResult, CollectionSettings, CollectionTest, age,
+    ledger::{Ledger, RemovedAccount, actor},
     provider::{ProviderMailbox, RemoteMessage},
     run::{Run, RunError},
     schedule::PollSchedule,
@@ -68,6 +68,9 @@ impl Collector {
         // then log in to the provider at every check.
         let mut started = HashMap::new();
         while job.next_run().await {
+            if let Err(error) = Self::expire_ledgers(directory).await {
+                tracing::debug!(%error, "cannot remove the record of a removed collection account");
+            }
             for (id, account) in directory.get_all::<CollectionAccount>() {
                 let last = directory.get::<CollectionResult>(id).ok().flatten();
                 let last = last.map(|result| result.started).max(started.get(&id).copied());
@@ -196,12 +199,38 @@ impl Collector {
         matches!(fetched, Ok(FetchResult::Bytes(header)) if age::is_old(&first.item, &header, now))
     }
 
-    /// Removes the ledger and the result of an account that has been removed.
-    pub async fn remove_state(directory: &Directory, id: Uuid) -> Result<(), ChangeError> {
+    /// Cleans up after an account has been removed. Its ledger stays for a while, so that adding it
+    /// again does not duplicate its mail.
+    pub async fn retire(
+        directory: &Directory,
+        id: Uuid,
+        settings: Option<&CollectionSettings>,
+    ) -> Result<(), ChangeError> {
+        let now = directory.clock_status().stamp();
+        let removed = RemovedAccount::new(settings.unwrap_or(&CollectionSettings::default()), now);
+        let mut changes = vec![Change::remove::<CollectionResult>(id)];
+        match directory.supports(Feature::RemovedCollections) {
+            true => changes.push(Change::put(id, &removed)),
+            false => Self::remove_ledger(directory, id).await?,
+        }
+        directory.change(actor(), Change::All(changes)).await
+    }
+
+    /// Removes the ledgers of the accounts that were removed long ago.
+    async fn expire_ledgers(directory: &Directory) -> Result<(), ChangeError> {
+        for (id, removed) in directory.get_prefixed::<RemovedAccount>(&[]) {
+            if removed.has_expired(directory) {
+                Self::remove_ledger(directory, id).await?;
+                directory.change(actor(), Change::remove::<RemovedAccount>(id)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn remove_ledger(directory: &Directory, id: Uuid) -> Result<(), ChangeError> {
         let mut ledger = Ledger::load(directory, id);
         ledger.clear();
-        ledger.flush(directory).await?;
-        directory.change(actor(), Change::remove::<CollectionResult>(id)).await
+        ledger.flush(directory).await
     }
 }
 

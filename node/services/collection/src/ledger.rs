@@ -75,6 +75,37 @@ impl LedgerEntry {
     }
 }
 
+/// An account whose entries are kept, because it may be added again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RemovedAccount {
+    origin: Uuid,
+    removed: Timestamp,
+}
+
+impl Document for RemovedAccount {
+    const SPACE: DocumentSpace = DocumentSpace::RemovedCollection;
+    type Key = Uuid;
+}
+
+impl RemovedAccount {
+    const RETENTION: Duration = Duration::from_secs(90 * DAY.as_secs());
+
+    pub(crate) fn new(settings: &CollectionSettings, removed: Timestamp) -> Self {
+        Self { origin: Self::origin(settings), removed }
+    }
+
+    fn origin(settings: &CollectionSettings) -> Uuid {
+        let names =
+            [&settings.host, &settings.user, &settings.deliver_to].map(|it| it.to_lowercase());
+        crate::identity::hash(names.iter().map(String::as_bytes))
+    }
+
+    pub(crate) fn has_expired(&self, directory: &Directory) -> bool {
+        self.removed.after(Self::RETENTION)
+            < directory.clock_status().expiry_time_for(Self::RETENTION)
+    }
+}
+
 /// One run's view of an account's entries, with the changes that are not written yet.
 #[derive(Default)]
 pub(crate) struct Ledger {
@@ -92,6 +123,17 @@ impl Ledger {
         let entries = directory.get_prefixed::<LedgerEntry>(account.as_bytes()).into_iter();
         let entries = entries.map(|((_, key), entry)| (key, entry)).collect();
         Self { account, entries, ..Self::default() }
+    }
+
+    /// Counts what a removed account has collected from the same mailbox for the same recipients.
+    pub(crate) fn inherit(&mut self, directory: &Directory, settings: &CollectionSettings) {
+        let origin = RemovedAccount::origin(settings);
+        for (id, _) in
+            directory.get_prefixed::<RemovedAccount>(&[]).iter().filter(|it| it.1.origin == origin)
+        {
+            let entries = Self::load(directory, *id).entries.into_values();
+            self.unlisted.extend(entries.filter_map(|entry| entry.collected));
+        }
     }
 
     pub(crate) fn entry(&self, key: Uuid) -> LedgerEntry {

@@ -19,7 +19,7 @@ mod sorting;
 mod validate;
 
 pub use collector::Collector;
-pub use ledger::LedgerEntry;
+pub use ledger::{LedgerEntry, RemovedAccount};
 pub use posthouse_directory::collection::{
     CollectionAccount, CollectionResult, CollectionSettings, CollectionTest, EnvelopeSample,
     Protocol, SkippedMessage, Sorting, SortingRule, TlsMode,

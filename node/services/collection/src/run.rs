@@ -64,7 +64,8 @@ impl<'a> Run<'a> {
         // The ledger is read before the mailbox is listed, so an entry that the listing lacks
         // cannot belong to a newer message that an overlapping run has collected.
         mta.directory().catch_up().await?;
-        let (ledger, deletable) = (Ledger::load(mta.directory(), id), Vec::new());
+        let (mut ledger, deletable) = (Ledger::load(mta.directory(), id), Vec::new());
+        ledger.inherit(mta.directory(), &account.settings);
         let mut run =
             Self { mta, id, account, mailbox, ledger, result, deletable, transient_failures: 0 };
         let collected = run.collect_all(is_manual).await;
@@ -223,6 +224,7 @@ impl<'a> Run<'a> {
             protocol: settings.protocol.name(),
             sender_hop: settings.sender_hop,
             is_catch_all: settings.sorting.is_some(),
+            received: age::received(&remote.item, message),
             is_old: age::is_old(&remote.item, message, self.now()),
             provider_addresses: &provider_addresses,
         };

@@ -135,6 +135,9 @@ pub struct UserRulesView {
     /// The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none.
     #[serde(default)]
     pub away_ends_at: String,
+    /// The time zone of the days `from` and `until` in a request: the user's, or else the server's.
+    #[serde(default)]
+    pub time_zone: String,
 }
 
 /// When the administrator's mail rules last matched a message.

@@ -48,7 +48,7 @@ pub use inheritance::{ReducedShare, ShareInheritance};
 pub use management::RuleError;
 pub use private_mail::hides_private_mail;
 pub use rule_authors::{MailboxRules, RuleAuthor};
-pub use scheduled::{ScheduledMessage, ScheduledMessages};
+pub use scheduled::{ScheduledMessage, ScheduledMessages, SentCopy};
 pub use shared_store::shared_store;
 pub use view::MailboxView;
 pub use writer::{CreatedFolder, Destination, FlagUpdate, MailboxWriter, NewFolder, Subscriptions};

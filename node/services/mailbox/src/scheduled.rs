@@ -4,9 +4,16 @@
 use bytes::Bytes;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Directory};
-use posthouse_store::{CallError, Refusal, Stores, Submission};
+use posthouse_mime::Header;
+use posthouse_store::{
+    CallError, CallResult, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts,
+    MailboxClient, MailboxId, Query, Refusal, Stores, Submission, UidSet,
+};
 
 use crate::{MailboxError, MailboxView, error::require};
+
+/// How many of the newest messages with a similar Message-ID are compared with a held one.
+const MAX_CANDIDATES: usize = 5;
 
 /// A held submission that the viewer of a mailbox may see and cancel.
 pub struct ScheduledMessage {
@@ -59,5 +66,100 @@ impl MailboxView {
             .map(|(store, held)| ScheduledMessage { store, submission: held.submission })
             .collect();
         Ok(ScheduledMessages { messages, is_complete: listing.is_complete })
+    }
+}
+
+/// The copy of a scheduled message in a Sent folder. Unlike the held message, it has its Bcc field.
+pub struct SentCopy {
+    pub(crate) mailbox: MailboxId,
+    pub(crate) folder: FolderId,
+    pub(crate) item: Item,
+}
+
+impl SentCopy {
+    /// Looks in the mailbox of the author, and in the one from which the message is sent. This must
+    /// precede the cancellation, which discards the held message.
+    pub async fn find(
+        directory: &Directory,
+        stores: &Stores,
+        (store, held): (GroupId, &Submission),
+    ) -> CallResult<Option<Self>> {
+        let message = stores.in_store(store).submission_body(held.id).await?;
+        let header = Header::parse(&message);
+        let id = header.all("Message-ID").next().map(|field| header.text(&field).trim().to_owned());
+        let Some(id) = id.filter(|id| !id.is_empty()) else { return Ok(None) };
+        let sender = directory.sends_for(AccountId(held.owner.0), &held.sender);
+        for mailbox in [held.owner].into_iter().chain(sender.map(|id| MailboxId(id.0))) {
+            let client = stores.mailbox(mailbox);
+            let Some(folder) = folder_for(client, FolderUse::Sent).await? else { continue };
+            let query = Query::Header("message-id".into(), id.clone());
+            let uids = loop {
+                match client.search(folder.id, query.clone()).await {
+                    Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+                    found => break found?.uids,
+                }
+            };
+            let items = client.items(folder.id, uids, ItemParts::default()).await?;
+            for item in items.into_iter().rev().take(MAX_CANDIDATES) {
+                let content = client.body(item.body).await?;
+                if is_copy(&content, &message, mailbox == held.owner) {
+                    return Ok(Some(Self { mailbox, folder: folder.id, item }));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Makes the copy a draft again. A failure is only logged, because the message is cancelled and
+    /// its author is told so.
+    pub async fn return_to_drafts(self, stores: &Stores) {
+        let (client, uids) = (stores.mailbox(self.mailbox), UidSet::from_uids([self.item.uid]));
+        let work = async {
+            let Some(drafts) = folder_for(client, FolderUse::Drafts).await? else { return Ok(()) };
+            let flags = Flags { system: Flags::DRAFT, keywords: Vec::new() };
+            client.set_flags(self.folder, uids.clone(), FlagChange::Add, flags, None).await?;
+            client.move_items(self.folder, uids, &drafts.name).await.map(drop)
+        };
+        if let Err(error) = work.await {
+            tracing::warn!(target: "warning", %error, "cannot move a cancelled message to Drafts");
+        }
+    }
+}
+
+/// The author chooses the Message-ID, so it proves nothing. A copy in another mailbox is the server's,
+/// and has the same body. The author's own can lack what the server has added, such as a disclaimer,
+/// and has an earlier Date.
+fn is_copy(candidate: &[u8], held: &[u8], is_own: bool) -> bool {
+    let (one, other) = (Header::parse(candidate), Header::parse(held));
+    let value = |header: &Header<'_>, name| {
+        header.all(name).next().map(|field| header.text(&field).trim().to_owned())
+    };
+    let agrees = |name| value(&one, name).is_none_or(|own| Some(own) == value(&other, name));
+    let has_same_body = candidate.get(one.bytes().len()..) == held.get(other.bytes().len()..);
+    ["Message-ID", "Subject", "To"].into_iter().all(agrees) && (is_own || has_same_body)
+}
+
+async fn folder_for(client: MailboxClient<'_>, purpose: FolderUse) -> CallResult<Option<Folder>> {
+    Ok(client.folders().await?.into_iter().find(|one| one.is_present() && one.purpose == purpose))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_copy;
+
+    #[test]
+    fn only_the_same_message_is_a_copy() {
+        let held = "Received: x\r\nDate: d\r\nMessage-ID: <a@b>\r\nSubject: Offer\r\n\r\nText";
+        for (candidate, in_own, in_other) in [
+            ("Bcc: c\r\nMessage-ID: <a@b>\r\nSubject: Offer\r\n\r\nText", true, true),
+            ("Message-ID: <a@b>\r\nSubject: Offer\r\n\r\nOther text", true, false),
+            ("Message-ID: <a@b>.c\r\nSubject: Offer\r\n\r\nText", false, false),
+            ("Message-ID: <a@b>\r\nSubject: Salary\r\n\r\nText", false, false),
+            ("Date: earlier\r\nMessage-ID: <a@b>\r\nSubject: Offer\r\n\r\nText", true, true),
+        ] {
+            let found =
+                [true, false].map(|own| is_copy(candidate.as_bytes(), held.as_bytes(), own));
+            assert_eq!(found, [in_own, in_other], "{candidate}");
+        }
     }
 }

@@ -63,6 +63,7 @@ use filter::FilterState;
 use harvest::HourlyCounter;
 
 pub use collected::CollectedMessage;
+pub(crate) use collected::arrival_time;
 pub use delivery_plan::MAX_TARGETS;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
 pub use news_post::PostTarget;

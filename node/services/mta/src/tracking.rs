@@ -42,6 +42,9 @@ pub use group_use::GroupUse;
 pub use reclassify::ReclassifyResult;
 pub use subject::subject_of;
 
+pub use database::transfer::{TrackingImport, TrackingPart};
+
+const FILE_NAME: &str = "history.sqlite";
 /// Maximum number of records waiting to be written.
 const CHANNEL_CAPACITY: usize = 10_000;
 /// Maximum number of records written in one batch.
@@ -325,8 +328,7 @@ impl MessageTracker {
     pub fn open(folder: &Path, directory: Directory) -> Result<Self, String> {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
         let clock = directory.clone();
-        let file =
-            TrackingFile::open(folder.join("history.sqlite"), move || clock.clock_status().stamp());
+        let file = TrackingFile::open(folder.join(FILE_NAME), move || clock.clock_status().stamp());
         let file = Arc::new(file.map_err(|error| error.to_string())?);
         let writer = file.clone();
         let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
@@ -434,6 +436,11 @@ impl MessageTracker {
     /// Unix epoch. This call blocks.
     pub fn reports(&self, since: u64) -> rusqlite::Result<Vec<ReportRow>> {
         self.file.read(|db| db.reports(since))
+    }
+
+    /// Returns the part of the log that follows a position, for a backup. This call blocks.
+    pub fn export(&self, after: i64) -> rusqlite::Result<TrackingPart> {
+        self.file.read(|db| db.export(after))
     }
 
     /// Returns the daily totals from day `since` onwards. This call blocks.

@@ -119,3 +119,27 @@ async fn connection_test_reports_old_mail() {
         assert_eq!((test.error.as_str(), test.has_old_mail), ("", expected), "{case}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_mail_keeps_its_arrival_time_and_is_not_delivered_again_by_a_new_account() {
+    let site = Site::start().await;
+    let messages = vec![message("ben", ANNA, OLD)];
+    for (deliver_to, collected) in [(ANNA, 1), (ANNA, 0), ("cara@example.test", 1)] {
+        let (id, mut account) = (new_id(), site.account(messages.clone()).await);
+        (account.settings.leave_on_server, account.settings.deliver_to) = (true, deliver_to.into());
+        site.node.change(Change::put(id, &account)).await;
+        let result = site.collector.collect_now(id, account.clone()).await.unwrap();
+        assert_eq!((result.error.as_str(), result.collected), ("", collected));
+        site.node.change(Change::remove::<CollectionAccount>(id)).await;
+        Collector::retire(&site.node.directory, id, Some(&account.settings)).await.unwrap();
+    }
+    site.node.settle().await;
+    let mailbox = site.node.stores.mailbox(site.node.mailbox("anna"));
+    let inbox = mailbox.folder("INBOX").await.unwrap().id;
+    let items =
+        mailbox.items(inbox, mailbox.uids(inbox).await.unwrap().uids, Default::default()).await;
+    assert_eq!(
+        Vec::from_iter(items.unwrap().iter().map(|item| item.received.0)),
+        [1_551_434_400_000]
+    );
+}

@@ -1,8 +1,9 @@
 //! The period of the out-of-office reply.
 //!
-//! Each end is stored as a day in UTC and, optionally, as an exact time within that day. Earlier
-//! releases and their API clients know only the days, which therefore always enclose the period.
+//! Each end is stored as a day and as an exact time. API clients may know only the days. A stored day
+//! without a time comes from an earlier release, and is in UTC.
 
+use jiff::{Timestamp, tz::TimeZone};
 use posthouse_mime::{Date, utc};
 
 use super::OutOfOffice;
@@ -33,17 +34,22 @@ impl OutOfOffice {
     }
 
     /// Makes the days and the times agree in a reply that replaces `stored`. A given time determines
-    /// its day. If a time is omitted, the stored one is kept as long as its day is unchanged.
-    pub fn reconcile_period(&mut self, stored: &Self) -> Result<(), String> {
+    /// its day. If a time is omitted, the stored one is kept as long as its day is unchanged. Otherwise
+    /// the day is a whole day in `zone`.
+    pub fn reconcile_period(&mut self, stored: &Self, zone: &TimeZone) -> Result<(), String> {
         if self.starts_at.is_some() {
             self.set_start(self.start()?);
         } else if self.from == stored.from {
             self.starts_at.clone_from(&stored.starts_at);
+        } else {
+            self.starts_at = self.start()?.and_then(|midnight| in_zone(midnight, zone));
         }
         if self.ends_at.is_some() {
             self.set_end(self.end()?);
         } else if self.until == stored.until {
             self.ends_at.clone_from(&stored.ends_at);
+        } else {
+            self.ends_at = self.end()?.and_then(|midnight| in_zone(midnight, zone));
         }
         Ok(())
     }
@@ -52,8 +58,8 @@ impl OutOfOffice {
         matches!(self.period(), (Some(start), Some(end)) if start >= end)
     }
 
-    /// Returns the Sieve tests that are all true during the period. The interpreter's local time
-    /// zone is UTC, so the times can be compared as strings.
+    /// Returns the Sieve tests that are all true during the period. A generated script runs in
+    /// UTC, so the times can be compared as strings.
     pub(super) fn period_tests(&self) -> Result<Vec<String>, String> {
         if self.has_empty_period() {
             return Err("the out-of-office reply must start before it ends".to_owned());
@@ -98,6 +104,12 @@ fn parse_day(text: &str) -> Result<Option<i64>, String> {
             .map(|day| Some(utc::unix_seconds(day)))
             .ok_or_else(|| format!("{text:?} is not a valid date; use the format 2026-12-24")),
     }
+}
+
+/// Returns the time at which the clocks of `zone` show what `time` is in UTC.
+fn in_zone(time: i64, zone: &TimeZone) -> Option<String> {
+    let local = TimeZone::UTC.to_datetime(Timestamp::from_second(time).ok()?);
+    format_time(zone.to_timestamp(local).ok()?.as_second())
 }
 
 fn parse_time(text: &str) -> Result<Option<i64>, String> {

@@ -34,6 +34,8 @@ pub struct SieveInput<'a> {
     pub host: &'a str,
     /// The current time, in seconds since the Unix epoch.
     pub now: u64,
+    /// The present offset of the owner's time zone from UTC, in seconds.
+    pub utc_offset: i32,
     /// The number from which the Message-ID of an automatic reply is formed.
     pub reply_id: u128,
     /// The message was classified as spam.

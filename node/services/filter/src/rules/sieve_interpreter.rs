@@ -80,6 +80,8 @@ pub struct SieveScript {
     /// The script decides itself what happens to spam: it uses `spamtest`, or the web UI generated
     /// it from rules that each have this option.
     handles_spam: bool,
+    /// The source of a script with dates in the local time zone, which the crate takes to be UTC.
+    with_local_dates: Option<Arc<Syntax>>,
 }
 
 impl SieveScript {
@@ -105,7 +107,18 @@ impl SieveScript {
         Ok(Self {
             compiled: Arc::new(compile_text(&rewrite::for_execution(syntax)?)?),
             handles_spam: is_generated || syntax.calls().any(|call| call.name == "spamtest"),
+            with_local_dates: (!is_generated && syntax.calls().any(rewrite::has_local_date))
+                .then(|| Arc::new(syntax.clone())),
         })
+    }
+
+    /// Returns the program for a time zone, which the crate accepts only as a constant.
+    fn program(&self, utc_offset: i32) -> Result<Arc<Sieve>, String> {
+        let Some(syntax) = self.with_local_dates.as_ref().filter(|_| utc_offset != 0) else {
+            return Ok(self.compiled.clone());
+        };
+        let local = rewrite::with_zone(syntax, utc_offset);
+        Ok(Arc::new(compile_text(&rewrite::for_execution(&local)?)?))
     }
 
     /// Runs the script. The error message is intended for the script's owner.

@@ -96,7 +96,10 @@ impl MailboxWriter<'_> {
     ) -> BoxFuture<'a, Result<Option<MailboxError>>> {
         Box::pin(async move {
             let (folder, descendants) = self.subtree(id).await?;
-            if folder.purpose == FolderUse::Inbox {
+            // Snoozed messages return only from the folder of that name.
+            if folder.purpose == FolderUse::Inbox
+                || folder.name == snooze::FOLDER && folder.exists > 0
+            {
                 return Err(MailboxError::Protected);
             }
             if is_descendant(to, &folder.name) {
@@ -299,7 +302,7 @@ impl MailboxWriter<'_> {
 
     /// Logs and returns the error of a step that follows a change of folders. The operation still
     /// succeeds, because a client could not repeat it.
-    fn log_failure(&self, result: Result<()>) -> Option<MailboxError> {
+    pub(crate) fn log_failure(&self, result: Result<()>) -> Option<MailboxError> {
         let error = result.err()?;
         tracing::warn!(target: "warning", user = %self.view.owner.name, %error,
             "cannot update the shares, subscription or mail rules of a folder");

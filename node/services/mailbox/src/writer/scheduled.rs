@@ -6,11 +6,12 @@ use posthouse_mime::{Header, privacy::is_private};
 use posthouse_store::{
     CallError, EmailEdit, EmailId, FlagChange, Flags, FolderId, FolderScope, FolderUse, MailboxId,
     Message, NewEmail, Refusal, SharedMailboxAuditEntry, StoreError, Stores, SubmissionChange,
+    UidSet,
 };
 
 use super::MailboxWriter;
 use crate::{
-    FolderRights, MailboxBackend, PRIVATE_SUBJECT, ScheduledMessage,
+    FolderRights, MailboxBackend, PRIVATE_SUBJECT, ScheduledMessage, SentCopy,
     activity_log::ActivityLogAction, error::Result,
 };
 
@@ -34,7 +35,17 @@ impl MailboxWriter<'_> {
             let existing = source
                 .filter(|(mailbox, _)| original.is_some() && *mailbox == self.view.mailbox())
                 .map(|(_, id)| id);
-            let message = original.unwrap_or(held);
+            let copy = match existing {
+                Some(_) => None,
+                None => SentCopy::find(directory, stores, (scheduled.store, &scheduled.submission))
+                    .await
+                    .ok()
+                    .flatten(),
+            };
+            let message = match (original, &copy) {
+                (None, Some(copy)) => stores.mailbox(copy.mailbox).body(copy.item.body).await?,
+                (original, _) => original.unwrap_or(held),
+            };
             let entry = cancellation_entry(&message);
             let folder = self.drafts_folder().await?;
             let flags = Flags { system: Flags::DRAFT | Flags::SEEN, keywords: Vec::new() };
@@ -71,9 +82,23 @@ impl MailboxWriter<'_> {
             }
             if is_cancelled {
                 self.record(entry).await;
+                self.withdraw(stores, copy).await;
             }
             Ok(is_cancelled.then_some(draft))
         })
+    }
+
+    /// Takes a copy out of its Sent folder. This mailbox already has the draft.
+    async fn withdraw(&self, stores: &Stores, copy: Option<SentCopy>) {
+        match copy {
+            Some(SentCopy { mailbox, folder, item }) if mailbox == self.view.mailbox() => {
+                let removed =
+                    stores.mailbox(mailbox).remove_items(folder, UidSet::from_uids([item.uid]));
+                self.log_failure(removed.await.map(drop).map_err(Into::into));
+            }
+            Some(copy) => copy.return_to_drafts(stores).await,
+            None => {}
+        }
     }
 
     /// Returns the Drafts folder, or the INBOX of a mailbox that has none.

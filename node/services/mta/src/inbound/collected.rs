@@ -9,8 +9,8 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_cluster::GroupId;
-use posthouse_directory::{AccountId, key};
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_directory::{AccountId, Directory, Feature, key};
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, ChunkReader, MailFrom, MailParameters, Rejection, Reply};
 use posthouse_store::{DeliveryId, Message};
@@ -38,6 +38,8 @@ pub struct CollectedMessage<'a> {
     pub is_catch_all: bool,
     /// The provider received the message more than [`Self::MAX_AGE`] ago.
     pub is_old: bool,
+    /// When the provider received the message, in seconds since the Unix epoch.
+    pub received: Option<u64>,
     /// The addresses under which local users have received the message at the provider.
     pub provider_addresses: &'a [(AccountId, String)],
 }
@@ -52,6 +54,9 @@ pub(super) struct CollectedMail<'a> {
 }
 
 impl CollectedMessage<'_> {
+    /// What message tracking says about old mail, whose copies keep their earlier arrival time.
+    pub const OLD_MAIL_NOTE: &'static str =
+        "old mail, which gets no sender checks and no automatic reply";
     /// The age beyond which today's DNS records say nothing about a message, and its author expects
     /// no automatic reply.
     pub const MAX_AGE: Duration = Duration::from_hours(7 * 24);
@@ -93,7 +98,7 @@ impl CollectedMail<'_> {
         let CollectedMessage { protocol, user, host, is_old, .. } = *self.origin;
         let mut detail = format!("collected by {protocol} from {user} at {host}");
         if is_old {
-            detail += "; old mail, which gets no sender checks and no automatic reply";
+            detail = format!("{detail}; {}", CollectedMessage::OLD_MAIL_NOTE);
         }
         if self.had_nul {
             detail += "; NUL bytes were encoded or replaced";
@@ -205,6 +210,8 @@ impl Mta {
         let Some(collected) = mail.collected else { return };
         mail.delivery = DeliveryId(collected.origin.id);
         mail.plan.is_spooled_once = true;
+        let received = collected.origin.received.filter(|_| collected.origin.is_old);
+        mail.plan.received = arrival_time(&self.directory, received);
         let of_recipient =
             mail.plan.local.keys().next().map(|mailbox| self.stores.store_of(*mailbox));
         let active = self.directory.stores().into_iter().filter(|store| !store.retired);
@@ -231,7 +238,7 @@ impl Mta {
             at: self.env.clock.now(),
         };
         let sender = mail.transaction.sender().map(ToString::to_string).unwrap_or_default();
-        let late = collected.is_old.then_some(Instruction::CollectedLate);
+        let late = collected.is_old.then_some(Instruction::CollectedLate(collected.received));
         let addresses = collected.provider_addresses.iter().cloned();
         let addresses =
             addresses.map(|(user, address)| Instruction::CollectedFor { user, address });
@@ -239,6 +246,12 @@ impl Mta {
         let message = [fields.as_bytes(), &mail.transaction.message].concat();
         Ok(with_trace(&sender, mail.plan.delivered_to.as_deref(), &trace, &message))
     }
+}
+
+/// Returns the arrival time that old collected mail keeps, if every node can store one.
+pub(crate) fn arrival_time(directory: &Directory, seconds: Option<u64>) -> Option<Timestamp> {
+    let seconds = seconds.filter(|_| directory.supports(Feature::BackdatedDelivery))?;
+    Some(Timestamp(seconds.saturating_mul(1000)))
 }
 
 #[cfg(test)]

@@ -41,6 +41,8 @@ pub(super) struct DeliveryPlan {
     pub(super) is_from_user: bool,
     /// A repetition is never intentional, so the spool ignores it too.
     pub(super) is_spooled_once: bool,
+    /// When old collected mail arrived at its provider.
+    pub(super) received: Option<posthouse_cluster::Timestamp>,
     /// The message may have packed files, which the queue converts at delivery.
     pub(super) may_unpack: bool,
     /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
@@ -118,8 +120,8 @@ impl DeliveryPlan {
         new: NewDelivery<FolderDelivery>,
     ) -> CallResult<Vec<MailboxId>> {
         match self.is_spooled_once {
-            true => store.deliver_to(new).await.map(|()| Vec::new()),
-            false => store.deliver_repeatable(new).await,
+            true => store.deliver_backdated(new, self.received).await.map(|()| Vec::new()),
+            false => store.deliver_repeatable(new, self.received).await,
         }
     }
 

@@ -137,6 +137,32 @@ impl Mta {
     }
 }
 
+/// Erases the older half of the spam for external addresses, which postmaster's quarantine stores for
+/// everybody and which would displace the mail of people. Returns whether there was any.
+async fn evict_forwarded_spam(stores: &Stores, full: &[MailboxId]) -> bool {
+    let mut has_evicted = false;
+    for mailbox in full.iter().filter(|id| !stores.deleted_item_retention(**id).on_hold) {
+        let client = stores.mailbox(*mailbox);
+        let mut spam = client.held_messages(None).await.unwrap_or_default();
+        spam.retain(|held| {
+            matches!(
+                (&held.record.target, &held.record.reason),
+                (HoldTarget::Remote(_), HoldReason::SpamScore(_))
+            )
+        });
+        spam.sort_by_key(|held| held.uid);
+        let uids = Vec::from_iter(spam.iter().take(spam.len().div_ceil(2)).map(|held| held.uid));
+        if !uids.is_empty()
+            && let Ok(erased) = client.remove_held(uids).await
+        {
+            tracing::warn!(target: "warning", count = erased.count(),
+                "a quarantine is full, so its oldest spam for external addresses was erased");
+            has_evicted = true;
+        }
+    }
+    has_evicted
+}
+
 /// Sends a request that holds a message, and creates its mailboxes if they are missing.
 pub(crate) async fn request_hold(
     stores: &Stores,
@@ -149,6 +175,11 @@ pub(crate) async fn request_hold(
         let mailboxes: Vec<_> = hold.copies.iter().map(|(mailbox, _)| *mailbox).collect();
         let created = create_mailboxes(&stores, directory, mailboxes.into_iter()).await;
         created.map_err(|error| store_error_reply(&error))?;
+        result = stores.by_recipient().hold(hold.clone()).await;
+    }
+    if let Err(CallError::Refused(Refusal::OverQuota(full))) = &result
+        && evict_forwarded_spam(&stores, full).await
+    {
         result = stores.by_recipient().hold(hold).await;
     }
     match result {

@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
+use posthouse_mailbox::SentCopy;
 pub use posthouse_store::ScheduledListing;
 use posthouse_store::{
     CallError, CallResult, MailboxId, Refusal, Submission, SubmissionChange, UndoStatus,
@@ -37,17 +38,22 @@ impl ScheduledMail {
         Some(subject_of(&self.0.env, &message).await)
     }
 
-    /// Cancels a message and notifies its owner, in whose Sent folder it remains. Returns `false`
+    /// Cancels a message, makes it a draft again and notifies its owner. Returns `false`
     /// if it has already been sent.
     pub async fn cancel(&self, store: GroupId, held: &Submission) -> CallResult<bool> {
         let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
         stores.preserve_scheduled(store, held).await?;
+        // An unavailable mailbox must not prevent the cancellation.
+        let copy = SentCopy::find(&self.0.directory, &stores, (store, held)).await.ok().flatten();
         match stores.in_store(store).change_submission(SubmissionChange::Cancel(held.id)).await {
             Ok(_) => {}
             Err(CallError::Refused(Refusal::PreconditionFailed | Refusal::NotFound)) => {
                 return Ok(false);
             }
             Err(error) => return Err(error),
+        }
+        if let Some(copy) = copy {
+            copy.return_to_drafts(&stores).await;
         }
         let text = "scheduled message cancelled by an administrator";
         self.0.report_cancelled(held, text, UnsentReason::Cancelled).await;

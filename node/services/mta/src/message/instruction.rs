@@ -32,8 +32,9 @@ pub(crate) enum Instruction {
     /// The message is the held post with this delivery id. It reaches the spool only by a release
     /// from the quarantine.
     ListApproval { list: AccountId, post: DeliveryId },
-    /// The message had waited at a provider for long when it was collected.
-    CollectedLate,
+    /// The message had waited at a provider for long when it was collected. The previous release does
+    /// not record since when, in seconds since the Unix epoch.
+    CollectedLate(Option<u64>),
     /// The user has this address at the provider from which the message was collected.
     CollectedFor { user: AccountId, address: String },
     /// The post meets the conditions of the mail flow rule with this id, except those on members.
@@ -56,6 +57,14 @@ impl Instruction {
         Self::all(header).contains(self)
     }
 
+    /// Returns the content of [`Self::CollectedLate`], if the message has it.
+    pub(crate) fn collected_late(header: &Header<'_>) -> Option<Option<u64>> {
+        Self::all(header).into_iter().find_map(|one| match one {
+            Self::CollectedLate(since) => Some(since),
+            _ => None,
+        })
+    }
+
     /// Returns the user whose disclaimer the external recipients of a message are to get.
     pub(crate) fn pending_disclaimer(header: &Header<'_>) -> Option<AccountId> {
         Self::all(header).into_iter().find_map(|one| match one {
@@ -76,7 +85,7 @@ impl Instruction {
                 let post = DeliveryId(u128::from_str_radix(rest, 16).ok()?);
                 Self::ListApproval { list: account()?, post }
             }
-            (COLLECTED_LATE, _) => Self::CollectedLate,
+            (COLLECTED_LATE, _) => Self::CollectedLate(value.parse().ok()),
             (COLLECTED_FOR, _) => Self::CollectedFor { user: account()?, address: rest.to_owned() },
             (MEMBER_RULE, _) => Self::MemberRule(u64::from_str_radix(value, 16).ok()?),
             (ORIGINAL, _) => Self::Original(DeliveryId(u128::from_str_radix(value, 16).ok()?)),
@@ -94,7 +103,9 @@ impl Instruction {
             Self::ListApproval { list, post } => {
                 (LIST_APPROVED, format!("{} {:x}", list.0, post.0))
             }
-            Self::CollectedLate => (COLLECTED_LATE, "yes".to_owned()),
+            Self::CollectedLate(since) => {
+                (COLLECTED_LATE, since.map_or("yes".into(), |at| at.to_string()))
+            }
             Self::CollectedFor { user, address } => {
                 (COLLECTED_FOR, format!("{} {address}", user.0))
             }
@@ -140,7 +151,8 @@ mod tests {
                 ListApproval { list: ID, post: DeliveryId(0xab) },
                 "X-Posthouse-List-Approved: 00000000-0000-0000-0000-000000000007 ab",
             ),
-            (CollectedLate, "X-Posthouse-Collected-Late: yes"),
+            (CollectedLate(None), "X-Posthouse-Collected-Late: yes"),
+            (CollectedLate(Some(7)), "X-Posthouse-Collected-Late: 7"),
             (MemberRule(0xab), "X-Posthouse-Member-Rule: ab"),
             (Original(DeliveryId(0xab)), "X-Posthouse-Original: ab"),
             (

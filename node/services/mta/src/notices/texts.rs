@@ -109,21 +109,21 @@ texts! {
     RecipientChanged "scheduled.recipient_changed.text":
         "Your scheduled message was not sent to any recipient. At the scheduled time you were no \
          longer allowed to write to one of its addresses, or that address led to other people.\n\n\
-         The message is still in your Sent folder. Check its recipients, then send it again.",
+         The message is back in your Drafts folder. Check its recipients, then send it again.",
         "Ihre geplante Nachricht wurde an keinen Empfänger gesendet. Zum geplanten Zeitpunkt \
          durften Sie an eine der Adressen nicht mehr schreiben, oder die Adresse führte zu anderen \
          Personen.\n\n\
-         Die Nachricht liegt noch im Ordner „Gesendet“. Prüfen Sie die Empfänger, und senden Sie \
+         Die Nachricht liegt wieder im Ordner „Entwürfe“. Prüfen Sie die Empfänger, und senden Sie \
          sie erneut.";
     NotPermitted "scheduled.not_permitted.text":
         "Your scheduled message was not sent to any recipient. At the scheduled time your account \
          was disabled or locked for sending, or you were no longer allowed to use the sender \
          address.\n\n\
-         The message is still in your Sent folder. Contact your administrator, then send it again.",
+         The message is back in your Drafts folder. Contact your administrator, then send it again.",
         "Ihre geplante Nachricht wurde an keinen Empfänger gesendet. Zum geplanten Zeitpunkt war \
          Ihr Konto deaktiviert oder für den Versand gesperrt, oder Sie durften die \
          Absenderadresse nicht mehr verwenden.\n\n\
-         Die Nachricht liegt weiterhin im Ordner „Gesendet“. Wenden Sie sich an Ihren \
+         Die Nachricht liegt wieder im Ordner „Entwürfe“. Wenden Sie sich an Ihren \
          Administrator und senden Sie die Nachricht danach erneut.";
     ScheduledCancelled "scheduled.cancelled.text":
         "An administrator cancelled your scheduled message. It was not sent to any recipient.",

@@ -3,6 +3,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Feature};
 use posthouse_filter::rules::sending_lock::is_locked;
+use posthouse_mailbox::SentCopy;
 use posthouse_store::{
     CallError, HeldSubmission, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient,
     Submission, SubmissionChange,
@@ -62,8 +63,22 @@ impl QueueContext {
                 Release::Cancel(_, notice) if !self.notify_unsent(&held, *notice).await => continue,
                 Release::Cancel(..) => SubmissionChange::Cancel(held.id),
             };
+            let copy = match release {
+                Release::Cancel(..) => {
+                    SentCopy::find(&self.directory, &stores, (store.id(), &held))
+                        .await
+                        .ok()
+                        .flatten()
+                }
+                Release::Without(_) => None,
+            };
             match replica.change_submission(change).await {
-                Ok(_) => self.record_release(&held, release, now),
+                Ok(_) => {
+                    if let Some(copy) = copy {
+                        copy.return_to_drafts(&stores).await;
+                    }
+                    self.record_release(&held, release, now);
+                }
                 // The sender cancelled the message at the last moment.
                 Err(CallError::Refused(Refusal::PreconditionFailed)) => {}
                 Err(CallError::Refused(refusal)) => {
@@ -138,8 +153,7 @@ impl QueueContext {
             .then_some("scheduled message cancelled: the sender's account is locked for sending")
     }
 
-    /// Notifies the owner that a held message will not be sent, because it still appears in the
-    /// Sent folder. This must precede the cancellation and is idempotent. Returns `false` if it
+    /// Notifies the owner that a held message will not be sent. This must precede the cancellation and is idempotent. Returns `false` if it
     /// must be retried.
     async fn notify_unsent(&self, held: &Submission, reason: UnsentReason) -> bool {
         let now = self.env.clock.now();

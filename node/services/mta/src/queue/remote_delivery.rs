@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use posthouse_directory::RelayDkim;
 use posthouse_filter::auth_results;
+use posthouse_memory::{LARGE_BYTES, SENDING};
 
 use super::{
     QueueContext,
@@ -199,6 +200,12 @@ impl QueueContext {
             Ok(permit) => *job.permit.lock() = Some(permit),
             Err(failure) => return DeliveryOutcome::Deferred(failure),
         }
+        // The transfer keeps the stored message and the signed one.
+        let size = job.active.entry.size as usize;
+        let memory = SENDING.reserve(if size < LARGE_BYTES { 0 } else { 2 * size });
+        let Some(_memory) = self.stop.run_until_cancelled(memory).await else {
+            return DeliveryOutcome::NotAttempted;
+        };
         if !job.active.acquire_lease(job.states).await {
             return DeliveryOutcome::NotAttempted;
         }

@@ -107,6 +107,9 @@ impl QueueContext {
         // The id is the same in a retry, so the reply and its filed copy always agree.
         let reply_id = incoming.derive_id("reply id").0;
         let is_internal = self.is_internal(incoming, account.domain);
+        let zone = self.documents(owner).time_zone().await.map_err(|error| error.to_string())?;
+        let utc_offset =
+            zone.to_offset(jiff::Timestamp::from_second(now as i64).unwrap_or_default()).seconds();
         let run = move |environment: &mut SieveEnvironment| {
             // Scripts see the subject as it was sent, so that a subject tag breaks no rule.
             let untagged = posthouse_filter::subject_tag::restore(&message.0);
@@ -122,10 +125,11 @@ impl QueueContext {
                 owner_name: &account.display_name,
                 host: &host,
                 now,
+                utc_offset,
                 reply_id,
                 is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
-                is_old: Instruction::CollectedLate.is_in(&header),
+                is_old: Instruction::collected_late(&header).is_some(),
                 provider_addresses: &provider_addresses,
             };
             environment.run_scripts(&texts, &mail)

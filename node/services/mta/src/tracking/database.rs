@@ -2,6 +2,7 @@
 
 mod group_use;
 mod top_addresses;
+pub(super) mod transfer;
 
 use std::{collections::HashSet, path::Path, time::Duration};
 
@@ -130,6 +131,24 @@ fn backfill_search_text(db: &mut Connection) -> Result<()> {
     transaction.commit()
 }
 
+/// Adds events with their search keys, and deletes the oldest ones beyond the limit.
+fn insert_events(db: &Connection, events: &[TrackingEvent]) -> Result<()> {
+    let mut event_row = db.prepare_cached("insert into event (at, id, data) values (?, ?, ?)")?;
+    let mut address_row =
+        db.prepare_cached("insert into address (address, sequence) values (?, ?)")?;
+    for event in events {
+        let data = serde_json::to_string(&StoredEvent { event, subject_checked: true });
+        event_row.execute(params![to_i64(event.at), event.id, data.unwrap_or_default()])?;
+        let sequence = db.last_insert_rowid();
+        write_search_text(db, sequence, event)?;
+        for address in search_keys(event) {
+            address_row.execute(params![address, sequence])?;
+        }
+    }
+    let sql = "delete from event where sequence <= (select max(sequence) from event) - ?";
+    db.execute(sql, [MAX_EVENTS]).map(drop)
+}
+
 /// Returns the names of the daily counters that an event increments.
 fn counter_names(event: &TrackingEvent) -> Vec<String> {
     let mut kinds = vec![event.what.as_str().to_owned()];
@@ -231,31 +250,15 @@ impl TrackingDb {
 
     pub(super) fn write(&mut self, events: &[TrackingEvent]) -> Result<()> {
         let transaction = self.0.transaction()?;
-        {
-            let mut event_row =
-                transaction.prepare_cached("insert into event (at, id, data) values (?, ?, ?)")?;
-            let mut address_row = transaction
-                .prepare_cached("insert into address (address, sequence) values (?, ?)")?;
-            let mut day_row = transaction.prepare_cached(
-                "insert into daily (day, what, messages, bytes) values (?, ?, 1, ?)
-                 on conflict (day, what) do update set messages = messages + 1, bytes = bytes + excluded.bytes",
-            )?;
-            for event in events {
-                let stored = StoredEvent { event, subject_checked: true };
-                let data = serde_json::to_string(&stored).unwrap_or_default();
-                event_row.execute(params![to_i64(event.at), event.id, data])?;
-                let sequence = transaction.last_insert_rowid();
-                write_search_text(&transaction, sequence, event)?;
-                for address in search_keys(event) {
-                    address_row.execute(params![address, sequence])?;
-                }
-                for what in counter_names(event) {
-                    day_row.execute(params![to_i64(event.at / DAY), what, to_i64(event.size)])?;
-                }
+        insert_events(&transaction, events)?;
+        for event in events {
+            let sql = "insert into daily (day, what, messages, bytes) values (?, ?, 1, ?)
+                 on conflict (day, what) do update set messages = messages + 1, bytes = bytes + excluded.bytes";
+            let mut day_row = transaction.prepare_cached(sql)?;
+            for what in counter_names(event) {
+                day_row.execute(params![to_i64(event.at / DAY), what, to_i64(event.size)])?;
             }
         }
-        let sql = "delete from event where sequence <= (select max(sequence) from event) - ?";
-        transaction.execute(sql, [MAX_EVENTS])?;
         transaction.commit()
     }
 

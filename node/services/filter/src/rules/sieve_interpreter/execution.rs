@@ -32,7 +32,8 @@ pub(super) fn run(
         return Ok(execution.actions.finish());
     };
     let mut context = new_context(message, mail);
-    let mut input = Input::script(Script::Personal(String::new()), script.compiled.clone());
+    let mut input =
+        Input::script(Script::Personal(String::new()), script.program(mail.utc_offset)?);
     for _ in 0..MAX_EVENTS {
         let Some(event) = context.run(input) else { return Ok(execution.actions.finish()) };
         input = execution.handle(event.map_err(|error| describe_error(&error))?)?;
@@ -144,7 +145,7 @@ impl Execution<'_> {
         match self.host.script(text, matches!(name, Script::Global(_))) {
             Some(script) => {
                 self.actions.handles_spam |= script.handles_spam;
-                Ok(Input::script(name, script.compiled))
+                Ok(Input::script(name, script.program(self.mail.utc_offset)?))
             }
             None if is_optional => Ok(false.into()),
             None => Err(format!("the included script {text:?} does not exist")),

@@ -76,6 +76,27 @@ pub(super) fn for_execution(syntax: &Syntax) -> Result<String, String> {
     Writer::new(syntax, &prelude).write_script(Writer::corrected_call)
 }
 
+pub(super) fn has_local_date(call: &Call) -> bool {
+    matches!(call.name.as_str(), "date" | "currentdate")
+        && !call.has_tag("zone")
+        && !call.has_tag("originalzone")
+}
+
+/// Gives the date tests the local time zone (RFC 5260 §4.1).
+pub(super) fn with_zone(syntax: &Syntax, utc_offset: i32) -> Syntax {
+    let (sign, minutes) = (if utc_offset < 0 { '-' } else { '+' }, utc_offset.abs() / 60);
+    let zone = format!("{sign}{:02}{:02}", minutes / 60, minutes % 60);
+    let mut syntax = syntax.clone();
+    for item in &mut syntax.items {
+        if let Item::Call(call) = item
+            && has_local_date(call)
+        {
+            call.arguments.splice(..0, [tag("zone"), string(&zone)]);
+        }
+    }
+    syntax
+}
+
 /// Returns commands that set all variables of the script at its top level. The crate limits a
 /// variable to the block that first sets it, unlike RFC 5229 §3.
 fn declare_variables(syntax: &Syntax) -> Result<String, String> {

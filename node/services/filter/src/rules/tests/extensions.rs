@@ -279,3 +279,19 @@ fn tracking_periods_follow_the_arguments() {
         assert_eq!(ids.first().map(|id| (id.seconds, id.renew)), want, "{command}");
     }
 }
+
+#[test]
+fn date_without_a_zone_is_in_the_zone_of_the_owner() {
+    for (test, utc_offset) in [
+        (r#"date "date" "hour" "02""#, 0),
+        (r#"date "date" "hour" "03""#, 3600),
+        (r#"date "date" "time" "23:15:00""#, -12_600),
+        (r#"date :zone "+0000" "date" "hour" "02""#, 3600),
+        (r#"currentdate "zone" "+0545""#, 20_700),
+    ] {
+        let script =
+            SieveScript::compile(&format!("require \"date\"; if {test} {{ discard; }}")).unwrap();
+        let result = script.run(&SieveInput { utc_offset, ..mail(MAIL) }, &TestHost(Vec::new()));
+        assert_eq!(result.unwrap().actions, [], "{test}");
+    }
+}

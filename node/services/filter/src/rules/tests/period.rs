@@ -59,17 +59,18 @@ fn days_without_times_are_whole_days_in_utc() {
 #[test]
 fn omitted_time_is_kept_while_its_day_is_unchanged() {
     let mut stored = parse(json!({ "starts_at": START, "ends_at": END }));
-    stored.reconcile_period(&OutOfOffice::default()).unwrap();
+    let zone = jiff::tz::TimeZone::get("Europe/Berlin").unwrap();
+    stored.reconcile_period(&OutOfOffice::default(), &zone).unwrap();
     for (fields, period) in [
         (json!({ "from": "2027-07-09", "until": "2027-07-17" }), [START, END]),
-        (json!({ "from": "2027-07-09", "until": "2027-07-20" }), [START, "2027-07-21T00:00:00Z"]),
-        (json!({ "from": "2027-07-01", "until": "2027-07-17" }), ["2027-07-01T00:00:00Z", END]),
+        (json!({ "from": "2027-07-09", "until": "2027-07-20" }), [START, "2027-07-20T22:00:00Z"]),
+        (json!({ "from": "2027-07-01", "until": "2027-07-17" }), ["2027-06-30T22:00:00Z", END]),
         (json!({ "from": "2027-07-09", "starts_at": "", "ends_at": END }), ["", END]),
         (json!({ "from": "2001-01-01", "starts_at": "2027-07-10T00:00:00+02:00" }), [START, ""]),
         (json!({}), ["", ""]),
     ] {
         let mut away = parse(fields.clone());
-        away.reconcile_period(&stored).unwrap();
+        away.reconcile_period(&stored, &zone).unwrap();
         assert_eq!(away.formatted_period(), period, "{fields}");
     }
 }

@@ -128,7 +128,7 @@ impl<'a> Incoming<'a> {
 
     /// Returns whether the message was collected after it had waited at a provider for long.
     pub(super) fn is_old(&self) -> bool {
-        Instruction::CollectedLate.is_in(&self.header())
+        Instruction::collected_late(&self.header()).is_some()
     }
 
     /// Returns the author if a person wrote the message, so that it may be a command and get a reply.

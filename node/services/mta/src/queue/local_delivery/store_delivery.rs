@@ -8,6 +8,7 @@ use std::{
 use futures_util::{StreamExt, stream};
 use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
+use posthouse_mime::Header;
 use posthouse_store::{
     CallError, DeliveryFolder, Flags, FolderDelivery, FolderUse, LocalRecipient, MailboxId,
     Message, NewDelivery, Refusal,
@@ -20,6 +21,7 @@ use super::{
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::create_mailboxes,
+    message::Instruction,
     message::with_private_mark,
     queue::{
         QueueContext,
@@ -210,11 +212,16 @@ impl StoreDelivery<'_> {
         let deferred = |status: &str, text: &str| {
             DeliveryOutcome::Deferred(DeliveryFailure::local(status, text))
         };
+        let received = Instruction::collected_late(&Header::parse(&message.0));
+        let received = crate::inbound::arrival_time(&self.context.directory, received.flatten());
         for _ in 0..MAX_ROUNDS {
             if self.pending.is_empty() {
                 return Ok(());
             }
-            match stores.in_store(self.target).deliver_repeatable(self.new_delivery(message)).await
+            match stores
+                .in_store(self.target)
+                .deliver_repeatable(self.new_delivery(message), received)
+                .await
             {
                 Ok(duplicates) => {
                     let outcome = DeliveryOutcome::Delivered(Some(DUPLICATE_NOTE.to_owned()));
