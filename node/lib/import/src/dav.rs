@@ -331,6 +331,11 @@ impl ImportSource for DavSource {
         Box::pin(self.fetch_objects(folder, entries))
     }
 
+    fn omissions(&self) -> Option<ImportProblem> {
+        let subject = "any WebDAV ACLs, calendar delegates and public links";
+        Some(ImportProblem::new(subject, "they are not read, so set them again if they are needed"))
+    }
+
     fn notes(&self) -> Vec<ImportProblem> {
         let reason = "the shared collection is not copied into this mailbox: it is migrated with \
             its owner";

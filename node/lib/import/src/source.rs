@@ -29,6 +29,11 @@ pub trait ImportSource: Send {
         next: &'a [SourceItem],
     ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>>;
 
+    /// Returns the kinds of data that this type of source never reads, and cannot detect either.
+    fn omissions(&self) -> Option<ImportProblem> {
+        None
+    }
+
     /// Returns what the most recent call of `folders` or `list` skipped deliberately or guessed.
     /// Unlike a problem, a note does not mean that the listing is incomplete.
     fn notes(&self) -> Vec<ImportProblem> {
@@ -197,6 +202,16 @@ pub struct SourceFolder {
     pub colour: Option<String>,
     /// The description of a calendar or address book.
     pub description: Option<String>,
+}
+
+impl SourceFolder {
+    /// The start of the keys of the folders in PST files.
+    pub(crate) const PST_PREFIX: &str = "mapi:";
+
+    /// Returns whether the source has no MIME messages, and builds them from properties.
+    pub fn is_converted(&self) -> bool {
+        self.key.starts_with(Self::PST_PREFIX)
+    }
 }
 
 /// A message, or an iCalendar or vCard document with one or more objects.

@@ -33,7 +33,7 @@ pub use drill_report::{DrillReport, TestedMailbox};
 pub use error::{BackupError, Result};
 pub use plans::BackupPlans;
 pub use posthouse_jobs::NodeState;
-pub use queue::{RestoredQueue, SavedQueue};
+pub use queue::{RestoredQueue, SavedQueue, TrackingSource};
 pub use repository::{
     BlobAddress, FolderSegment, MailboxOwner, OwnerKind, Repository, RestorePoint,
     RestorePointInfo, SavedFolder, SavedItem, SavedMailbox, fuzz,

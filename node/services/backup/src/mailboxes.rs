@@ -1,7 +1,7 @@
 //! Lists the mailboxes to back up, for both single-file backups and restore points.
 
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Account, DomainId, RetainedMailbox};
+use posthouse_directory::{Account, DocumentSpace, DomainId, Feature, RetainedMailbox};
 use posthouse_store::MailboxId;
 
 use crate::{BackupError, MailboxOwner, NodeState, OwnerKind};
@@ -15,7 +15,34 @@ pub(crate) struct ListedMailbox {
     pub(crate) store: Option<GroupId>,
 }
 
-/// Lists user, room and retained mailboxes, and archive volumes. If the volumes cannot be listed,
+/// Lists the ledgers of migrations. One that is missing only makes a later run compare more.
+async fn ledgers(NodeState { directory, stores, .. }: &NodeState) -> Vec<ListedMailbox> {
+    let mut all = Vec::new();
+    if directory.documents(DocumentSpace::Migration, &[]).is_empty()
+        || !directory.supports(Feature::LedgerBackups)
+    {
+        return all;
+    }
+    for store in stores.all().into_iter().filter(|store| stores.is_reachable(*store)) {
+        let mut after = MailboxId(uuid::Uuid::nil());
+        while let Ok(ids) = stores.in_store(store).mailboxes(after).await
+            && let Some(last) = ids.last()
+        {
+            after = *last;
+            all.extend(ids.into_iter().filter(|id| id.is_migration_state()).map(|id| {
+                let (name, address, domain) =
+                    ("migration state".into(), String::new(), String::new());
+                let owner =
+                    MailboxOwner { kind: OwnerKind::MigrationLedger, address, name, domain };
+                ListedMailbox { id, owner, store: Some(store) }
+            }));
+        }
+    }
+    all
+}
+
+/// Lists ledgers, user, room and retained mailboxes, and archive volumes. A ledger comes first,
+/// because it must not name a message that the copy of its mailbox lacks. If the volumes cannot be listed,
 /// the error is returned with the other mailboxes.
 pub(crate) async fn list(parts: &NodeState) -> (Vec<ListedMailbox>, Option<BackupError>) {
     let (directory, domains) = (&parts.directory, parts.directory.domains());
@@ -34,8 +61,8 @@ pub(crate) async fn list(parts: &NodeState) -> (Vec<ListedMailbox>, Option<Backu
         let owner = MailboxOwner { kind, address, name, domain };
         ListedMailbox { id: MailboxId(account.id.0), owner, store: None }
     };
-    let mut all: Vec<_> =
-        directory.users().map(|user| from_account(&user, OwnerKind::User)).collect();
+    let mut all = ledgers(parts).await;
+    all.extend(directory.users().map(|user| from_account(&user, OwnerKind::User)));
     let rooms = directory.rooms().into_iter().filter_map(|id| directory.account(id));
     all.extend(rooms.map(|room| from_account(&room, OwnerKind::Room)));
     for (id, kept) in directory.scan::<RetainedMailbox>(&[]) {

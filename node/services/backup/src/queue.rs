@@ -1,20 +1,23 @@
-//! Backs up and restores queued and scheduled messages.
+//! Backs up and restores queued and scheduled messages, and the message tracking logs.
 //!
-//! They belong to the store that accepted them, not to a mailbox. They are therefore saved in
+//! They belong to a store or a node, not to a mailbox. They are therefore saved in
 //! additional tables of the backup's copy of the directory database, which both single-file backups
 //! and restore points contain. A restore moves these tables out of the database.
 
 use std::{
     collections::{HashMap, HashSet},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use bytes::Bytes;
+use futures_util::{StreamExt, stream::BoxStream};
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_directory::Directory;
+use posthouse_directory::{DeliveryTarget, Directory};
+use posthouse_retention::removal::has_copy;
 use posthouse_store::{
-    CallError, CallResult, DeliveryId, HeldSubmission, Message, Refusal, SpoolEntry, SpoolId,
-    Store, StoreClient, Stores, Submission, SubmissionChange,
+    CallError, CallResult, DeliveryId, HeldSubmission, MailboxId, Message, Refusal, SpoolEntry,
+    SpoolId, Store, StoreClient, Stores, Submission, SubmissionChange,
 };
 use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Serialize, de::DeserializeOwned};
@@ -23,10 +26,27 @@ use crate::{BackupError, Result};
 
 const CREATE_TABLES: &str = "
     create table if not exists scheduled_message (held blob not null, message blob not null);
-    create table if not exists queued_message (entry blob not null, message blob not null)";
+    create table if not exists queued_message (entry blob not null, message blob not null);
+    create table if not exists tracking_part (part blob not null)";
+const TRACKING: &str = "tracking_part";
 const SCHEDULED: &str = "scheduled_message";
 const QUEUED: &str = "queued_message";
 const PAGE_SIZE: u32 = 200;
+
+/// Returns the message tracking logs of all nodes, in parts that a backup does not interpret.
+pub type TrackingSource = Arc<dyn Fn() -> BoxStream<'static, Bytes> + Send + Sync>;
+
+/// Adds the tracking logs to the copy of the directory database at `path`.
+pub(crate) async fn save_tracking(source: &TrackingSource, path: &Path) -> Result<()> {
+    with_database(path, |db| db.execute_batch(CREATE_TABLES)).await?;
+    let mut parts = source();
+    while let Some(part) = parts.next().await {
+        let part = crate::blocking(move || Ok(zstd::encode_all(&part[..], 0)?)).await?;
+        let insert = format!("insert into {TRACKING} values (?)");
+        with_database(path, move |db| db.execute(&insert, [part])).await?;
+    }
+    Ok(())
+}
 
 /// Runs `work` on the database at `path`, outside the async worker threads.
 async fn with_database<T: Send + 'static>(
@@ -96,6 +116,23 @@ fn unreadable(GroupId(store): GroupId, cause: CallError) -> BackupError {
     BackupError::Unavailable(format!("the queue of store {store} cannot be read: {cause}"))
 }
 
+/// Returns whether a message reached a local recipient after the queue was saved and before the
+/// mailbox was. In doubt it has not, because a second copy is better than none.
+async fn was_delivered(
+    directory: &Directory,
+    stores: &Stores,
+    entry: &SpoolEntry,
+    address: &str,
+) -> bool {
+    match (entry.delivery, &directory.resolve(address).targets[..]) {
+        (Some(id), [DeliveryTarget::Mailbox(account)]) => {
+            let mailbox = stores.mailbox(MailboxId(account.0));
+            has_copy(mailbox, id.log_id(), entry.accepted).await.unwrap_or(false)
+        }
+        _ => false,
+    }
+}
+
 /// The queue of a backup that is being restored, in a temporary database.
 pub struct SavedQueue(PathBuf);
 
@@ -116,7 +153,7 @@ impl SavedQueue {
         with_database(path, move |db| {
             db.execute_batch(CREATE_TABLES)?;
             db.execute("attach ? as extracted", [name])?;
-            for table in [SCHEDULED, QUEUED] {
+            for table in [SCHEDULED, QUEUED, TRACKING] {
                 db.execute_batch(&format!(
                     "create table extracted.{table} as select * from main.{table};
                      drop table main.{table}"
@@ -139,9 +176,26 @@ impl SavedQueue {
         Ok(count)
     }
 
+    /// Returns the part of the tracking logs that follows `after`, and advances it.
+    pub async fn next_tracking_part(&self, after: &mut i64) -> Result<Option<Vec<u8>>> {
+        let sql = format!("select rowid, part from {TRACKING} where rowid > ? order by rowid");
+        let start = *after;
+        let read =
+            move |db: &Connection| db.query_row(&sql, [start], |row| row.try_into()).optional();
+        let row: Option<(i64, Vec<u8>)> = with_database(&self.0, read).await?;
+        let Some((number, part)) = row else { return Ok(None) };
+        *after = number;
+        Ok(Some(zstd::decode_all(&part[..])?))
+    }
+
     /// Adds all messages to `store`. The standby keeps them from leaving the cluster.
-    pub async fn restore(self, directory: &Directory, store: &Store) -> Result<RestoredQueue> {
-        let (queued, released) = self.restore_spool(directory, store).await?;
+    pub async fn restore(
+        self,
+        directory: &Directory,
+        stores: &Stores,
+        store: &Store,
+    ) -> Result<RestoredQueue> {
+        let (queued, released) = self.restore_spool(directory, stores, store).await?;
         let now = directory.environment().clock.now();
         let skipped = self.restore_scheduled(store, now, &released).await?;
         std::fs::remove_file(&self.0)?;
@@ -152,6 +206,7 @@ impl SavedQueue {
     async fn restore_spool(
         &self,
         directory: &Directory,
+        stores: &Stores,
         store: &Store,
     ) -> Result<(u64, HashSet<DeliveryId>)> {
         let (client, mut after, mut count) = (StoreClient::new(store), 0, 0);
@@ -162,13 +217,17 @@ impl SavedQueue {
             let own = entry.delivery.filter(|id| deliveries.insert(*id));
             let upper = entry.delivery.map_or(0, |id| id.0) & !u128::from(u64::MAX);
             let delivery = own.unwrap_or(DeliveryId(upper | u128::from(entry.id.0)));
-            let mut relay = Vec::from_iter(entry.recipients.into_iter().map(|one| one.recipient));
-            // The new entry is accepted now, when a former address may belong to somebody else.
-            for recipient in &mut relay {
-                if let Some(current) = directory.updated_address(&recipient.address, entry.accepted)
-                {
-                    recipient.address = current;
+            let mut relay = Vec::new();
+            for mut recipient in entry.recipients.iter().map(|one| one.recipient.clone()) {
+                // The new entry is accepted now, when a former address may belong to somebody else.
+                let current = directory.updated_address(&recipient.address, entry.accepted);
+                recipient.address = current.unwrap_or(recipient.address);
+                if !was_delivered(directory, stores, &entry, &recipient.address).await {
+                    relay.push(recipient);
                 }
+            }
+            if relay.is_empty() {
+                continue;
             }
             let spooled = client.spool_batches(delivery, entry.envelope, relay, message).await;
             spooled.map_err(BackupError::storage)?;

@@ -38,9 +38,13 @@ pub(crate) const PACK_SIZE: usize = 16 << 20;
 /// The size of a directory chunk. Chunks whose database pages are unchanged are not uploaded again.
 const DIRECTORY_CHUNK_SIZE: u64 = 64 << 10;
 
+/// Other jobs wait while a destination hangs, and the retries of a listing would take much longer.
+const FIRST_CONTACT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(90);
+
 /// The parameters of a backup run.
 pub(crate) struct RunOptions<'a> {
     pub(crate) parts: &'a NodeState,
+    pub(crate) tracking: Option<&'a crate::TrackingSource>,
     pub(crate) plan: Uuid,
     pub(crate) header: BackupHeader,
     /// The repository key, encrypted with the plan's passphrase. The backup target must hold a copy
@@ -82,7 +86,10 @@ pub(crate) async fn run(
 ) -> Result<bool> {
     let cluster = options.parts.directory.cluster_id().unwrap_or_default();
     options.progress.lock().step = "checking the backup destination".into();
-    let wrapped = repository.newest_key(options.wrapped).await?;
+    let first_contact =
+        tokio::time::timeout(FIRST_CONTACT_TIMEOUT, repository.newest_key(options.wrapped));
+    let silent = |_| BackupError::unavailable("the destination has not responded for 90 seconds");
+    let wrapped = first_contact.await.map_err(silent)??;
     repository.check_owner(cluster).await?;
     // Expiry runs before anything is written, so that a shorter retention frees a full target.
     // Failures to delete are reported by the pruning after the backup.
@@ -248,7 +255,8 @@ impl BackupRun<'_> {
     /// Saves the directory with the queue; see [`copy_directory`].
     async fn save_directory(&mut self) -> Result<(Vec<BlobAddress>, Vec<BackupError>)> {
         let copy = self.options.folder.join("directory.copy");
-        let (mut file, unread) = copy_directory(self.options.parts, copy).await?;
+        let (mut file, unread) =
+            copy_directory(self.options.parts, self.options.tracking, copy).await?;
         let mut parts = Vec::new();
         loop {
             let mut part = Vec::new();
@@ -289,6 +297,8 @@ impl BackupRun<'_> {
             }
             self.options.progress.lock().done += 1;
         }
+        // A ledger would be ahead of a mailbox that was carried over.
+        saved.retain(|one| unavailable.is_empty() || one.owner.kind != OwnerKind::MigrationLedger);
         if let Some(error) = list_error {
             self.report_skipped(&error.to_string());
             let volumes = before.into_values().filter(|one| one.owner.kind == OwnerKind::Archive);

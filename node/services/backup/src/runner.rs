@@ -35,6 +35,7 @@ pub struct BackupRunner {
     pub(crate) folder: PathBuf,
     make_header: HeaderFactory,
     report_sender: Option<ReportSender>,
+    tracking: Option<crate::TrackingSource>,
     /// The pack size and the restore test batch size; see [`run::PACK_SIZE`] and
     /// [`restore_test::BATCH_BYTES`].
     pub(crate) sizes: (usize, u64),
@@ -57,6 +58,7 @@ impl BackupRunner {
             folder,
             make_header,
             report_sender: None,
+            tracking: None,
             sizes: (run::PACK_SIZE, restore_test::BATCH_BYTES),
             compression: Compression::Zstd,
         }
@@ -65,6 +67,11 @@ impl BackupRunner {
     /// Sets the sender of the messages that `backup.report_success` enables.
     pub fn set_report_sender(&mut self, sender: ReportSender) {
         self.report_sender = Some(sender);
+    }
+
+    /// Makes backups include the message tracking logs.
+    pub fn set_tracking_source(&mut self, source: crate::TrackingSource) {
+        self.tracking = Some(source);
     }
 
     fn is_leader(&self) -> bool {
@@ -216,6 +223,7 @@ impl BackupRunner {
         let (make_header, began) = (self.make_header.clone(), report.began);
         let options = RunOptions {
             parts: &self.parts,
+            tracking: self.tracking.as_ref(),
             plan: plan.id,
             header: blocking(move || Ok(make_header(began))).await?,
             wrapped: &plan.wrapped,

@@ -14,7 +14,7 @@ use crate::{
     addresses::Addresses,
     client::EwsClient,
     rules::add_rules,
-    soap::{CallError, flag, time},
+    soap::{CallError, flag, shape, time},
 };
 
 pub(crate) struct SettingsReader<'a> {
@@ -43,7 +43,24 @@ impl SettingsReader<'_> {
         if let Some(response) = self.get("the delegates", request).await? {
             add_delegates(&response, &self.client.user, &mut self.settings);
         }
+        self.report_archive().await?;
         Ok(self.settings)
+    }
+
+    /// A mailbox without an archive has no such folder.
+    async fn report_archive(&mut self) -> Result<(), SourceError> {
+        let request = m("GetFolder")
+            .with(shape("FolderShape", "IdOnly", "", Vec::new()))
+            .with(m("FolderIds").with(self.client.distinguished("archivemsgfolderroot")));
+        match self.client.call(request).await {
+            Ok(_) => {
+                let reason = "it is not read: export it to a PST file, and migrate that file";
+                self.settings.notes.push(ImportProblem::new("the archive mailbox", reason));
+            }
+            Err(CallError::Source(error)) => return Err(error),
+            Err(_) => {}
+        }
+        Ok(())
     }
 
     /// Returns the response for one setting, or reports why there is none.

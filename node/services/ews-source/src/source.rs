@@ -231,6 +231,14 @@ impl ImportSource for EwsSource {
         Box::pin(self.fetch_items(folder.role, entries))
     }
 
+    fn omissions(&self) -> Option<ImportProblem> {
+        let subject = "any recoverable items, booking policy of a room, custom form fields, colours \
+            of notes and categories, and follow-up flags on contacts";
+        let reason = "they are not read. A server other than Exchange also leaves out what EWS \
+            cannot express, such as an event's URL: read it over CalDAV and CardDAV";
+        Some(ImportProblem::new(subject, reason))
+    }
+
     fn notes(&self) -> Vec<ImportProblem> {
         self.hierarchy.notes.clone()
     }

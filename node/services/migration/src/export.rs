@@ -5,7 +5,8 @@
 //! | --- | --- |
 //! | `Mail/INBOX.mbox`, `Mail/Work/2026.mbox` or `Maildir/`, `Maildir/.Work.2026/` | mail |
 //! | `Calendars/`, `Tasks/`, `Notes/`, `Address books/` | one `.ics` or `.vcf` file per collection |
-//! | `Recoverable items/`, `Team notes.json` | what else a mailbox on legal hold contains |
+//! | `Team notes.json` | the internal notes of a team inbox |
+//! | `Recoverable items/` | what else a mailbox on legal hold contains |
 //! | `Not exported.txt` | anything that could not be exported |
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod append;
 mod dry_run;
 mod folders;
+mod matching;
 mod report;
 mod sync_changes;
 
@@ -18,13 +19,14 @@ use crate::{
     MigrationAmount, MigrationJob,
     context::SourceRun,
     folder_names::{map_names, special_uses},
-    ledger::{ImportedMessage, Ledger, ShortHash, shorten},
+    ledger::{ImportedMessage, Ledger, ShortHash},
     permissions::SharedFolder,
     retry::{RetryingSource, batches},
-    target::{RemainingQuota, RunError},
+    target::{RemainingQuota, RunError, empty_if_folder_is_gone},
     tracker::{describe_item, display_name},
 };
 pub(crate) use append::recover;
+use matching::Matching;
 
 /// A source folder that is being synchronised.
 struct FolderSync<'a> {
@@ -64,7 +66,7 @@ struct MailImporter<'a> {
     listed_counts: HashMap<ShortHash, usize>,
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
-    unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
+    unmatched_messages: HashMap<(u64, Matching), HashMap<ShortHash, Vec<Uid>>>,
     /// The sizes of new messages that could not be imported. A missing message of the same size is
     /// not deleted locally, because it may merely have been moved in the source.
     failed_sizes: HashSet<u64>,
@@ -355,7 +357,11 @@ impl<'a> MailImporter<'a> {
         self.quota = self.source_run.run.target.remaining_quota().await?;
         let target = self.mapped_folder(sync.folder_key).map(|local| local.id.0);
         if self.missing.is_empty()
-            && (target.is_none() || self.unmatched_messages(target.unwrap_or(0)).await?.is_empty())
+            && (target.is_none()
+                || self
+                    .unmatched_messages(target.unwrap_or(0), Matching::of(sync.folder))
+                    .await?
+                    .is_empty())
         {
             // None of the items can already exist locally, so those that exceed the quota are not
             // fetched.
@@ -387,8 +393,9 @@ impl<'a> MailImporter<'a> {
     async fn unmatched_messages(
         &mut self,
         folder: u64,
+        matching: Matching,
     ) -> Result<&mut HashMap<ShortHash, Vec<Uid>>, RunError> {
-        if !self.unmatched_messages.contains_key(&folder) {
+        if !self.unmatched_messages.contains_key(&(folder, matching)) {
             let (source_run, id) = (self.source_run, FolderId(folder));
             let mut uids = source_run.run.target.uids(id).await?;
             if !uids.is_empty() {
@@ -402,11 +409,12 @@ impl<'a> MailImporter<'a> {
                 uids = uids.minus(&UidSet::from_uids(own));
             }
             let mut found = HashMap::<ShortHash, Vec<Uid>>::new();
-            for item in source_run.run.target.items(id, &uids).await?.into_iter().rev() {
-                found.entry(shorten(item.body)).or_default().push(item.uid);
+            let items = source_run.run.target.client().items(id, uids, matching.parts()).await;
+            for item in empty_if_folder_is_gone(items)?.into_iter().rev() {
+                found.entry(matching.key_of_item(&item)).or_default().push(item.uid);
             }
-            self.unmatched_messages.insert(folder, found);
+            self.unmatched_messages.insert((folder, matching), found);
         }
-        Ok(self.unmatched_messages.entry(folder).or_default())
+        Ok(self.unmatched_messages.entry((folder, matching)).or_default())
     }
 }

@@ -149,6 +149,10 @@ impl RetryingSource {
         Ok(all)
     }
 
+    pub(crate) fn omissions(&self) -> Option<ImportProblem> {
+        self.source.omissions()
+    }
+
     pub(crate) fn notes(&self) -> Vec<ImportProblem> {
         self.source.notes()
     }

@@ -120,6 +120,7 @@ impl SourceRun<'_> {
         let mut listing = source.folders().await?;
         self.run.tracker.report_problems("", &listing.problems);
         self.run.tracker.report_notes("", &source.notes());
+        self.run.tracker.report_notes("", source.omissions().as_slice());
         let (patterns, mut skipped) = (&self.run.excluded_folders, source.skipped_folders());
         for folder in
             listing.items.extract_if(.., |it| patterns.iter().any(|one| is_excluded(it, one)))

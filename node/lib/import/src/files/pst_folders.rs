@@ -31,7 +31,7 @@ pub(super) fn source_folders(pst: &PstFile, file: &str, parent: &[String]) -> Ve
         let path = if folder.path.is_empty() { &top[..] } else { &folder.path };
         SourceFolder {
             // The name of a folder can contain a slash.
-            key: format!("mapi:{file}:{}:{kind}", folder.path.join("\0")),
+            key: format!("{}{file}:{}:{kind}", SourceFolder::PST_PREFIX, folder.path.join("\0")),
             path: [parent, path].concat(),
             role,
             ..SourceFolder::default()

@@ -56,7 +56,14 @@ async fn backup_with(
     };
     let (all, made) = tokio::join!(
         collect,
-        write_backup(parts, test_header(parts, parts.env.clock.now()), passphrase, folder, out)
+        write_backup(
+            parts,
+            None,
+            test_header(parts, parts.env.clock.now()),
+            passphrase,
+            folder,
+            out
+        )
     );
     (all, made.unwrap())
 }
@@ -312,4 +319,28 @@ async fn invalid_backups_report_specific_errors() {
     assert!(
         passphrase_problem("eleven char").is_some() && passphrase_problem(PASSPHRASE).is_none()
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_recovers_the_ledger_of_a_migration() {
+    let (before, after) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (_node, parts) = open_node(before.path(), 1, 1).await;
+    create_domain(&parts).await;
+    let (space, value) = (posthouse_directory::DocumentSpace::Migration, Some("{}".into()));
+    let plan = posthouse_directory::Change::PutDocument { space, key: vec![1; 16], value };
+    parts.directory.change(posthouse_directory::Actor::System("test".into()), plan).await.unwrap();
+    let id = MailboxId::migration_state(b"anna");
+    let ledger = parts.stores.in_store(parts.stores.all()[0]).mailbox(id);
+    ledger.create(Default::default()).await.unwrap();
+    let message = posthouse_store::Message("records".into());
+    let (flags, received) = (Flags::default(), parts.env.clock.now());
+    ledger
+        .append("INBOX", vec![posthouse_store::NewItem { message, flags, received }])
+        .await
+        .unwrap();
+
+    let (_restored, parts) =
+        restore_node(&backup(&parts, before.path()).await.0, after.path()).await;
+    let ledger = parts.stores.in_store(parts.stores.all()[0]).mailbox(id);
+    assert_eq!(ledger.quota().await.unwrap().usage.items, 1);
 }

@@ -17,7 +17,7 @@ use super::{
     record::{BackupRecord, MAX_BATCH_BYTES, MAX_DEDUP_HASHES},
 };
 use crate::{
-    BackupError, NodeState, Repository,
+    BackupError, NodeState, Repository, TrackingSource,
     mailbox_reader::{FolderObjects, MailboxReader, MailboxSnapshot},
     mailboxes,
 };
@@ -36,6 +36,7 @@ pub type ChunkSender = mpsc::Sender<Result<Bytes, String>>;
 /// The backup is complete only if this function returns `Ok`.
 pub async fn write_backup(
     parts: &NodeState,
+    tracking: Option<&TrackingSource>,
     start: BackupHeader,
     passphrase: &str,
     folder: &Path,
@@ -47,7 +48,7 @@ pub async fn write_backup(
     }
     let mut writer = BackupWriter::new(passphrase, out).await?;
     writer.write_record(&BackupRecord::Header(start)).await?;
-    writer.write_directory(parts, folder).await?;
+    writer.write_directory(parts, tracking, folder).await?;
     for one in all {
         writer
             .write_mailbox(&MailboxReader::new(&parts.stores, &parts.env, one.id, one.store))
@@ -79,11 +80,12 @@ pub async fn export_restore_point(
     writer.finish().await.map(|()| Vec::new())
 }
 
-/// Copies the directory database, adds the queue and opens the copy. Also returns an error for
+/// Copies the directory database, adds the queue and the tracking logs, and opens the copy. Also returns an error for
 /// each store whose queue is missing. The path `to` exists only while the
 /// copy is being written.
 pub(crate) async fn copy_directory(
     parts: &NodeState,
+    tracking: Option<&TrackingSource>,
     to: PathBuf,
 ) -> Result<(tokio::fs::File, Vec<BackupError>), BackupError> {
     drop(TempFile(to.clone()));
@@ -93,6 +95,9 @@ pub(crate) async fn copy_directory(
     let mut missed = Vec::new();
     for store in parts.stores.all().into_iter().filter(|store| !parts.stores.is_lost(*store)) {
         missed.extend(crate::queue::save(&parts.stores, store, &copy.0).await.err());
+    }
+    if let Some(source) = tracking {
+        crate::queue::save_tracking(source, &copy.0).await?;
     }
     Ok((tokio::fs::File::open(&copy.0).await?, missed))
 }
@@ -145,9 +150,11 @@ impl BackupWriter {
     async fn write_directory(
         &mut self,
         parts: &NodeState,
+        tracking: Option<&TrackingSource>,
         folder: &Path,
     ) -> Result<(), BackupError> {
-        let (mut file, mut missed) = copy_directory(parts, folder.join("directory.copy")).await?;
+        let (mut file, mut missed) =
+            copy_directory(parts, tracking, folder.join("directory.copy")).await?;
         missed.pop().map_or(Ok(()), Err)?;
         loop {
             let mut chunk = Vec::with_capacity(DIRECTORY_CHUNK_SIZE);

@@ -86,6 +86,8 @@ pub enum OwnerKind {
     Retained,
     /// An archive volume, which is restored only with the whole domain and cannot be browsed.
     Archive,
+    /// The ledger of a migration, which is handled like an archive volume.
+    MigrationLedger,
 }
 
 /// The owner of a mailbox at the time of the backup.

@@ -145,7 +145,10 @@ pub(super) async fn visible_folders(
 /// Returns all mailboxes except archive volumes, which need a separate right to read and must not
 /// be modified.
 pub(super) fn browsable_mailboxes(point: &RestorePoint) -> impl Iterator<Item = &SavedMailbox> {
-    point.mailboxes.iter().filter(|one| one.owner.kind != OwnerKind::Archive)
+    point
+        .mailboxes
+        .iter()
+        .filter(|one| !matches!(one.owner.kind, OwnerKind::Archive | OwnerKind::MigrationLedger))
 }
 
 /// Returns the address of a mailbox at the time of the backup, falling back to its name or id.

@@ -113,14 +113,19 @@ impl FolderDiff {
             Some(at)
         };
         let mut partners: Vec<_> = saved.iter().map(match_by_uid).collect();
+        let comparable = |key| match key {
+            // A message that a client has moved away and back may have another arrival time.
+            ItemKey::Message(body, _) if mode == RestoreMode::Missing => ItemKey::Message(body, 0),
+            key => key,
+        };
         let mut unmatched: HashMap<ItemKey<'_>, VecDeque<usize>> = HashMap::new();
         for (at, (one, _)) in
             live.iter().zip(&matched).enumerate().filter(|(_, (_, matched))| !**matched)
         {
-            unmatched.entry(one.key()).or_default().push_back(at);
+            unmatched.entry(comparable(one.key())).or_default().push_back(at);
         }
         for (one, partner) in saved.iter().zip(&mut partners).filter(|(_, at)| at.is_none()) {
-            *partner = unmatched.get_mut(&key(one)).and_then(VecDeque::pop_front);
+            *partner = unmatched.get_mut(&comparable(key(one))).and_then(VecDeque::pop_front);
             if let Some(matched) = partner.and_then(|at| matched.get_mut(at)) {
                 *matched = true;
             }

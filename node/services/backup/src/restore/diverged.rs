@@ -4,6 +4,7 @@
 //! repeated after an interruption. It does not replay flags, moves or deletions.
 
 mod archive;
+mod documents;
 mod mailbox;
 mod queue;
 
@@ -86,6 +87,8 @@ impl DivergedStore {
                 report.note("the archive", outcome);
             } else if !id.is_migration_state() {
                 let outcome = restore.mailbox(id, report).await;
+                report.note(&restore.label(id), outcome);
+                let outcome = restore.documents(id, report).await;
                 report.note(&restore.label(id), outcome);
             }
         }

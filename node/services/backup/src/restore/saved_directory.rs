@@ -20,7 +20,7 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 11] = [
+const SPACES: [DocumentSpace; 12] = [
     DocumentSpace::Share,
     DocumentSpace::Inheritance,
     DocumentSpace::Delegate,
@@ -32,6 +32,7 @@ const SPACES: [DocumentSpace; 11] = [
     DocumentSpace::ConversationNote,
     DocumentSpace::MessageAuthor,
     DocumentSpace::RuleAuthor,
+    DocumentSpace::InternetCalendar,
 ];
 /// The version byte that precedes an account in its row.
 const ACCOUNT_ROW_VERSION: u8 = 1;

@@ -22,8 +22,9 @@ const RECIPIENT_PROPERTIES: [(&str, &str); 2] = [("bcc", "automatic Bcc"), ("rep
 /// A group of settings that is restored in one directory change.
 #[derive(Clone, Copy)]
 pub(super) enum SettingsScope {
-    /// The shares of a saved folder. `current` is `None` if the restore creates the folder.
-    Folder { saved: FolderId, current: Option<FolderId> },
+    /// The settings of a saved folder. `current` is `None` if the restore creates the folder. `slug`
+    /// is the last part of its path, if that is a UUID.
+    Folder { saved: FolderId, current: Option<FolderId>, slug: Option<Uuid> },
     /// The settings of the account.
     Account,
 }
@@ -96,8 +97,9 @@ impl SettingsPlanner<'_> {
     pub(super) fn plan(&self, scope: SettingsScope) -> SettingsPlan {
         let (mut plan, owner) = (SettingsPlan::default(), self.owner.id);
         match scope {
-            SettingsScope::Folder { saved, current } => {
+            SettingsScope::Folder { saved, current, slug } => {
                 self.report_shares(&mut plan, saved.0, current.map(|id| id.0));
+                self.add_subscription(&mut plan, slug.filter(|_| current.is_none()));
             }
             SettingsScope::Account => {
                 self.report_shares(&mut plan, Share::ALL, Some(Share::ALL));
@@ -180,6 +182,15 @@ impl SettingsPlanner<'_> {
         }
     }
 
+    /// Adds the URL of an Internet calendar, without which it would never be refreshed.
+    fn add_subscription(&self, plan: &mut SettingsPlan, slug: Option<Uuid>) {
+        let space = DocumentSpace::InternetCalendar;
+        let is_own = |(key, _): &(&[u8], &str)| Uuid::from_slice(key).ok() == slug;
+        if let Some(document) = self.documents(space).into_iter().find(is_own) {
+            plan.add("the subscription", Ok(vec![self.copy(space, document)]));
+        }
+    }
+
     fn add_identities(&self, plan: &mut SettingsPlan) {
         let (space, what) = (DocumentSpace::Identity, "identities and signatures");
         let saved = self.documents(space);
@@ -238,7 +249,7 @@ impl SettingsPlanner<'_> {
 }
 
 /// Removes the recipients that a sender identity adds to its mail, and describes them.
-fn remove_recipients(identity: &mut Map<String, Value>) -> Vec<String> {
+pub(super) fn remove_recipients(identity: &mut Map<String, Value>) -> Vec<String> {
     let mut removed = Vec::new();
     for (property, label) in RECIPIENT_PROPERTIES {
         let Some(Value::Array(listed)) = identity.remove(property) else { continue };
@@ -250,7 +261,7 @@ fn remove_recipients(identity: &mut Map<String, Value>) -> Vec<String> {
 
 /// Turns off the rules that forward mail, and the active script if it still can. Returns their
 /// descriptions.
-fn stop_forwards(scripts: &mut [StoredScript]) -> Vec<String> {
+pub(super) fn stop_forwards(scripts: &mut [StoredScript]) -> Vec<String> {
     let mut stopped: Vec<_> = scripts.iter_mut().flat_map(disable_forwarding_rules).collect();
     let mut targets = forwards(scripts);
     targets.extend(computes_forward(scripts).then(|| "computed addresses".to_owned()));

@@ -106,7 +106,7 @@ async fn single_file_backup_is_compressed() {
     let size = append_base64(parts, anna, 3, 10_000).await;
     let (out, mut chunks) = tokio::sync::mpsc::channel::<Result<Bytes, String>>(64);
     let header = test_header(parts, Timestamp(1));
-    file::write_backup(parts, header, PASSPHRASE, fixture.folder.path(), out).await.unwrap();
+    file::write_backup(parts, None, header, PASSPHRASE, fixture.folder.path(), out).await.unwrap();
     let mut new: Vec<u8> =
         std::iter::from_fn(|| chunks.try_recv().ok()).flat_map(Result::unwrap).collect();
     assert!(new.starts_with(b"posthouse backup 2\r\n"));

@@ -144,6 +144,7 @@ async fn full_restore_includes_recoverable_items_audit_log_and_retained_mailboxe
     let (out, chunks) = tokio::sync::mpsc::channel(64);
     file::write_backup(
         parts,
+        None,
         test_header(parts, parts.env.clock.now()),
         PASSPHRASE,
         fixture.folder.path(),

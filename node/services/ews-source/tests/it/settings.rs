@@ -170,3 +170,13 @@ async fn delegates_and_the_permissions_of_mail_folders_are_read() {
         .flat_map(|(key, acl)| acl.iter().map(move |it| format!("{key} {}", it.identifier)));
     assert_eq!(Vec::from_iter(shared), ["inbox user=ben@example.test"]);
 }
+
+#[tokio::test]
+async fn only_an_existing_archive_mailbox_is_reported() {
+    let server = Exchange::start().await;
+    for expected in [&[][..], &["the archive mailbox"]] {
+        let settings = server.open("calendar").await.0.settings().await.unwrap().unwrap();
+        assert_each_contains(&lines(&settings.notes), expected);
+        server.state().folders.push(folder("archivemsgfolderroot", "archiveroot", "Archive", ""));
+    }
+}

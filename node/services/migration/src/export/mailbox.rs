@@ -107,8 +107,8 @@ pub(super) async fn write(
     if export.includes_held_items && export.stores.deleted_item_retention(mailbox).on_hold {
         writer.write_recoverable_items(root).await?;
         writer.write_quarantine(root).await?;
-        writer.write_team_notes(root).await?;
     }
+    writer.write_team_notes(root).await?;
     if !writer.notes.is_empty() {
         writer
             .sink

@@ -7,7 +7,7 @@ use posthouse_import::{FetchResult, SourceItem, arrival_time};
 use posthouse_store::{Appended, FolderId, Message, NewItem, Refusal, RequestId, Uid, UidSet};
 use uuid::Uuid;
 
-use super::{FolderSync, MailImporter, store_flags};
+use super::{FolderSync, MailImporter, Matching, store_flags};
 use crate::{
     MigrationAmount,
     context::MigrationRun,
@@ -138,8 +138,12 @@ impl MailImporter<'_> {
                 continue;
             }
             let target = self.target_folder(sync).await?.id.0;
-            let unmatched = self.unmatched_messages(target).await?;
-            if let Some(uid) = unmatched.get_mut(&prepared.hash).and_then(Vec::pop) {
+            let matching = Matching::of(sync.folder);
+            let unmatched = self.unmatched_messages(target, matching).await?;
+            let key = || matching.key_of_message(&prepared.message.0, prepared.hash);
+            if !unmatched.is_empty()
+                && let Some(uid) = unmatched.get_mut(&key()).and_then(Vec::pop)
+            {
                 let imported = prepared.to_record((target, uid), false);
                 self.ledger.record(LedgerRecord::Message(
                     sync.folder_key,

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use posthouse_import::SourceItem;
 use posthouse_store::{FlagChange, Flags, FolderId, Uid, UidSet};
 
-use super::{FolderSync, MailImporter, MissingMessage, store_flags};
+use super::{FolderSync, MailImporter, Matching, MissingMessage, store_flags};
 use crate::{
     context::SMALL_DELETION_LIMIT,
     ledger::{ImportedMessage, LedgerRecord, ShortHash, shorten},
@@ -109,7 +109,7 @@ impl MailImporter<'_> {
             }
             // The target's messages are loaded before the move, or the moved messages would be
             // mistaken for messages from another source.
-            self.unmatched_messages(target.id.0).await?;
+            self.unmatched_messages(target.id.0, Matching::of(sync.folder)).await?;
             let uids = UidSet::from_uids(uids);
             let call = run.target.client().move_items(FolderId(folder), uids, &target.name);
             let uids = run.throttle.run(0, call).await?.uids;
@@ -128,7 +128,7 @@ impl MailImporter<'_> {
             } else if let Some(target) = target.filter(|target| *target != imported.location.0) {
                 // An earlier run may have moved the message and ended before it could record that.
                 let uid = self
-                    .unmatched_messages(target)
+                    .unmatched_messages(target, Matching::Content)
                     .await?
                     .get_mut(&imported.hash)
                     .and_then(Vec::pop);

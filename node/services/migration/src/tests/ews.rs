@@ -17,17 +17,19 @@ use posthouse_store::{
     FolderUse, MailboxClient, ObjectKind, ObjectSelector, Precondition, Property,
 };
 
-use super::{
-    company::{Company, remarks},
-    objects::calendar,
-    *,
-};
+use super::{company::Company, objects::calendar, *};
 use crate::entries::{self, ZONES};
 
 const ANNA: &str = "anna@example.test";
 /// Posthouse's EWS shows no entry for the default calendar permission.
 const DEFAULT_PERMISSION: &str = "Calendar: the permission for anyone (None): it was skipped: the \
     default calendar permission of this server applies";
+fn remarks(report: &crate::MigrationReport) -> Vec<String> {
+    let mut all = super::company::remarks(report);
+    assert_eq!(all.extract_if(.., |it| it.contains("custom form fields")).count(), 1);
+    all
+}
+
 const SERIES: &str = "BEGIN:VEVENT\nUID:series\nDTSTART;TZID=Europe/Berlin:20300318T090000\nDURATION:PT1H\n\
     RRULE:FREQ=WEEKLY;BYDAY=MO;COUNT=6;WKST=MO\nEXDATE;TZID=Europe/Berlin:20300408T090000\nSUMMARY:Planning\nCLASS:PRIVATE\n\
     DESCRIPTION:Bring figures\\, please\nCATEGORIES:Work\nORGANIZER;CN=ANNA:mailto:anna@example.test\n\

@@ -150,3 +150,19 @@ async fn failed_lookup_stores_nothing_and_a_changed_answer_duplicates_nothing() 
     let events = contents(&fixture.node, FolderUse::Calendar).await;
     assert!(matches!(&events[..], [one] if one.contains("mailto:berg@example.test")), "{events:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn message_that_another_conversion_has_stored_is_not_imported_again() {
+    let fixture = Fixture::new(&export().into_bytes()).await;
+    let client = fixture.node.target.client();
+    client.create_folder("Work", FolderUse::None).await.unwrap();
+    let text = "Message-ID: <1@example.test>\r\nDate: 2 Mar 2026 10:00:00 +0100\r\nSubject: received\r\n\r\nother bytes\r\n";
+    let message = posthouse_store::Message(text.into());
+    let (flags, received) = Default::default();
+    client
+        .append("Work", vec![posthouse_store::NewItem { message, flags, received }])
+        .await
+        .unwrap();
+    assert_eq!(fixture.import(fixture.run()).await.unwrap().0, (2, 2));
+    assert_eq!(fixture.node.mail().await, MAIL);
+}

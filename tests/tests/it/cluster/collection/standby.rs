@@ -49,6 +49,13 @@ fn restored_copy_changes_nothing_outside_until_it_takes_over() -> Result<()> {
         add(&original, &provider, 1, user, &format!("--deliver-to {user}@example.test"))?;
         provider.store(user, &message("", "waiting"))?;
     }
+    let tracked = |node: &TestNode| {
+        Ok::<_, anyhow::Error>(cli(node, "message friend@partner.test")?.to_string())
+    };
+    wait(TIMEOUT, || {
+        ensure!(tracked(&original)?.contains("accepted"), "the message is not tracked yet");
+        Ok(())
+    })?;
     let backup = original.scratch().join("backup");
     run_ok(&original, &["backup", "create"], &backup);
 
@@ -58,6 +65,7 @@ fn restored_copy_changes_nothing_outside_until_it_takes_over() -> Result<()> {
     run_ok(&copy, &["backup", "restore"], &backup);
     copy.spawn()?;
     wait_for_finding(&copy, "standby")?;
+    assert!(tracked(&copy)?.contains("accepted"));
     cli(&copy, "queue release")?;
     cli(&copy, "collection set bob --enabled true")?;
     queue(&copy)?;

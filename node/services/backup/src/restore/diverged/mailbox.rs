@@ -40,7 +40,7 @@ impl Restore<'_> {
     }
 
     /// Returns the mailbox itself or, if it was lost with its user, that of the re-created user.
-    async fn target(&self, mailbox: MailboxId) -> LiveMailbox<'_> {
+    pub(super) async fn target(&self, mailbox: MailboxId) -> LiveMailbox<'_> {
         let same = LiveMailbox::new(&self.stores, mailbox.0);
         if self.directory.account(AccountId(mailbox.0)).is_some() {
             return same;

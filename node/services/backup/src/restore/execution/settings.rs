@@ -38,10 +38,11 @@ impl JobExecution<'_> {
         is_new: bool,
     ) -> Result<(), RestoreError> {
         let saved = pair.saved.as_ref().map(|folder| folder.saved.state.folder.id);
+        let slug = pair.path.rsplit('/').next().and_then(|slug| slug.parse().ok());
         let scope = match (saved, id) {
-            (Some(saved), _) if is_new => SettingsScope::Folder { saved, current: None },
+            (Some(saved), _) if is_new => SettingsScope::Folder { saved, current: None, slug },
             (Some(saved), Some(current)) if context.target.is_recreated() => {
-                SettingsScope::Folder { saved, current: Some(current) }
+                SettingsScope::Folder { saved, current: Some(current), slug }
             }
             _ => return Ok(()),
         };

@@ -149,3 +149,41 @@ async fn reports_a_full_mailbox_and_continues_when_repeated() {
     current.request(Request::BeginMailbox { mailbox, quota: Quota::default() }).await;
     assert_restores_once(&copy, &current, 1).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_later_and_missing_scripts_but_revives_no_forward() {
+    use posthouse_filter::rules::{StoredScript, user_scripts};
+
+    let (copy, current) = replicas().await;
+    let owner = posthouse_directory::AccountId(current.anna.0);
+    let save = async |side: &RestoreFixture, name: &str, text: &str, active| {
+        let script = StoredScript { name: name.into(), text: text.into(), active };
+        let Change::PutDocument { space, key, value } = script.put(owner.0) else { unreachable!() };
+        let edit = posthouse_store::DocumentEdit {
+            space: space.key().into(),
+            key,
+            value,
+            expires: None,
+            if_version: None,
+            has_predecessor: false,
+            capacity: u64::MAX,
+        };
+        let change = posthouse_store::DocumentChange::Edit {
+            edits: vec![edit],
+            purge_before: None,
+            notify: true,
+        };
+        side.request(Request::ChangeDocuments { mailbox: side.anna, change }).await;
+    };
+    save(&current, "edit lost", "# outdated", false).await;
+    save(&copy, "edited since", "# outdated", false).await;
+    save(&copy, "forward", "redirect \"ben@example.net\";", true).await;
+    save(&copy, "edit lost", "# latest", false).await;
+    save(&current, "edited since", "# latest", false).await;
+    assert_restores_once(&copy, &current, 2).await;
+    let (directory, stores) = (&current.restores.directory, &current.restores.stores);
+    let documents = posthouse_documents::MailboxDocuments::new(directory, stores, owner);
+    let scripts = user_scripts(documents).await.unwrap();
+    assert_eq!(scripts.iter().filter(|script| script.text == "# latest").count(), 2);
+    assert_eq!((scripts.len(), scripts.iter().any(|script| script.active)), (3, false));
+}

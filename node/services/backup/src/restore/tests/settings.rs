@@ -189,3 +189,25 @@ async fn recreated_mailbox_gets_the_documents_of_its_team() {
         assert_eq!(restored.iter().count(), usize::from(count), "{space:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn internet_calendar_gets_its_url_back_only_in_place() {
+    let fixture = RestoreFixture::new().await;
+    let (anna, slug, space) = (fixture.anna, Uuid::from_u128(7), DocumentSpace::InternetCalendar);
+    let (directory, stores) = (&fixture.restores.directory, &fixture.restores.stores);
+    let documents = MailboxDocuments::new(directory, stores, id(anna));
+    let set = |value: Option<&str>| {
+        let key = [*anna.0.as_bytes(), *slug.as_bytes()].concat();
+        documents.change(actor(), Change::PutDocument { space, key, value: value.map(Into::into) })
+    };
+    let (client, name) = (stores.mailbox(anna), slug.to_string());
+    let folder = client.create_object_folder(FolderUse::Calendar, &name, Vec::new()).await.unwrap();
+    set(Some(r#"{"sealed_url":"x"}"#)).await.unwrap();
+    let point = fixture.world.back_up().await;
+    client.remove_object_folder(folder.id).await.unwrap();
+    set(None).await.unwrap();
+    for (mode, is_restored) in [(Beside, false), (Missing, true)] {
+        fixture.finish_with_notes(fixture.preview_all(point, mode, None).await, &[]).await;
+        assert_eq!(documents.load(space).await.unwrap().is_empty(), !is_restored);
+    }
+}
