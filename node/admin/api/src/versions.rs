@@ -13,14 +13,18 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use posthouse_directory::Rights;
+use posthouse_directory::{ChangeGuard, Rights};
 use serde_json::Value;
 use tokio::sync::Mutex;
 
 use crate::{Caller, HttpContext, Operation, Problem, help_desk, operations, schemas::Shape};
 
-/// Makes the comparison and the save one step. A path always selects the same lock.
+/// Makes the comparison and the save one step for what a mailbox stores. All objects of a kind have
+/// the same lock. The directory has a [`ChangeGuard`], which also covers the other nodes.
 static SAVES: [Mutex<()>; 256] = [const { Mutex::const_new(()) }; 256];
+
+/// Unrelated changes also overtake a save, and must not prevent a slow one forever.
+const GUARDED_ATTEMPTS: usize = 4;
 
 /// Returns the operation that reads the object at `path`, or else its list.
 fn reader(path: &str) -> Option<&'static Operation> {
@@ -113,13 +117,23 @@ pub(crate) async fn check(
     let (parts, body) = request.into_parts();
     // A client that sends slowly must not hold the lock.
     let body = Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await?;
-    let lock = blake3::hash(parts.uri.path().as_bytes()).as_bytes()[0];
+    let lock = blake3::hash(operation.path.as_bytes()).as_bytes()[0];
     let _saving = SAVES[usize::from(lock)].lock().await;
-    let current = current_version(context, operation, parts.clone()).await?;
-    if !current.is_some_and(|current| is_named(&wanted, &current)) {
-        let message = "the object has changed since it was read";
-        return Err(Problem::new(StatusCode::PRECONDITION_FAILED, "stale", message)
-            .remedy("Nothing was saved. Read it again and repeat your change."));
+    let mut attempts = 0..GUARDED_ATTEMPTS;
+    loop {
+        let guard = match attempts.next() {
+            Some(_) => context.directory.change_guard().await,
+            None => ChangeGuard::OFF,
+        };
+        let current = current_version(context.clone(), operation, parts.clone()).await?;
+        if !current.is_some_and(|current| is_named(&wanted, &current)) {
+            let message = "the object has changed since it was read";
+            return Err(Problem::new(StatusCode::PRECONDITION_FAILED, "stale", message)
+                .remedy("Nothing was saved. Read it again and repeat your change."));
+        }
+        let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
+        if let Some(response) = guard.run(next.clone().run(request)).await {
+            return Ok(response);
+        }
     }
-    Ok(next.run(Request::from_parts(parts, Body::from(body))).await)
 }

@@ -111,15 +111,15 @@ pub enum RulesCommand {
         /// When replies end, in the same format as --start.
         #[arg(long, requires = "text", value_parser = parse_instant)]
         end: Option<Timestamp>,
-        /// Last day in UTC, such as 2026-12-24.
+        /// Last day in the user's time zone, such as 2026-12-24.
         #[arg(long, requires = "text", conflicts_with = "end")]
         until: Option<String>,
     },
 }
 
-fn end_of_utc_day(text: &str) -> Result<i64> {
+fn end_of_day(text: &str, zone: &str) -> Result<i64> {
     let day = utc::parse_date(text).context("--until must be a date such as 2026-12-24")?;
-    Ok(utc::unix_seconds(day) + 24 * 3600)
+    Ok(day.tomorrow()?.in_tz(zone)?.timestamp().as_second())
 }
 
 pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result<()> {
@@ -172,7 +172,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                 let start = start.map(|at| at.as_second());
                 let end = match until.as_deref().map(str::trim) {
                     None | Some("") => end.map(|at| at.as_second()),
-                    Some(day) => Some(end_of_utc_day(day)?),
+                    Some(day) => Some(end_of_day(day, &now.time_zone)?),
                 };
                 if end.is_some_and(|end| end <= Timestamp::now().as_second()) {
                     eprintln!("Warning: the period has already ended, so no replies will be sent.");

@@ -9,7 +9,7 @@ use posthouse_directory::{
     SourceState,
 };
 use posthouse_retention::retained;
-use posthouse_store::{CallError, MailboxId, Quota, Refusal, Usage};
+use posthouse_store::{CallError, MailboxId, Quota, Refusal, StoreError, Usage};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -119,7 +119,7 @@ pub async fn remove_user(
         return Ok(Some(view));
     }
     if !stays {
-        cancel_meetings(calendar, &account).await?;
+        cancel_meetings(context, calendar, &account).await?;
         aliases::remove_external_forwards(context, &account).await?;
     }
     if let Some(transfer) = transfer {
@@ -144,17 +144,23 @@ pub async fn remove_user(
 
 /// Nobody could change or cancel a meeting after its organiser is gone.
 async fn cancel_meetings(
+    context: &AdminContext,
     calendar: &Arc<CalendarService>,
     account: &Arc<Account>,
 ) -> Result<(), AccountError> {
     match calendar.cancel_future_meetings(account).await {
+        Ok(()) => Ok(()),
+        // A sending restriction must not prevent the removal. Rooms ignore the remaining bookings.
+        Err(CalendarError::SendDenied(reason)) => {
+            let name = address_or_name(&context.directory, account);
+            let entry = Change::Audit(format!("could not cancel all meetings of {name}: {reason}"));
+            Ok(context.directory.change(context.caller.actor.clone(), entry).await?)
+        }
         Err(CalendarError::Failed(error)) => Err(CallError::Failed(error).into()),
         Err(error) => {
-            tracing::warn!(target: "warning", user = %account.name, %error,
-                "some meetings of a deleted user cannot be cancelled");
-            Ok(())
+            let text = format!("the user's meetings cannot be cancelled now: {error}");
+            Err(CallError::Failed(StoreError::Unavailable(text)).into())
         }
-        Ok(()) => Ok(()),
     }
 }
 

@@ -27,7 +27,7 @@ pub async fn store_rules(
     wanted.away.reconcile_html(&stored);
     wanted
         .away
-        .reconcile_period(&stored)
+        .reconcile_period(&stored, &documents.time_zone().await?)
         .map_err(|error| AccountError::invalid("rules", &error))?;
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();

@@ -97,20 +97,21 @@ async fn update_collection_account(
     put(&context, caller, id, input).await
 }
 
-/// Stops collecting from a provider mailbox, and discards the record of its collected messages.
+/// Stops collecting from a provider mailbox. The record of its collected messages is kept for 90 days.
 #[operation(DELETE "/collection/{id}", Full, tag = "mail", responses((status = 204)))]
 async fn remove_collection_account(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let name = match context.directory.get::<CollectionAccount>(id) {
-        Ok(account) => account.ok_or_else(not_found)?.settings.label(),
-        Err(_) => id.to_string(),
+    let settings = match context.directory.get::<CollectionAccount>(id) {
+        Ok(account) => Some(account.ok_or_else(not_found)?.settings),
+        Err(_) => None,
     };
+    let name = settings.as_ref().map_or_else(|| id.to_string(), |settings| settings.label());
     let text = format!("removed mail collection from {name}");
     apply_audited(&context, caller, Change::remove::<CollectionAccount>(id), text).await?;
-    Collector::remove_state(&context.directory, id).await?;
+    Collector::retire(&context.directory, id, settings.as_ref()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -270,7 +270,17 @@ pub(super) async fn rules_view(
     rules.away.outside_html = None;
     rules.away.starts_at = None;
     rules.away.ends_at = None;
-    Ok(Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at }))
+    let zone = context.documents(account.id).time_zone().await?;
+    let time_zone = zone.iana_name().unwrap_or("UTC").to_owned();
+    Ok(Json(UserRulesView {
+        rules,
+        by_hand,
+        text,
+        away_html,
+        away_starts_at,
+        away_ends_at,
+        time_zone,
+    }))
 }
 
 pub(super) async fn set_rules(

@@ -132,10 +132,12 @@ async fn create_message_removal(
     removal.blocked.retain(|entry| !blocked.contains(entry));
     removal.blocked.extend(blocked);
     let progress = context.directory.removal_progress(id, &removal);
-    let progress = RemovalProgress { is_finished: false, ..progress };
     let text = format!("requested the message removal {id} from all mailboxes: {described}");
-    let mut changes =
-        vec![Change::put(id, &removal), Change::put(id, &progress), Change::Audit(text)];
+    let mut changes = vec![Change::put(id, &removal), Change::Audit(text)];
+    // While the job runs, only the job writes the progress.
+    if progress.is_finished {
+        changes.push(Change::put(id, &RemovalProgress { is_finished: false, ..progress }));
+    }
     changes.extend(block_changes);
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok((StatusCode::ACCEPTED, Json(view(&context, id, removal))))

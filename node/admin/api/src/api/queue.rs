@@ -34,6 +34,9 @@ pub(crate) struct QueuePage {
     /// The maximum number of entries, up to 1,000.
     #[serde(default = "QueuePage::default_limit")]
     limit: u32,
+    /// Fails if a store is unreachable, instead of omitting its entries.
+    #[serde(default)]
+    complete: bool,
 }
 
 impl QueuePage {
@@ -96,12 +99,9 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(
 }
 
 /// Returns up to `limit` entries of all stores with ids above `after`. Unreachable stores are
-/// skipped, and their error is returned only if no entries were found.
-pub(crate) async fn entries(
-    context: &HttpContext,
-    after: SpoolId,
-    limit: u32,
-) -> Result<Vec<SpoolEntry>, Problem> {
+/// skipped, and their error is returned only if no entries were found or all are needed.
+async fn entries(context: &HttpContext, page: QueuePage) -> Result<Vec<SpoolEntry>, Problem> {
+    let (after, limit) = (SpoolId(page.after), page.limit.min(QueuePage::MAX));
     let (mut found, mut failed) = (Vec::new(), None);
     for store in context.stores.all() {
         let after = after.max(SpoolId::base(store));
@@ -115,7 +115,7 @@ pub(crate) async fn entries(
         }
     }
     match failed {
-        Some(problem) if found.is_empty() => Err(problem),
+        Some(problem) if found.is_empty() || page.complete => Err(problem),
         _ => Ok(found),
     }
 }
@@ -126,8 +126,7 @@ async fn list_queue(
     State(context): State<Arc<HttpContext>>,
     Params(page): Params<QueuePage>,
 ) -> Result<Json<Vec<QueueEntry>>, Problem> {
-    let limit = page.limit.min(QueuePage::MAX);
-    let entries = entries(&context, SpoolId(page.after), limit).await?;
+    let entries = entries(&context, page).await?;
     let gate = sending::gate(&context);
     Ok(Json(entries.into_iter().map(|entry| view(&gate, entry)).collect()))
 }

@@ -60,3 +60,24 @@ async fn repeated_creation_makes_one_item_and_belongs_to_its_sender() {
     assert_ne!(create(&mut root, "sales", "1").await.json()["id"], first.json()["id"]);
     assert_eq!(create(&mut admin, "support", "1").await.json()["name"], "support");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn change_between_the_check_and_the_save_stops_the_save() {
+    use posthouse_directory::{Actor, Change, SettingChange, key};
+
+    let node = TestNode::start().await;
+    let directory = &node.context.directory;
+    let set = |days: u64| {
+        let (name, value) = (key::QUARANTINE_RETENTION_DAYS.to_owned(), Some(days.to_string()));
+        directory.change(Actor::System("test".into()), Change::Set(SettingChange { name, value }))
+    };
+    for (is_overtaken, days) in [(true, 5), (false, 7)] {
+        let guard = directory.change_guard().await;
+        if is_overtaken {
+            set(5).await.unwrap();
+        }
+        let saved = guard.run(async { (set(6).await.is_ok(), set(7).await.is_ok()) }).await;
+        assert_eq!(saved, (!is_overtaken).then_some((true, true)));
+        assert_eq!(directory.integer(key::QUARANTINE_RETENTION_DAYS), days);
+    }
+}

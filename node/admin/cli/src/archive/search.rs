@@ -126,6 +126,12 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
             if found.archiving_disabled {
                 say!("Archiving is turned off. Only mail that was archived earlier can be found.");
             }
+            if found.unexamined != 0 {
+                say!(
+                    "The attachments of {} messages are not indexed yet. Search again later.",
+                    found.unexamined
+                );
+            }
             if found.damaged != 0 {
                 say!("{} records cannot be read: run posthouse archive verify", found.damaged);
             }

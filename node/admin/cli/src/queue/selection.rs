@@ -45,11 +45,15 @@ impl QueueFilter {
     }
 }
 
-/// Returns the matching messages and the length of the queue.
-async fn find(session: &CliSession, filter: &QueueFilter) -> Result<(Vec<QueueEntry>, usize)> {
+/// Returns the matching messages and the length of the queue. With `complete`, all stores must respond.
+async fn find(
+    session: &CliSession,
+    filter: &QueueFilter,
+    complete: bool,
+) -> Result<(Vec<QueueEntry>, usize)> {
     let (mut found, mut total, mut after) = (Vec::new(), 0, 0);
     loop {
-        let path = format!("queue?limit={PAGE_SIZE}&after={after}");
+        let path = format!("queue?limit={PAGE_SIZE}&after={after}&complete={complete}");
         let page = session.get_as::<Vec<QueueEntry>>(&path).await?.body;
         let next = page.last().map(|entry| entry.id).filter(|_| page.len() == PAGE_SIZE);
         total += page.len();
@@ -62,7 +66,14 @@ async fn find(session: &CliSession, filter: &QueueFilter) -> Result<(Vec<QueueEn
 }
 
 pub(super) async fn list(session: &CliSession, filter: &QueueFilter, limit: usize) -> Result<()> {
-    let (mut found, total) = find(session, filter).await?;
+    let (mut found, total) = match find(session, filter, true).await {
+        Ok(all) => all,
+        Err(error) => {
+            let partial = find(session, filter, false).await?;
+            eprintln!("Warning: the list is incomplete: {error}");
+            partial
+        }
+    };
     let matching = found.len();
     found.truncate(limit);
     session.print_rows(&serde_json::to_value(&found)?, &found, None, QUEUE)?;
@@ -91,7 +102,7 @@ pub(super) async fn remove(
 ) -> Result<()> {
     let is_by_id = !ids.is_empty();
     if !is_by_id {
-        let (found, _) = find(session, filter).await?;
+        let (found, _) = find(session, filter, true).await?;
         let covered = found.iter().filter(|entry| filter.covers_all_recipients(entry));
         ids = covered.map(|entry| entry.id).collect();
         if let kept @ 1.. = found.len() - ids.len() {

@@ -5,7 +5,7 @@ import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { rebased } from "../groupware/concurrent";
-import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
+import { asNew, changing, destroy, difference, getOne, inverse, isSame, orNull, type Patch, recover, update } from "../groupware/records";
 import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
 import { requireConnection } from "../offline/require-connection";
@@ -198,7 +198,7 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
     const lost = subject.baseEventId ? { recurrenceOverrides: series.recurrenceOverrides ?? null } : { ...series };
     const previous = await saveFiles<Patch>(accountId, hasGuests(event) ? {} : lost);
     await destroy(EVENT, accountId, subject.id, TELL);
-    return async () => (subject.baseEventId ? patch(series, await previous()) : create(EVENT, accountId, await previous()));
+    return async () => (subject.baseEventId ? patch(series, await previous()) : recover(EVENT, accountId, await previous()));
   };
   const goes = (one: CalendarEvent) => one.accountId === accountId && (one.id === event.id
     || (scope !== "one" && !!event.baseEventId && one.baseEventId === event.baseEventId && (scope === "all" || one.recurrenceId! >= event.recurrenceId!)));

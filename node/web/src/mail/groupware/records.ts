@@ -26,7 +26,7 @@ export const inverse = (record: object, patch: Patch): Patch => Object.fromEntri
 
 /** Without what the server sets, and without what has no value: fit to be made. */
 export function asNew(record: object): Patch {
-  const serverSet = ["id", "accountId", "isOrigin", "baseEventId", "created", "updated", "method", "utcStart", "utcEnd"];
+  const serverSet = ["id", "accountId", "isOrigin", "baseEventId", "created", "updated", "method", "utcStart", "utcEnd", "nextOccurrence"];
   return Object.fromEntries(Object.entries(record).filter(([name, value]) => value != null && !serverSet.includes(name)));
 }
 
@@ -58,6 +58,8 @@ export async function getOne<T>(type: string, accountId: string, id: string, mor
 
 export const create = async (type: string, accountId: string, record: object, more: Arguments = {}) =>
   (await set(type, { accountId, create: { made: asNew(record) }, ...more })).created!.made.id;
+/** Undoes a deletion. The server recovers what it had stored, including details that only other clients show. */
+export const recover = (type: string, accountId: string, record: object): Promise<string> => create(type, accountId, record, { recoverDeleted: true });
 export const update = (type: string, accountId: string, id: string, patch: Patch, more: Arguments = {}) => set(type, { accountId, update: { [id]: patch }, ...more });
 export const destroy = (type: string, accountId: string, id: string, more: Arguments = {}) => set(type, { accountId, destroy: [id], ...more });
 

@@ -1,4 +1,4 @@
-// A recurring task is one record that moves to its next occurrence when it is completed. The server expands only events.
+// A recurring task is one record that moves to its next occurrence when it is completed. The server works out that occurrence for a custom rule.
 import { Temporal } from "temporal-polyfill";
 
 import { type Repeat, repeatOf, WEEKDAYS, wayOf } from "../calendar/rule";
@@ -31,18 +31,18 @@ export function nextOccurrence(repeat: Repeat, current: Day): Day | undefined {
   return undefined;
 }
 
-/** Returns the patch that moves a task and its reminders to the next occurrence, or `undefined` if there is none or the rule is a custom one. */
-export function advance({ recurrenceRule: rule, start, due, alerts }: Task, zone: string): Patch | undefined {
+/** Returns the patch that moves a task and its reminders to the next occurrence, or `undefined` if there is none. */
+export function advance({ recurrenceRule: rule, start, due, alerts, nextOccurrence: custom }: Task, zone: string): Patch | undefined {
   const anchor = start ?? due;
   if (!rule || !anchor || rule.count === 1) return undefined;
   const current = Temporal.PlainDate.from(anchor);
   const repeat = repeatOf(rule, current);
-  const next = repeat && nextOccurrence(repeat, current);
-  if (!next || (repeat.until && next.toString() > repeat.until)) return undefined;
-  const days = daysBetween(current, next);
-  const shift = (time?: string | null): string | null => (time ? localText(Temporal.PlainDateTime.from(time).add({ days })) : null);
+  const next = repeat ? nextOccurrence(repeat, current) : custom && Temporal.PlainDate.from(custom);
+  if (!next || (repeat?.until && next.toString() > repeat.until)) return undefined;
+  const step = !repeat && custom ? Temporal.PlainDateTime.from(anchor).until(custom) : { days: daysBetween(current, next) };
+  const shift = (time?: string | null): string | null => (time ? localText(Temporal.PlainDateTime.from(time).add(step)) : null);
   const shifted = Object.entries(alerts ?? {}).map(([id, { trigger, ...alert }]) => {
-    const when = trigger.when && utcText(instantOf(localOf(Date.parse(trigger.when), zone).add({ days }), zone));
+    const when = trigger.when && utcText(instantOf(localOf(Date.parse(trigger.when), zone).add(step), zone));
     return [id, { ...alert, trigger: { ...trigger, when } }];
   });
   return { start: shift(start), due: shift(due), alerts: alerts && Object.fromEntries(shifted), recurrenceRule: { ...rule, count: rule.count && rule.count - 1 } };

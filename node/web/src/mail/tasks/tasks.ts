@@ -3,7 +3,7 @@ import type { Alert } from "../calendar/events";
 import type { Rule } from "../calendar/rule";
 import { isBefore, knownZone, type Local, localText, timesIn } from "../calendar/time";
 import type { Privacy } from "../groupware/privacy";
-import { changing, create, destroy, inverse, type Keyed, type Patch, update } from "../groupware/records";
+import { changing, create, destroy, inverse, type Keyed, type Patch, recover, update } from "../groupware/records";
 import { notify } from "../notices";
 import { advance } from "./recurrence";
 
@@ -24,6 +24,7 @@ export interface Task {
   priority?: number | null;
   privacy?: Privacy | null;
   recurrenceRule?: Rule | null;
+  nextOccurrence?: string | null;
   alerts?: Keyed<Alert> | null;
   links?: Keyed<{ href?: string }> | null;
   updated?: string;
@@ -85,5 +86,5 @@ export function tick(task: Task, zone: string) {
 
 export async function removeTask(task: Task) {
   await changing(TASK, () => destroy(TASK, task.accountId, task.id), (list: Task[]) => list.filter((one) => !is(task)(one)));
-  notify({ text: t("Task deleted."), undo: () => addTask(task.accountId, { ...task }) });
+  notify({ text: t("Task deleted."), undo: () => changing(TASK, () => recover(TASK, task.accountId, task)) });
 }

@@ -1132,7 +1132,7 @@ export interface paths {
         /** Replaces the settings of a provider mailbox. */
         put: operations["update_collection_account"];
         post?: never;
-        /** Stops collecting from a provider mailbox, and discards the record of its collected messages. */
+        /** Stops collecting from a provider mailbox. The record of its collected messages is kept for 90 days. */
         delete: operations["remove_collection_account"];
         options?: never;
         head?: never;
@@ -7782,6 +7782,11 @@ export interface components {
             items: components["schemas"]["ArchivedMessage"][];
             /** @description Where the next page begins. */
             next?: string | null;
+            /**
+             * Format: int64
+             * @description The number of messages whose attachments were not searched, because they are not indexed yet.
+             */
+            unexamined?: number;
         };
         /** @description The result of one stage of an integrity check. */
         ArchiveVerificationReport: {
@@ -16355,6 +16360,8 @@ export interface components {
             rules: components["schemas"]["UserRules"];
             /** @description The text of that script. */
             text: string;
+            /** @description The time zone of the days `from` and `until` in a request: the user's, or else the server's. */
+            time_zone?: string;
         };
         /** @description Users as a table. */
         UserTable: {
@@ -24329,6 +24336,8 @@ export interface operations {
                 after?: number;
                 /** @description The maximum number of entries, up to 1,000. */
                 limit?: number;
+                /** @description Fails if a store is unreachable, instead of omitting its entries. */
+                complete?: boolean;
             };
             header?: never;
             path?: never;

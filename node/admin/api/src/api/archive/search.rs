@@ -122,6 +122,7 @@ async fn search_archive(
         items: found.messages,
         next: found.next,
         damaged: found.damaged,
+        unexamined: found.unexamined,
         archiving_disabled: !posthouse_archive::is_enabled(&context.directory),
     }))
 }

@@ -194,6 +194,7 @@ async fn import(
     let target_folder = folder.clone();
     let address = context.directory.address_of(&home.owner).unwrap_or_default();
     let charset = crate::api::imports::text::declared_charset(params.charset.as_deref())?;
+    posthouse_memory::charge(file.len()).await;
     let permit = PARSE_PERMITS.acquire().await;
     let read = tokio::task::spawn_blocking(move || {
         parse_entries(&target_folder, &file, charset, &address)

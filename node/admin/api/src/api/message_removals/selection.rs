@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_types::MessageSearch;
 use posthouse_directory::{MessageRemoval, RemovedMessage};
+use posthouse_mta::CollectedMessage;
 
 use crate::{HttpContext, Problem};
 
@@ -60,10 +61,13 @@ async fn look_up(context: &HttpContext, log_id: String) -> Result<RemovedMessage
     let first = found.items.first();
     let earliest = context.env.clock.now().0.saturating_sub(TRACKING_PERIOD_MS);
     let subject = found.items.iter().map(|event| &event.subject).find(|text| !text.is_empty());
+    let accepted = first.filter(|_| is_accepted).map_or(earliest, |event| event.at);
+    let is_old =
+        found.items.iter().any(|event| event.text.contains(CollectedMessage::OLD_MAIL_NOTE));
     Ok(RemovedMessage {
         sender: first.map(|event| event.from.clone()).unwrap_or_default(),
         subject: subject.cloned().unwrap_or_default(),
-        accepted: first.filter(|_| is_accepted).map_or(earliest, |event| event.at),
+        accepted: if is_old { 0 } else { accepted },
         log_id,
     })
 }

@@ -256,9 +256,17 @@ impl<'a> RecoverableItems<'a> {
             describe_selection(&filter)
         ))
         .await?;
+        let (calendar, owner) = (&self.context.calendar, AccountId(self.mailbox.0));
+        let before = calendar.before_recovery(owner).await?;
         let change = RecoverableChange::Recover { filter, to };
         let result =
             self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
+        calendar.invite_again(owner, before).await.map_err(|error| {
+            let text = format!("{} items were recovered, but a meeting among them was not sent again: {error}", result.items);
+            Problem::new(StatusCode::CONFLICT, "not_invited", text).remedy(
+                "Create the meetings again that attendees or rooms still see as cancelled. Repeat the recovery for items that remain.",
+            )
+        })?;
         if result.is_over_quota {
             let text = format!(
                 "the mailbox is full: {} items were recovered, and the rest remain in \

@@ -78,6 +78,7 @@ function Results({ query, at }: { query: ReturnType<typeof queryOf>; at: number 
         const isOff = pages.some((page) => page.archiving_disabled);
         return (
           <>
+            {pages.some((page) => page.unexamined) && <Alert color="yellow" role="status">{t("Some attachments are not indexed yet and were not searched. Search again later.")}</Alert>}
             {pages.some((page) => page.damaged > 0) && <Alert color="red" role="alert" title={t("Some records cannot be read")}>{t("Ask an administrator to verify the archive.")}</Alert>}
             {isOff && <Alert color="yellow" role="note" title={t("Archiving is turned off")}>{t("Only mail that was archived earlier can be found. A full administrator can turn archiving on.")}</Alert>}
             {rows.length === 0 ? !isOff && <Empty title={t("Nothing matches")} /> : (
