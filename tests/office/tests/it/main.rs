@@ -3,6 +3,7 @@
 //! [`generate`] derives a [`script`] from a seed. [`run`] applies each step to the [`model`] and,
 //! through a [`client`], to the [`server`], and then compares the [`facts`] that both show. It also
 //! searches everything that the server emits for [`markers`] that the recipient may not see.
+//! [`rush`] lets many actors work at once.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod client;
@@ -11,6 +12,7 @@ mod generate;
 mod markers;
 mod model;
 mod run;
+mod rush;
 mod script;
 mod server;
 mod shrink;

@@ -1,4 +1,4 @@
-//! A node with the real protocol servers. Its interface blocks, so the rest of the test has no futures.
+//! A node with the real protocol servers. Most of its interface blocks, so scripts need no futures.
 
 mod http;
 mod jobs;
@@ -126,19 +126,33 @@ impl Server {
         self.runtime.block_on(self.node.settle());
     }
 
-    pub(crate) fn http(&self, mut request: Request<Body>) -> Response<Bytes> {
+    pub(crate) fn node(&self) -> &TestNode {
+        &self.node
+    }
+
+    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+        self.runtime.block_on(Box::pin(work))
+    }
+
+    pub(crate) fn http(&self, request: Request<Body>) -> Response<Bytes> {
+        self.block_on(self.respond(request))
+    }
+
+    pub(crate) async fn respond(&self, mut request: Request<Body>) -> Response<Bytes> {
         let local = self.addresses[0];
         request.extensions_mut().insert(Peer::new(local, local, Some(TlsSessionInfo::default())));
-        self.runtime.block_on(async {
-            let response = self.router.clone().oneshot(request).await.unwrap();
-            let (head, body) = resolve_deferred(response).await.into_parts();
-            Response::from_parts(head, to_bytes(body, usize::MAX).await.unwrap())
-        })
+        let response = self.router.clone().oneshot(request).await.unwrap();
+        let (head, body) = resolve_deferred(response).await.into_parts();
+        Response::from_parts(head, to_bytes(body, usize::MAX).await.unwrap())
+    }
+
+    pub(crate) async fn open(&self, port: Port) -> LineConnection {
+        let tls = (!matches!(port, Port::Smtp | Port::Sieve)).then_some(&self.node.certificate);
+        LineConnection::open(self.addresses[port as usize], tls).await
     }
 
     pub(crate) fn connect(&self, port: Port) -> LineConnection {
-        let tls = (!matches!(port, Port::Smtp | Port::Sieve)).then_some(&self.node.certificate);
-        self.runtime.block_on(LineConnection::open(self.addresses[port as usize], tls))
+        self.block_on(self.open(port))
     }
 
     pub(crate) fn start_tls(&self, connection: LineConnection) -> LineConnection {

@@ -10,6 +10,7 @@ use crate::{
     generate::{self, Scope},
     model::{Model, Outcome},
     run::{Finding, Link, run},
+    rush,
     script::{self, Protocol, Step, Verb, Word},
     shrink::shrink,
 };
@@ -97,6 +98,11 @@ fn second_fixed_seed() {
 }
 
 #[test]
+fn many_actors_at_once() {
+    rush::run(FIXED_SEEDS[0]);
+}
+
+#[test]
 fn clients_that_mail_their_own_scheduling_messages() {
     run_all(&mut Protocol::OWN_MAIL.iter().copied().map(own_mail), Link::Up);
 }
@@ -148,5 +154,6 @@ fn new_seeds() {
     let end =
         Instant::now() + Duration::from_secs(60 * number("POSTHOUSE_SIM_MINUTES").unwrap_or(0));
     let seeds = (first..).take_while(|seed| *seed == first || Instant::now() < end);
-    run_all(&mut seeds.map(|seed| seeded(seed, Scope::all())), Link::Up);
+    let scripts = seeds.inspect(|seed| rush::run(*seed));
+    run_all(&mut scripts.map(|seed| seeded(seed, Scope::all())), Link::Up);
 }

@@ -200,19 +200,14 @@ impl Model {
 
     pub(super) fn set_rule(&mut self, actor: Role, rule: Rule) -> Result {
         if let Rule::Forward(Some(to)) = rule {
-            let could_loop = to == actor || self.forwards(to);
-            applies(self.exists(to) && !could_loop)?;
+            applies(self.exists(to) && to != actor)?;
         }
         self.rules.insert(actor, rule);
         Ok(())
     }
 
-    fn forwards(&self, mailbox: Role) -> bool {
-        matches!(self.rules.get(&mailbox), Some(Rule::Forward(_) | Rule::Divert(_)))
-    }
-
     pub(super) fn divert(&mut self, actor: Role) -> Result {
-        applies(actor.is_person() && !self.forwards(actor))?;
+        applies(actor.is_person())?;
         self.rules.insert(Role::Shared, Rule::Divert(actor));
         allowed(self.is_member(actor, Role::Shared))
     }

@@ -42,7 +42,7 @@ impl Server {
     }
 
     /// Runs the requested backups, and returns their number.
-    pub(crate) fn run_backups(&self) -> usize {
+    pub(crate) async fn run_backups(&self) -> usize {
         let auth = self.node.auth.clone();
         let header: HeaderFactory = Arc::new(move |at: Timestamp| BackupHeader {
             version: "0.0.0-test".into(),
@@ -55,21 +55,19 @@ impl Server {
         });
         let folder = self.node.data_dir().join("backups");
         let runner = BackupRunner::new(self.node.state(), self.backup_plans(), folder, header);
-        self.runtime.block_on(Box::pin(runner.run_due_jobs()))
+        Box::pin(runner.run_due_jobs()).await
     }
 
     /// Runs the requested previews and restores.
-    pub(crate) fn run_restores(&self) {
+    pub(crate) async fn run_restores(&self) {
         let state = self.node.state();
         let service = RestoreService::new(state.directory, state.stores, self.backup_plans());
         let scratch = self.node.data_dir().join(restore::SCRATCH_FOLDER);
         let runner = Box::pin(restore::run(service.clone(), state.node, scratch));
         let active = async || service.list().iter().filter(|one| one.state.is_active()).count();
-        self.runtime.block_on(async {
-            tokio::select! {
-                () = runner => unreachable!("the runner ends only when it is dropped"),
-                _ = eventually("the end of the restore", active, |count| *count == 0) => {}
-            }
-        });
+        tokio::select! {
+            () = runner => unreachable!("the runner ends only when it is dropped"),
+            _ = eventually("the end of the restore", active, |count| *count == 0) => {}
+        }
     }
 }

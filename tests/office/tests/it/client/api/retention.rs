@@ -41,7 +41,7 @@ impl Api {
             self.call(&format!("POST {PLANS}"), plan)?;
         }
         self.call(&format!("POST {PLANS}/{}/runs", self.find(PLANS, PLAN)?), Value::Null)?;
-        let count = self.wire.server.run_backups();
+        let count = self.wire.server.block_on(self.wire.server.run_backups());
         let plan = self.entry(PLANS, PLAN)?;
         require(count == 1 && plan["last"]["point"]["complete"] == true, &plan).map(|()| plan)
     }
@@ -57,9 +57,9 @@ impl Api {
             "way": "missing",
         });
         let path = format!("restores/{}", string(&self.call("POST restores", request)?["id"]));
-        self.wire.server.run_restores();
+        self.wire.server.block_on(self.wire.server.run_restores());
         self.call(&format!("POST {path}/start"), Value::Null)?;
-        self.wire.server.run_restores();
+        self.wire.server.block_on(self.wire.server.run_restores());
         self.expect_state(&path, "done")
     }
 
