@@ -14,10 +14,11 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream::BoxStream};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{DeliveryTarget, Directory};
+use posthouse_mime::may_have_calendar;
 use posthouse_retention::removal::has_copy;
 use posthouse_store::{
-    CallError, CallResult, DeliveryId, HeldSubmission, MailboxId, Message, Refusal, SpoolEntry,
-    SpoolId, Store, StoreClient, Stores, Submission, SubmissionChange,
+    CallError, CallResult, DeliveryId, HeldSubmission, MailboxId, Message, RecipientKind, Refusal,
+    RelayRecipient, SpoolEntry, SpoolId, Store, StoreClient, Stores, Submission, SubmissionChange,
 };
 use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Serialize, de::DeserializeOwned};
@@ -118,19 +119,23 @@ fn unreadable(GroupId(store): GroupId, cause: CallError) -> BackupError {
 
 /// Returns whether a message reached a local recipient after the queue was saved and before the
 /// mailbox was. In doubt it has not, because a second copy is better than none.
-async fn was_delivered(
+pub(crate) async fn was_delivered(
     directory: &Directory,
     stores: &Stores,
-    entry: &SpoolEntry,
-    address: &str,
+    (delivery, accepted): (Option<DeliveryId>, Timestamp),
+    message: &Message,
+    recipient: &RelayRecipient,
 ) -> bool {
-    match (entry.delivery, &directory.resolve(address).targets[..]) {
-        (Some(id), [DeliveryTarget::Mailbox(account)]) => {
-            let mailbox = stores.mailbox(MailboxId(account.0));
-            has_copy(mailbox, id.log_id(), entry.accepted).await.unwrap_or(false)
-        }
-        _ => false,
-    }
+    let (Some(id), Some(owner)) = (delivery, directory.address_owner(&recipient.address)) else {
+        return false;
+    };
+    // A forward or an attendee's delegate may still be waiting for the message.
+    let has_one_target =
+        matches!(recipient.kind(), RecipientKind::Address | RecipientKind::Mailbox(_))
+            && directory.resolve(&recipient.address).targets == [DeliveryTarget::Mailbox(owner.id)]
+            && !may_have_calendar(&message.0);
+    let mailbox = stores.mailbox(MailboxId(owner.id.0));
+    has_one_target && has_copy(mailbox, &message.0, id.log_id(), accepted).await.unwrap_or(false)
 }
 
 /// The queue of a backup that is being restored, in a temporary database.
@@ -222,7 +227,15 @@ impl SavedQueue {
                 // The new entry is accepted now, when a former address may belong to somebody else.
                 let current = directory.updated_address(&recipient.address, entry.accepted);
                 recipient.address = current.unwrap_or(recipient.address);
-                if !was_delivered(directory, stores, &entry, &recipient.address).await {
+                if !was_delivered(
+                    directory,
+                    stores,
+                    (entry.delivery, entry.accepted),
+                    &message,
+                    &recipient,
+                )
+                .await
+                {
                     relay.push(recipient);
                 }
             }

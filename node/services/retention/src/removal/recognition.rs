@@ -10,7 +10,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Directory, RemovedEvent, RemovedMessage};
 use posthouse_groupware::global_object_id::unwrap_uid;
 use posthouse_mime::Header;
-use posthouse_store::{CallError, CallResult, MailboxClient, MailboxId, Query};
+use posthouse_store::{CallError, CallResult, FolderUse, MailboxClient, MailboxId, Query};
 use uuid::Uuid;
 
 const LOG_ID_LENGTH: usize = 16;
@@ -46,17 +46,23 @@ pub(super) fn query(messages: &[RemovedMessage]) -> Query {
     ])
 }
 
-/// Returns whether any folder of a mailbox has a copy of the message that was accepted under this id.
+/// Returns whether a mailbox has received this message. A reply or a report that only shares the log
+/// id of its cause is never found.
 pub async fn has_copy(
     mailbox: MailboxClient<'_>,
+    message: &[u8],
     log_id: String,
     accepted: Timestamp,
 ) -> CallResult<bool> {
+    if !log_ids(message).contains(&log_id) {
+        return Ok(false);
+    }
     let query =
         query(&[RemovedMessage { log_id, accepted: accepted.0, ..RemovedMessage::default() }]);
-    for folder in
-        mailbox.folders().await?.iter().filter(|one| one.is_present() && one.purpose.is_mail())
-    {
+    let mut folders = mailbox.folders().await?;
+    folders
+        .retain(|one| one.is_present() && one.purpose.is_mail() && one.purpose != FolderUse::Sent);
+    for folder in folders {
         let matches = loop {
             match mailbox.search(folder.id, query.clone()).await {
                 Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}

@@ -273,3 +273,42 @@ async fn item_that_was_moved_or_whose_folder_was_renamed_is_not_missing() {
     assert_eq!(fixture.restore(request).await, [2, 0, 0]);
     assert_eq!(fixture.snapshot(mailbox).await, tidied);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn message_that_was_uploaded_again_is_not_missing() {
+    let fixture = RestoreFixture::new().await;
+    fixture.add(fixture.anna, "INBOX", &["hello"]).await;
+    let point = fixture.world.back_up().await;
+    fixture.remove(fixture.anna, "INBOX", (1, 1)).await;
+    let mut again = new_item("hello");
+    again.received.0 += 1000;
+    fixture.live(fixture.anna).client().append("INBOX", vec![again]).await.unwrap();
+    let request = fixture.restore_request(point, None, RestoreMode::Missing);
+    assert_eq!(change_counts(&fixture.preview(request).await.preview), [0, 0, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queued_message_is_skipped_only_if_its_recipient_has_received_it() {
+    use posthouse_store::{DeliveryId, FolderUse, Message, NewItem, RelayRecipient};
+
+    for (folder, has_trace, expected) in
+        [("Work", true, true), ("Work", false, false), ("Outgoing", true, false)]
+    {
+        let (fixture, id) = (RestoreFixture::new().await, DeliveryId(7 << 64));
+        let (directory, stores) = (&fixture.restores.directory, &fixture.restores.stores);
+        let original =
+            Message(format!("Received: by a.test id {};\r\n\r\ntext\r\n", id.log_id()).into());
+        let (item, mailbox) =
+            (NewItem { message: original.clone(), ..new_item("") }, stores.mailbox(fixture.anna));
+        let accepted = (Some(id), item.received);
+        mailbox
+            .create_folder(folder, if folder == "Work" { FolderUse::None } else { FolderUse::Sent })
+            .await
+            .unwrap();
+        mailbox.append(folder, vec![item]).await.unwrap();
+        let queued = if has_trace { original } else { new_item("automatic reply").message };
+        let anna = RelayRecipient::new("anna@example.test".into(), None, 0);
+        let found = crate::queue::was_delivered(directory, stores, accepted, &queued, &anna).await;
+        assert_eq!(found, expected, "{folder} {has_trace}");
+    }
+}
