@@ -31,6 +31,20 @@ impl CollectionView {
         applies.then(|| self.folder.property(&property_name(&object.row.facts.ident)))?
     }
 
+    /// Makes the viewer's other clients list the events again, because a personal alarm changes no
+    /// modseq of its event.
+    pub(crate) fn personal_alarms_suffix(&self) -> String {
+        let own = self.folder.properties.iter().filter(|one| one.name.starts_with(PREFIX));
+        let text = String::from_iter(
+            own.flat_map(|one| [&*one.name, one.value.as_deref().unwrap_or_default()]),
+        );
+        if text.is_empty() {
+            text
+        } else {
+            format!("p{}", &blake3::hash(text.as_bytes()).to_hex()[..16])
+        }
+    }
+
     /// Like [`Self::visible_content`], with the viewer's alarms.
     pub fn content_with_personal_alarms(&self, object: &Object, zones: &TimeZones) -> Bytes {
         let text = self.visible_content(object);

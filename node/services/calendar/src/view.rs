@@ -214,8 +214,17 @@ impl CollectionView {
 
     /// Returns the prefix that all sync tokens of this view share.
     pub fn sync_token_prefix(&self) -> String {
+        self.prefix_with(&self.personal_alarms_suffix())
+    }
+
+    /// Like [`Self::sync_token_prefix`], for a protocol that has no personal alarms.
+    pub fn state_prefix(&self) -> String {
+        self.prefix_with("")
+    }
+
+    fn prefix_with(&self, alarms: &str) -> String {
         format!(
-            "urn:posthouse:sync:{}-{}{}{}-",
+            "urn:posthouse:sync:{}-{}{}{}{alarms}-",
             self.folder.id.0,
             self.folder.validity,
             self.access_suffix(),

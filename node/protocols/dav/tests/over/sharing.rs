@@ -428,7 +428,9 @@ async fn colleague_has_personal_reminders_in_a_shared_calendar() {
     let (path, mut tags) = (format!("{folder}a.ics"), std::collections::HashSet::new());
     for trigger in [Some("-PT9M"), Some("-PT1H"), None] {
         let lines = trigger.map_or("SUMMARY:x".into(), |it| ALARM.replace("-PT5M", it));
+        let token = ben.sync(&folder, "", "").await.element_texts("sync-token").remove(0);
         assert_eq!(ben.put(&path, &event("a", &lines)).await.status, 204);
+        assert!(ben.sync(&folder, &token, "").await.has_element("valid-sync-token"));
         let (own, report) =
             (ben.get(&path).await, ben.sync(&folder, "", "<C:calendar-data/>").await);
         for text in [&own.text, &report.text] {

@@ -39,7 +39,7 @@ impl RecordState {
             modseq: views.iter().map(|view| view.folder.modseq).max().unwrap_or(0),
             count: counted.map(|view| u64::from(view.folder.exists)).sum(),
             access_digest: digest(
-                &views.iter().map(CollectionView::sync_token_prefix).collect::<String>(),
+                &views.iter().map(CollectionView::state_prefix).collect::<String>(),
             ),
             gal_state: gal_state.to_owned(),
         }
