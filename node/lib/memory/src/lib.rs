@@ -12,5 +12,7 @@ mod spill;
 mod tests;
 
 pub use pool::{Pool, RECEIVING, RECEIVING_BYTES, SENDING, Share, WORKING};
-pub use request::{LARGE_BYTES, charge, in_request, in_same_request, read_charged, take_share};
+pub use request::{
+    LARGE_BYTES, charge, charged, in_request, in_same_request, read_charged, take_share,
+};
 pub use spill::{ReceiveError, Spill, receive, send, set_spill_folder};

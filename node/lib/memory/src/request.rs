@@ -1,7 +1,4 @@
 //! The share of one request or command.
-//!
-//! A request waits only for its first large message. Otherwise requests that need several could
-//! wait for each other.
 
 use std::sync::Arc;
 
@@ -41,10 +38,16 @@ pub async fn charge(bytes: usize) {
         let mut share = shared.lock().await;
         match share.bytes() {
             0 => *share = WORKING.reserve(bytes * COPIES).await,
-            held => drop(WORKING.try_resize(&mut share, held + bytes * COPIES)),
+            _ => WORKING.grow(&mut share, bytes * COPIES).await,
         }
     })
     .await;
+}
+
+/// Returns the size of the content for which the current request has a share.
+pub fn charged() -> usize {
+    let held = SHARE.try_with(|share| share.try_lock().map_or(0, |share| share.bytes()));
+    held.unwrap_or(0) / COPIES
 }
 
 /// Reads and charges content whose size is known only afterwards. If the request must wait, the

@@ -95,3 +95,16 @@ async fn content_is_not_kept_while_its_request_waits() {
     drop(other);
     assert!(request.await.unwrap() >= LARGE_BYTES);
 }
+
+#[tokio::test]
+async fn only_one_request_at_a_time_exceeds_a_full_pool() {
+    let (mut first, mut second) =
+        (WORKING.reserve(WORKING.bytes() / 2).await, WORKING.reserve(WORKING.bytes() / 2).await);
+    for _ in 0..2 {
+        assert!(WORKING.grow(&mut first, LARGE_BYTES).now_or_never().is_some());
+    }
+    assert!(WORKING.grow(&mut second, LARGE_BYTES).now_or_never().is_none());
+    drop(first);
+    WORKING.grow(&mut second, LARGE_BYTES).await;
+    assert_eq!(second.bytes(), WORKING.bytes() / 2 + LARGE_BYTES);
+}

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use posthouse_directory::AccountId;
 use posthouse_groupware::TimeZones;
-use posthouse_memory::read_charged;
+use posthouse_memory::{charged, read_charged};
 use posthouse_store::{MailboxId, Object, ObjectFolder, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, are_cheap, property};
@@ -85,8 +85,11 @@ impl CalendarService {
         after: String,
     ) -> Result<(Vec<Object>, Option<String>), CalendarError> {
         let store = self.stores.mailbox(view.mailbox());
+        // A page takes the place of the previous one.
         let read = || store.objects_page(view.folder.id, selector.clone(), after.clone(), content);
-        let mut page = read_charged(read, |page| content_bytes(&page.objects)).await?;
+        let mut page =
+            read_charged(read, |page| content_bytes(&page.objects).saturating_sub(charged()))
+                .await?;
         let last = page.continues_after();
         self.mark_private_cards(view, &mut page.objects).await?;
         page.objects.retain(|object| view.is_visible(object));

@@ -5,6 +5,10 @@ use std::{fs, net::TcpStream, process::Command, thread, time::Duration};
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
+    activesync::{
+        Element, INBOX, Phone,
+        tags::{base, item_operations},
+    },
     cluster::{TIMEOUT, wait},
     node::{NodeOptions, PASSWORD, TestNode},
     wire::{Imap, LineStream, Smtp, tls_config},
@@ -76,6 +80,16 @@ fn ews_request(client: &Client<'_>) -> Result<String> {
     Ok(soap(&format!("<GetAttachment><AttachmentIds>{ids}</AttachmentIds></GetAttachment>")))
 }
 
+/// Returns the ActiveSync request for the attachment of the user's only message.
+fn activesync_request(phone: &mut Phone) -> Result<Element> {
+    let inbox = phone.id(INBOX);
+    let item = phone.sync(&inbox)?.items.values().next().context("no message")?.clone();
+    let path = [base::Attachments, base::Attachment, base::FileReference];
+    let reference = item.at(&path).context("no attachment")?.clone();
+    let fetch = item_operations::Fetch.of([item_operations::Store.text("Mailbox"), reference]);
+    Ok(item_operations::ItemOperations.of([fetch]))
+}
+
 /// Downloads the attachment by each protocol and uploads it, all at the same time.
 fn use_all_protocols(node: &TestNode, user: &str, attachment: &[u8]) -> Result<()> {
     let client = wait(TIMEOUT, || Client::new(node, user, "example.test"))?;
@@ -84,6 +98,9 @@ fn use_all_protocols(node: &TestNode, user: &str, attachment: &[u8]) -> Result<(
     let blob = client.jmap("Email/get", get)?["list"][0]["attachments"][0]["blobId"].take();
     let (account, blob) = (email["accountId"].as_str().unwrap(), blob.as_str().unwrap());
     let ews = ews_request(&client)?;
+    let mut phone = wait(TIMEOUT, || Phone::set_up(node, user, "phone"))?;
+    phone.connection.timeout = TRANSFER_TIMEOUT;
+    let fetch = activesync_request(&mut phone)?;
     let line_based = |service, commands: String| {
         let mut stream = connect(node, service)?;
         stream.send(commands.as_bytes())?;
@@ -112,6 +129,9 @@ fn use_all_protocols(node: &TestNode, user: &str, attachment: &[u8]) -> Result<(
                 .context("EWS")
             }),
             scope.spawn(|| {
+                read_slowly(phone.connection.start_command(&fetch)?).context("ActiveSync")
+            }),
+            scope.spawn(|| {
                 http(node, user, &upload, ("application/octet-stream", attachment)).map(drop)
             }),
         ];
@@ -119,7 +139,7 @@ fn use_all_protocols(node: &TestNode, user: &str, attachment: &[u8]) -> Result<(
     })
 }
 
-/// `POSTHOUSE_TEST_USERS` changes the number of users. Each makes five transfers.
+/// `POSTHOUSE_TEST_USERS` changes the number of users. Each makes six transfers.
 #[test]
 fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
     let count = std::env::var("POSTHOUSE_TEST_USERS").map_or(Ok(20), |text| text.parse())?;

@@ -163,7 +163,12 @@ impl ImapConnection {
             }
             spill.write(&part).await.map_err(failed)?;
         }
-        self.memory = RECEIVING.reserve(bytes).await;
+        let Some(Some(share)) = stop.run_until_cancelled(RECEIVING.reserve_in_time(bytes)).await
+        else {
+            self.out.writer.untagged("BYE the server is busy; try again later");
+            return Ok(false);
+        };
+        self.memory = share;
         self.framer.put_literal(spill.read(Vec::new()).await.map_err(failed)?.into());
         Ok(true)
     }

@@ -181,8 +181,9 @@ impl Session {
                 self.reply(Reply::ChunkOk);
             }
             Some(error) => {
-                self.record_message_rejection(&transaction, error.into());
-                self.reject(error.into());
+                let reply = self.data_error_reply(error);
+                self.record_message_rejection(&transaction, reply);
+                self.reject(reply);
             }
         }
         Some(None)

@@ -7,6 +7,13 @@ use posthouse_smtp_proto::{DataError, Reply};
 use super::{Session, SessionAction, SessionState};
 
 impl Session {
+    pub(super) fn data_error_reply(&self, error: DataError) -> Reply {
+        match error {
+            DataError::TooLarge => self.size_limit().1,
+            error => Reply::from(error),
+        }
+    }
+
     /// Runs the checks that need no I/O on a complete message, and then requests its acceptance.
     pub(super) fn on_message(
         &mut self,
@@ -17,11 +24,7 @@ impl Session {
         if let Ok(message) = &message {
             self.trace.command(|| format!("({} bytes)", message.len()));
         }
-        let error_reply = |error| match error {
-            DataError::TooLarge => self.size_limit().1,
-            error => Reply::from(error),
-        };
-        let checked = message.map_err(error_reply).and_then(|message| {
+        let checked = message.map_err(|error| self.data_error_reply(error)).and_then(|message| {
             let header = Header::parse(&message);
             if header.bytes().len() > MAX_HEADER {
                 return Err(Reply::HeaderTooLarge);

@@ -340,6 +340,14 @@ async fn cancelled_message_returns_whole_from_sent_to_drafts() {
         if is_cancelled_early {
             assert!(ScheduledMail::new(site.mta.clone()).cancel(GroupId(1), &held).await.unwrap());
         } else {
+            site.add_user(
+                "root",
+                posthouse_directory::User {
+                    rights: posthouse_directory::Rights::Full,
+                    ..Default::default()
+                },
+            )
+            .await;
             let state = posthouse_directory::AccountState::Disabled("left".into());
             site.change(Change::SetState { account: AccountId(held.owner.0), state }).await;
             site.advance_clock(DAY / 12);

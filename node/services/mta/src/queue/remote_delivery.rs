@@ -191,6 +191,13 @@ impl QueueContext {
             Ok(hosts) => hosts,
             Err(outcome) => return outcome,
         };
+        // The transfer keeps the stored message and the signed one. It waits without a connection
+        // permit, which small mail needs.
+        let size = job.active.entry.size as usize;
+        let memory = SENDING.reserve(if size < LARGE_BYTES { 0 } else { 2 * size });
+        let Some(_memory) = self.stop.run_until_cancelled(memory).await else {
+            return DeliveryOutcome::NotAttempted;
+        };
         let clock = || self.env.clock.monotonic();
         let permit = tokio::select! {
             permit = self.destinations.acquire(job.domain, clock) => permit,
@@ -200,12 +207,6 @@ impl QueueContext {
             Ok(permit) => *job.permit.lock() = Some(permit),
             Err(failure) => return DeliveryOutcome::Deferred(failure),
         }
-        // The transfer keeps the stored message and the signed one.
-        let size = job.active.entry.size as usize;
-        let memory = SENDING.reserve(if size < LARGE_BYTES { 0 } else { 2 * size });
-        let Some(_memory) = self.stop.run_until_cancelled(memory).await else {
-            return DeliveryOutcome::NotAttempted;
-        };
         if !job.active.acquire_lease(job.states).await {
             return DeliveryOutcome::NotAttempted;
         }
