@@ -91,7 +91,12 @@ impl RestoreTest<'_> {
         self.report.point = Some(point.info.clone());
         self.set_step("running a test restore");
         self.progress.lock().mailboxes = point.info.mailboxes;
-        *self.mailboxes = point.mailboxes.iter().map(TestedMailbox::new).collect();
+        *self.mailboxes = point
+            .mailboxes
+            .iter()
+            .filter(|one| !one.id.is_migration_state())
+            .map(TestedMailbox::new)
+            .collect();
         let began = self.env.clock.monotonic();
         self.test_directory(&point).await?;
         self.count_recovery_time(began);
@@ -202,8 +207,8 @@ impl RestoreTest<'_> {
                 mailbox.clone(),
                 Some(MailboxManifest { folders: some, audit_log, documents }),
             ));
-            self.report.mailboxes += 1;
-            self.progress.lock().done += 1;
+            self.report.mailboxes += u64::from(!mailbox.id.is_migration_state());
+            self.progress.lock().done = self.report.mailboxes;
         }
         self.test_batch(point, batch).await
     }
@@ -298,11 +303,11 @@ impl RestoreTest<'_> {
                         if let Some(row) = row.and_then(|at| self.mailboxes.get_mut(at)) {
                             row.add(item.body, is_same);
                         }
-                        if is_same {
+                        if !is_same {
+                            self.report_difference(mailbox, &format!("{name}, item {}", item.uid));
+                        } else if !mailbox.id.is_migration_state() {
                             self.report.messages += 1;
                             self.report.bytes += u64::from(item.size);
-                        } else {
-                            self.report_difference(mailbox, &format!("{name}, item {}", item.uid));
                         }
                     }
                 }

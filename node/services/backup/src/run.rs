@@ -190,12 +190,13 @@ impl BackupRun<'_> {
         let at = self.options.header.at;
         let last =
             self.repository.point_files().await?.into_keys().max().max(self.options.last_point);
+        let counted = || mailboxes.iter().filter(|one| !one.id.is_migration_state());
         let info = RestorePointInfo {
             id: at.0.max(last.map_or(0, |last| last + 1)),
             at,
-            mailboxes: mailboxes.len() as u64,
-            messages: mailboxes.iter().map(|one| one.messages).sum(),
-            bytes: mailboxes.iter().map(|one| one.bytes).sum(),
+            mailboxes: counted().count() as u64,
+            messages: counted().map(|one| one.messages).sum(),
+            bytes: counted().map(|one| one.bytes).sum(),
             complete: self.report.missed.is_empty(),
         };
         let all = summaries.iter().map(|one| &one.info).chain([&info]);

@@ -114,7 +114,7 @@ impl RecordProducer {
     }
 
     async fn send_mailbox(&mut self, mailbox: &SavedMailbox, list: MailboxManifest) -> Result<()> {
-        let MailboxManifest { folders, audit_log, documents } = list;
+        let (MailboxManifest { folders, audit_log, documents }, totals) = (list, self.contents);
         let named = folders.iter().map(|folder| folder.state.clone()).collect();
         self.send(BackupRecord::Mailbox { id: mailbox.id, state: mailbox.state, folders: named })
             .await?;
@@ -156,7 +156,7 @@ impl RecordProducer {
                 Err(error) => return Err(error),
             }
         }
-        self.contents.mailboxes += 1;
+        self.contents.end_mailbox(mailbox.id, totals);
         self.send(BackupRecord::MailboxEnd).await
     }
 

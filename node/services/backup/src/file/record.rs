@@ -56,6 +56,17 @@ pub struct BackupTotals {
     pub bytes: u64,
 }
 
+impl BackupTotals {
+    /// Counts a mailbox whose items have been added since `before`. A migration's ledger is not mail.
+    pub(super) fn end_mailbox(&mut self, id: MailboxId, before: Self) {
+        *self = if id.is_migration_state() {
+            before
+        } else {
+            Self { mailboxes: self.mailboxes + 1, ..*self }
+        };
+    }
+}
+
 /// A record of a backup. The variant index is stored in the file, so new variants must be added at
 /// the end.
 #[derive(Debug, Serialize, Deserialize)]

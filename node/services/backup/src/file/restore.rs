@@ -123,7 +123,7 @@ impl<R: AsyncRead + Unpin + Send> FullRestore<R> {
         on_progress: &(dyn Fn(&BackupTotals) + Send + Sync),
     ) -> Result<BackupTotals, BackupError> {
         let mut found = BackupTotals::default();
-        let mut current: Option<MailboxImport> = None;
+        let (mut current, mut before): (Option<MailboxImport>, _) = (None, found);
         loop {
             let record = match self.next.take() {
                 Some(record) => Some(record),
@@ -161,8 +161,8 @@ impl<R: AsyncRead + Unpin + Send> FullRestore<R> {
                 }
                 (Some(BackupRecord::MailboxEnd), Some(one)) => {
                     one.finish(store).await?;
-                    current = None;
-                    found.mailboxes += 1;
+                    found.end_mailbox(one.mailbox, before);
+                    (current, before) = (None, found);
                     on_progress(&found);
                 }
                 (Some(BackupRecord::End(contents)), None) if contents == found => {

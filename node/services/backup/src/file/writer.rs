@@ -171,6 +171,7 @@ impl BackupWriter {
         else {
             return Ok(());
         };
+        let totals = self.contents;
         let named = folders.iter().map(|(folder, _)| folder.clone()).collect();
         self.write_record(&BackupRecord::Mailbox { id: source.mailbox, state, folders: named })
             .await?;
@@ -208,7 +209,7 @@ impl BackupWriter {
         while let Some(rows) = source.next_documents(&mut after).await? {
             self.write_record(&BackupRecord::Documents(rows)).await?;
         }
-        self.contents.mailboxes += 1;
+        self.contents.end_mailbox(source.mailbox, totals);
         self.write_record(&BackupRecord::MailboxEnd).await
     }
 
