@@ -116,6 +116,10 @@ impl DataDirectory {
     pub fn renewals(&self) -> PathBuf {
         self.data.join("renewals")
     }
+    /// Returns the file with the time up to which the stores have skipped numbers for their downtime.
+    pub fn last_skip(&self) -> PathBuf {
+        self.data.join("last-skip")
+    }
     /// Returns the file with the VM generation ID of the last start.
     pub fn vm_generation(&self) -> PathBuf {
         self.data.join("vm-generation")

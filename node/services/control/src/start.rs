@@ -77,14 +77,14 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
     let directory = open_directory(&node, layout, bootstrap, &others)
         .await
         .context("the configuration database cannot be opened")?;
+    let mut downtimes = Downtimes::new(layout, directory.clock_status());
     let followed = directory.clone();
     let _gate = egress::install(move || followed.is_on_standby());
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
-    let mut downtimes = Downtimes::default();
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
             Ok(store) => {
-                downtimes.measure(&store, env.clock.now()).await;
+                downtimes.measure(&store).await;
                 stores.add(store);
             }
             // A lost store that other nodes have is reseeded later.

@@ -6,7 +6,7 @@ use std::{fs, io, path::PathBuf};
 use anyhow::Result;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_datadir::{DataDirectory, write_file};
-use posthouse_directory::{Actor, Change, Feature};
+use posthouse_directory::{Actor, Change, ClockStatus, Feature};
 use posthouse_jobs::NodeState;
 use posthouse_store::{RequestId, Store, proposed_at};
 use uuid::Uuid;
@@ -15,10 +15,8 @@ use crate::replica_removal::{file_names, sync_directory};
 
 /// Marks a request that lacks only its audit entry, for example because the directory has diverged.
 const APPLIED_EXTENSION: &str = "applied";
-/// The downtime that is assumed if the log no longer has a command.
-const UNKNOWN_DOWNTIME_MILLIS: u64 = 24 * 3_600_000;
 /// Keeps a wrong clock from using up the UIDs.
-const MAX_DOWNTIME_MILLIS: u64 = 30 * UNKNOWN_DOWNTIME_MILLIS;
+const MAX_DOWNTIME_MILLIS: u64 = 30 * 24 * 3_600_000;
 
 /// A renewal that has not finished.
 pub(crate) struct PendingRenewal {
@@ -55,36 +53,54 @@ pub(crate) fn pending(layout: &DataDirectory) -> io::Result<Vec<PendingRenewal>>
     Ok(file_names(&layout.renewals())?.iter().filter_map(from_name).collect())
 }
 
-/// For each local store, the milliseconds since its last command. A restored
-/// disk looks like a node that was off.
-#[derive(Clone, Default)]
-pub struct Downtimes(Vec<(GroupId, u64)>);
+/// How long each local store has been closed. A restored disk looks like a node that was off.
+#[derive(Clone)]
+pub struct Downtimes {
+    at_start: ClockStatus,
+    /// Records the time up to which numbers have been skipped. A lost history that skipped a period
+    /// twice would get ahead of the restored one.
+    file: PathBuf,
+    last_activity: Vec<(GroupId, Timestamp)>,
+}
 
 impl Downtimes {
-    /// Must precede the store's first command.
-    pub(crate) async fn measure(&mut self, store: &Store, now: Timestamp) {
-        let Ok(end) = store.group().log_end().await else { return };
-        let millis = match end.command.as_deref().and_then(proposed_at) {
-            Some(last) => now.0.saturating_sub(last.0).min(MAX_DOWNTIME_MILLIS),
-            None if store.group().status().checkpoint == 0 => return,
-            None => UNKNOWN_DOWNTIME_MILLIS,
-        };
-        self.0.push((store.id(), millis));
+    /// `at_start` must be read before the directory catches up.
+    pub(crate) fn new(layout: &DataDirectory, at_start: ClockStatus) -> Self {
+        Self { at_start, file: layout.last_skip(), last_activity: Vec::new() }
     }
 
-    /// Makes the stores that only this node decides skip the numbers that they may have assigned in that time. This must run
-    /// before clients connect.
+    /// Must precede the store's first command.
+    pub(crate) async fn measure(&mut self, store: &Store) {
+        let Ok(end) = store.group().log_end().await else { return };
+        let last = match end.command.as_deref().and_then(proposed_at) {
+            Some(last) => last,
+            None if store.group().status().checkpoint == 0 => return,
+            // A clean stop purges the log.
+            None => self.at_start.guarded_time(),
+        };
+        self.last_activity.push((store.id(), last));
+    }
+
+    /// Makes the stores that only this node decides skip the numbers that they may have assigned in
+    /// that time. This must run before clients connect.
     pub async fn skip(&self, parts: &NodeState) -> Result<()> {
-        let is_supported = parts.directory.supports(Feature::DowntimeSkip);
+        if !parts.directory.supports(Feature::DowntimeSkip) {
+            return Ok(());
+        }
+        let (file, now) = (self.file.clone(), self.at_start.clock.0);
+        let skipped =
+            tokio::fs::read_to_string(&file).await.ok().and_then(|text| text.parse().ok());
         let mut outcome = Ok(());
-        for store in
-            stores_decided_here(parts).filter(|one| is_supported && one.group().failure().is_none())
-        {
-            if let Some(&(id, millis)) = self.0.iter().find(|(id, _)| *id == store.id()) {
+        for store in stores_decided_here(parts).filter(|one| one.group().failure().is_none()) {
+            if let Some(&(id, last)) = self.last_activity.iter().find(|one| one.0 == store.id()) {
+                let millis =
+                    now.saturating_sub(last.0.max(skipped.unwrap_or(0))).min(MAX_DOWNTIME_MILLIS);
                 outcome = outcome.and(parts.stores.skip_downtime(id, millis).await);
             }
         }
-        Ok(outcome?)
+        outcome?;
+        tokio::task::spawn_blocking(move || write_file(&file, now.to_string().as_bytes(), true))
+            .await?
     }
 }
 

@@ -36,10 +36,13 @@ fn old_node(data: &Path) -> Result<TestNode> {
 
 fn check_mail(node: &TestNode) -> Result<()> {
     let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
-    let status = imap.ok("STATUS INBOX (MESSAGES UIDNEXT UIDVALIDITY UNSEEN)")?.join("\n");
-    for part in ["MESSAGES 20", "UIDNEXT 21", "UIDVALIDITY 1", "UNSEEN 15"] {
+    let status = imap.ok("STATUS INBOX (MESSAGES UIDVALIDITY UNSEEN)")?.join("\n");
+    for part in ["MESSAGES 20", "UIDVALIDITY 1", "UNSEEN 15"] {
         ensure!(status.contains(part), "{part} is missing in {status}");
     }
+    imap.ok("EXAMINE INBOX")?;
+    let last = imap.ok("FETCH 20 UID")?.join("\n");
+    ensure!(last.contains("(UID 20)"), "{last}");
     let status = imap.ok("STATUS Work (MESSAGES)")?.join("\n");
     ensure!(status.contains("MESSAGES 1"), "{status}");
     Ok(())

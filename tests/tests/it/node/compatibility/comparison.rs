@@ -48,6 +48,9 @@ impl Comparison {
                     self.compare(&format!("{path}/{index}"), value, &new[index]);
                 }
             }
+            // Each start skips UIDs.
+            (Value::Number(old), Value::Number(new))
+                if path.ends_with("/UIDNEXT") && new.as_u64() > old.as_u64() => {}
             _ => self.differences.push(format!("{path}: was {recorded}, is {current}")),
         }
     }

@@ -107,6 +107,22 @@ fn declaring_a_restore_renews_every_protocol() -> Result<()> {
 }
 
 #[test]
+fn revert_that_nobody_declares_reuses_no_identifier() -> Result<()> {
+    let mut server = start()?;
+    server.node.stop()?;
+    let snapshot = server.node.take_snapshot()?;
+    spawn(&mut server)?;
+    let lost_ids = BTreeSet::from_iter(add_items(&server, "lost")?);
+    // A revert takes time, and the first JMAP id of a mailbox depends on the second.
+    server.machine.shift_clock(5)?;
+    revert(&mut server, &snapshot)?;
+    for id in add_items(&server, "new")? {
+        assert!(!lost_ids.contains(&id), "{id} was reused");
+    }
+    Ok(())
+}
+
+#[test]
 fn only_a_changed_vm_generation_id_renews_the_states() -> Result<()> {
     let mut server = start()?;
     let file = server.machine.path().join("vmgenid_guid");
