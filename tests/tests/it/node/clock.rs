@@ -175,6 +175,8 @@ fn expiry_resumes_after_a_late_restore_is_confirmed() -> Result<()> {
     ensure!(server.reports(PAUSED)?);
     assert_eq!(server.archived()?.len(), 2);
 
+    server.cli("backup take-over --yes --force")?;
+    server.restart(60)?;
     assert_eq!(server.cli("clock confirm --yes")?["paused"], false);
     wait(TIMEOUT, || {
         let left = server.archived()?;

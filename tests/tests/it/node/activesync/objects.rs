@@ -132,7 +132,8 @@ fn events_enter_and_leave_the_filter_and_a_broken_one_blocks_nothing() -> Result
     put("undated", "LOCATION:Nowhere")?;
     let id = phone.id(CALENDAR);
     phone.folder_mut(&id).parameters = vec![air_sync::WindowSize.text(1), options(4)];
-    assert_eq!(phone.sync(&id)?.values(calendar::Subject), ["series", "soon"]);
+    let placeholder = "This item cannot be shown on this device";
+    assert_eq!(phone.sync(&id)?.values(calendar::Subject), [placeholder, "series", "soon"]);
     node.wait_for_log(&["cannot be converted for ActiveSync"])?;
     put("old", &future)?;
     put("soon", past)?;
