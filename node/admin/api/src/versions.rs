@@ -14,6 +14,7 @@ use axum::{
     response::Response,
 };
 use posthouse_directory::{ChangeGuard, Rights};
+use posthouse_documents::unless_overtaken;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
@@ -119,21 +120,31 @@ pub(crate) async fn check(
     let body = Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await?;
     let lock = blake3::hash(operation.path.as_bytes()).as_bytes()[0];
     let _saving = SAVES[usize::from(lock)].lock().await;
-    let mut attempts = 0..GUARDED_ATTEMPTS;
-    loop {
-        let guard = match attempts.next() {
-            Some(_) => context.directory.change_guard().await,
-            None => ChangeGuard::OFF,
+    for attempt in 0..=GUARDED_ATTEMPTS {
+        let guard = match attempt {
+            GUARDED_ATTEMPTS => ChangeGuard::OFF,
+            _ => context.directory.change_guard().await,
         };
-        let current = current_version(context.clone(), operation, parts.clone()).await?;
-        if !current.is_some_and(|current| is_named(&wanted, &current)) {
-            let message = "the object has changed since it was read";
-            return Err(Problem::new(StatusCode::PRECONDITION_FAILED, "stale", message)
-                .remedy("Nothing was saved. Read it again and repeat your change."));
-        }
-        let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
-        if let Some(response) = guard.run(next.clone().run(request)).await {
+        let save = async {
+            let current = current_version(context.clone(), operation, parts.clone()).await?;
+            if !current.is_some_and(|current| is_named(&wanted, &current)) {
+                return Err(stale());
+            }
+            let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
+            Ok(guard.run(next.clone().run(request)).await)
+        };
+        if let Some(response) = unless_overtaken(save).await.transpose()?.flatten() {
             return Ok(response);
         }
     }
+    Err(stale())
+}
+
+fn stale() -> Problem {
+    Problem::new(
+        StatusCode::PRECONDITION_FAILED,
+        "stale",
+        "the object has changed since it was read",
+    )
+    .remedy("Nothing was saved. Read it again and repeat your change.")
 }

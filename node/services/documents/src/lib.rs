@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod audit;
+mod guard;
 mod migration;
 mod read;
 mod spaces;
@@ -15,6 +16,7 @@ use posthouse_directory::{AccountId, ChangeError, Directory};
 use posthouse_store::{CallError, MailboxId, Refusal, StoreError, Stores};
 
 pub use audit::{PendingAudit, forward_pending_audit};
+pub use guard::unless_overtaken;
 pub use migration::migrate;
 pub use read::{DocumentSet, StoredDocument};
 pub use spaces::is_mailbox_space;

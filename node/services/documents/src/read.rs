@@ -9,7 +9,7 @@ use posthouse_directory::{
 };
 use posthouse_store::{CallError, CallResult, DocumentKeys, DocumentRow, ModSeq, Refusal, Stores};
 
-use crate::{MailboxDocuments, migration};
+use crate::{MailboxDocuments, guard, migration};
 
 #[derive(Clone)]
 pub struct StoredDocument {
@@ -135,7 +135,9 @@ impl<'a> MailboxDocuments<'a> {
                 return Ok(DocumentSet::from_directory(self.directory, space, &keys));
             }
             self.prepare_read(space, &keys).await?;
-            Ok(DocumentSet::from_rows(self.directory, space, &self.rows(space, &keys).await?))
+            let rows = self.rows(space, &keys).await?;
+            guard::record(space.key(), &keys, &rows);
+            Ok(DocumentSet::from_rows(self.directory, space, &rows))
         })
     }
 

@@ -10,7 +10,7 @@ use posthouse_store::{
 use crate::{
     MailboxDocuments,
     audit::AuditedChange,
-    directory_error,
+    directory_error, guard,
     read::owner_of,
     spaces::{SPACES, Visibility, rules_of},
 };
@@ -53,7 +53,12 @@ impl<'a> MailboxDocuments<'a> {
             if let Some((key, entries)) = &pending {
                 self.add(&mut batch, Change::put(key.clone(), entries))?;
             }
-            self.commit(batch).await?;
+            let is_guarded = guard::add_conditions(&mut batch.edits);
+            self.commit(batch).await.inspect_err(|error| {
+                if is_guarded && matches!(error, CallError::Refused(Refusal::PreconditionFailed)) {
+                    guard::report_overtaken();
+                }
+            })?;
             if let Some((key, entries)) = pending {
                 self.try_forward_audit(key, entries).await;
             }

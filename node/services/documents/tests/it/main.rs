@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use posthouse_directory::{AccountId, Change, DocumentSpace, User};
-use posthouse_documents::{DocumentSet, forward_pending_audit, migrate};
+use posthouse_documents::{DocumentSet, forward_pending_audit, migrate, unless_overtaken};
 use posthouse_store::{CallError, DocumentChange, DocumentKeys, MailboxId, Refusal};
 use posthouse_testkit::{STORE, TestNode, actor};
 
@@ -201,5 +201,31 @@ async fn clearing_leaves_nothing_for_the_next_owner() {
     node.documents(anna).clear().await.unwrap();
     for space in MIGRATED {
         assert!(node.document_texts(anna, space).await.is_empty(), "{space:?}");
+    }
+}
+
+#[tokio::test]
+async fn change_between_a_guarded_read_and_its_write_stops_the_write() {
+    let (node, anna) = start().await;
+    let space = DocumentSpace::Preferences;
+    for (other, expected) in
+        [(None, "own"), (Some((0, "other")), "other"), (Some((1, "unrelated")), "own")]
+    {
+        let (has_read, has_changed) = (tokio::sync::Notify::new(), tokio::sync::Notify::new());
+        let save = unless_overtaken(async {
+            node.documents(anna).load(space).await.unwrap();
+            has_read.notify_one();
+            has_changed.notified().await;
+            node.documents(anna).change(actor(), put(space, anna, 0, Some("own"))).await.is_ok()
+        });
+        let interfere = async {
+            has_read.notified().await;
+            if let Some((number, text)) = other {
+                node.change_documents(anna, put(space, anna, number, Some(text))).await;
+            }
+            has_changed.notify_one();
+        };
+        assert_eq!(tokio::join!(save, interfere).0, (expected == "own").then_some(true));
+        assert_eq!(node.document_texts(anna, space).await[0], expected);
     }
 }
