@@ -5,7 +5,7 @@ mod api;
 mod comparison;
 mod fixture;
 pub(crate) mod identity_provider;
-mod mock_servers;
+pub(super) mod mock_servers;
 mod queries;
 mod reverted;
 mod rollback;

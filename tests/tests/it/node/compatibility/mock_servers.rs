@@ -11,7 +11,7 @@ use std::{
 use anyhow::Result;
 
 /// Answers every request with a calendar file.
-pub(super) fn serve_file(file: PathBuf) -> Result<String> {
+pub(crate) fn serve_file(file: PathBuf) -> Result<String> {
     listen(file, |mut socket, file| {
         let lines = BufReader::new(&socket).lines().map_while(Result::ok);
         lines.take_while(|line| !line.is_empty()).for_each(drop);
