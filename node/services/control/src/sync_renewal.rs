@@ -89,7 +89,7 @@ impl Downtimes {
         }
         let (file, now) = (self.file.clone(), self.at_start.clock.0);
         let skipped =
-            tokio::fs::read_to_string(&file).await.ok().and_then(|text| text.parse().ok());
+            tokio::fs::read(&file).await.ok().and_then(|json| serde_json::from_slice(&json).ok());
         let mut outcome = Ok(());
         for store in stores_decided_here(parts).filter(|one| one.group().failure().is_none()) {
             if let Some(&(id, last)) = self.last_activity.iter().find(|one| one.0 == store.id()) {
