@@ -52,6 +52,7 @@ mod status;
 mod synchronous;
 
 pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
+pub use divergence::Divergence;
 pub(crate) use divergence::DivergenceState;
 pub(crate) use failover::watch_peer_deaths as watch_leader_deaths;
 pub(crate) use forward::GroupService;

@@ -57,8 +57,8 @@ pub use copy_rate::CopyRateLimiter;
 pub use env::{Environment, Timestamp};
 pub use error::OpenError;
 pub use group::{
-    Group, GroupSpec, GroupState, GroupStatus, LogEnd, MemberStatus, Members, MembershipError,
-    ProposeError, leader_change::LEADER_CHANGE_TIMEOUT,
+    Divergence, Group, GroupSpec, GroupState, GroupStatus, LogEnd, MemberStatus, Members,
+    MembershipError, ProposeError, leader_change::LEADER_CHANGE_TIMEOUT,
 };
 pub use ids::{GroupId, NodeId};
 pub use machine::{

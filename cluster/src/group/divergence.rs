@@ -5,6 +5,8 @@
 //! the only member may have had fewer entries than another member ([`crate::Node::force_members`]).
 //! The member with the extra entries must be rebuilt, or it would differ permanently.
 
+use std::sync::OnceLock;
+
 use openraft::{
     RaftLogReader, entry::RaftEntry, raft::AppendEntriesRequest, vote::leader_id_adv::LeaderId,
 };
@@ -22,12 +24,22 @@ const DIVERGED_CODE: &str = "this member has another history of the group";
 /// The failure that the log and the status report for a diverged member.
 const DIVERGED: &str = "the Raft log of this replica has diverged from the leader's";
 
+/// Why a replica must be rebuilt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Divergence {
+    /// The leader lacks an entry that the replica has committed.
+    Proven,
+    /// The leader's log history begins after the replica's log ends. The replica has probably only
+    /// been absent, but it may hold the only copy of a change.
+    Unchecked,
+}
+
 /// The result of comparing the local log with the logs of leaders.
 #[derive(Debug, Default)]
 pub(crate) struct DivergenceState {
     /// The vote of the last leader that is known to have every locally committed entry.
     verified_vote: Mutex<Option<Vote>>,
-    diverged: std::sync::atomic::AtomicBool,
+    diverged: OnceLock<Divergence>,
 }
 
 impl Group {
@@ -35,7 +47,12 @@ impl Group {
     /// entries are applied; the group must be removed ([`crate::Node::forget_group`]) and restarted
     /// without its state.
     pub fn has_diverged(&self) -> bool {
-        self.inner.divergence.diverged.load(std::sync::atomic::Ordering::SeqCst)
+        self.divergence().is_some()
+    }
+
+    /// Returns the reason if the replica [has diverged](Self::has_diverged).
+    pub fn divergence(&self) -> Option<Divergence> {
+        self.inner.divergence.diverged.get().copied()
     }
 
     /// Rejects a request whose entries conflict with the locally committed ones.
@@ -95,8 +112,9 @@ impl Group {
         let position = AppliedPosition { index: request.index, opaque: request.opaque.clone() };
         let history = codec::decode_history(Some(&position));
         let samples = history.samples_up_to(committed.index);
-        // A replica that cannot be checked may hold the only copy of a change.
-        let Some(last) = samples.last() else { return Err(self.mark_diverged(committed.index)) };
+        let Some(last) = samples.last() else {
+            return Err(self.stop_replica(Divergence::Unchecked, committed.index));
+        };
         if committed.index <= request.index && last.log_id().leader_id != committed.leader_id {
             return Err(self.mark_diverged(committed.index));
         }
@@ -136,11 +154,16 @@ impl Group {
         reused.map(|(own, _)| own.index())
     }
 
-    /// Stops this replica, and returns the code with which it refuses the leader's requests.
     fn mark_diverged(&self, index: u64) -> String {
+        self.stop_replica(Divergence::Proven, index)
+    }
+
+    /// Stops this replica, and returns the code with which it refuses the leader's requests.
+    fn stop_replica(&self, divergence: Divergence, index: u64) -> String {
         let group = &self.inner.spec.name;
-        tracing::error!(target: "error", group, index, "{DIVERGED}: the replica must be rebuilt");
-        self.inner.divergence.diverged.store(true, std::sync::atomic::Ordering::SeqCst);
+        tracing::error!(target: "error", group, index, ?divergence,
+            "{DIVERGED}: the replica must be rebuilt");
+        let _ = self.inner.divergence.diverged.set(divergence);
         self.inner.machine.fail(DIVERGED);
         DIVERGED_CODE.into()
     }

@@ -24,6 +24,7 @@ use crate::{
 mod local;
 
 mod disk;
+mod divergence;
 mod lease;
 mod skip;
 mod snapshots;

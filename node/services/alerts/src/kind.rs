@@ -123,7 +123,7 @@ kinds! {
         Warning, Shared, DAY, LOST_NODE;
     CLUSTER_RECOVERY: "cluster_recovery", "Cluster recovery in progress", "/cluster",
         Warning, Local, QUARTER_HOUR, &[];
-    REPLICA_DIVERGED: "replica_diverged", "Cluster has lost acknowledged changes", "/cluster",
+    REPLICA_DIVERGED: "replica_diverged", "Cluster may have lost acknowledged changes", "/cluster",
         Critical, Shared, AT_ONCE, &[];
     RENEWAL_PENDING: "sync_renewal_pending", "Clients may show outdated mail", "/cluster",
         Critical, Shared, FIVE_MINUTES, &[];

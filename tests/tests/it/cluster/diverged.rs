@@ -88,7 +88,7 @@ fn lost_changes_are_kept_reported_and_restored() -> Result<()> {
     let old_validity = uid_validity(&cluster, 1)?;
     lose_changes(&mut cluster)?;
     let node = cluster.node(2);
-    let loss = "store 1 has lost acknowledged changes";
+    let loss = "store 1 may have lost acknowledged changes";
     wait(TIMEOUT, || critical_problem(node, loss)).with_context(|| cluster.logs())?;
     expect_output(node, "audit", loss)?;
     expect_output(node, "audit", "renewed the synchronisation states of store 1")?;

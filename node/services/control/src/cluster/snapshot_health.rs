@@ -70,7 +70,7 @@ pub(super) fn describe_loss(replica: &DivergedReplica) -> String {
     let DivergedReplica { id, node, store, .. } = replica;
     let group = store.map_or("the configuration database".into(), |store| format!("store {store}"));
     format!(
-        "{group} has lost acknowledged changes, which node {node} keeps in the diverged replica {id}"
+        "{group} may have lost acknowledged changes, which node {node} keeps in the diverged replica {id}"
     )
 }
 
