@@ -129,6 +129,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     if let Err(error) = vm_generation::check(&layout, &open.parts).await {
         tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
     }
+    open.parts.stores.set_starting(false);
     vm_generation::require_quorum(&layout, &open.parts, &stop_serving).await;
     let mut certificate = CertificateSync::new(open.parts.clone(), layout.tls());
     if certificate.sync().await {

@@ -303,6 +303,11 @@ impl Store {
         self.inner.group.has_lease()
     }
 
+    /// Returns whether this node is the store's only voter.
+    pub fn is_sole_voter(&self) -> bool {
+        self.inner.group.members().voters.into_iter().eq([self.inner.node])
+    }
+
     /// Returns a description of any corruption in this node's database, which is checked once a
     /// day.
     pub fn damage(&self) -> Option<String> {

@@ -14,7 +14,7 @@ mod without_private;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -68,6 +68,8 @@ struct Inner {
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// The stores that were unreachable on the last attempt.
     down: RwLock<BTreeSet<GroupId>>,
+    /// See [`Stores::set_starting`].
+    is_starting: AtomicBool,
     recent_copies: recent_copies::RecentCopies,
     documents: document_cache::DocumentCache,
 }
@@ -102,6 +104,7 @@ impl Stores {
             indexing: IndexingCoordinator::default(),
             leaders: Mutex::default(),
             down: RwLock::default(),
+            is_starting: AtomicBool::new(false),
             recent_copies: Default::default(),
         });
         serve::start(&inner, &*network);

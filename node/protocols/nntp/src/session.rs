@@ -3,6 +3,8 @@
 
 mod articles;
 mod groups;
+#[cfg(test)]
+mod tests;
 
 use posthouse_directory::AccountId;
 use posthouse_mailbox::{

@@ -50,6 +50,7 @@ pub struct OpenNode {
 }
 
 /// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
+/// The caller ends [`Stores::set_starting`] after [`Downtimes::skip`].
 pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNode> {
     config.check_level()?;
     let env = Environment::real();
@@ -81,6 +82,8 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
     let followed = directory.clone();
     let _gate = egress::install(move || followed.is_on_standby());
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
+    // The wait for an upgrade has no limit, and must not take the stores from the other nodes.
+    stores.set_starting(!directory.needs_upgrade());
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
             Ok(store) => {

@@ -107,9 +107,7 @@ impl Downtimes {
 /// Returns the stores of which this node is the only voter. Other voters would still have what a
 /// replica has lost.
 pub(crate) fn stores_decided_here(parts: &NodeState) -> impl Iterator<Item = Store> {
-    let is_only_voter =
-        |store: &Store| store.group().members().voters.iter().map(|node| node.0).eq([parts.node]);
-    parts.stores.local().into_iter().filter(is_only_voter)
+    parts.stores.local().into_iter().filter(Store::is_sole_voter)
 }
 
 /// Attempts all pending renewals, and returns the first error.

@@ -1,6 +1,6 @@
 //! The server side of the node-to-node protocol.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Weak, atomic::Ordering};
 
 use bytes::Bytes;
 use posthouse_cluster::{
@@ -52,6 +52,12 @@ pub(super) fn start(inner: &Arc<Inner>, network: &dyn Network) {
 }
 
 impl Stores {
+    /// Sets whether the stores of which this node is the only voter refuse the calls of other nodes,
+    /// which retry them. Such a store may have been reverted, and must first skip its downtime.
+    pub fn set_starting(&self, is_starting: bool) {
+        self.inner.is_starting.store(is_starting, Ordering::SeqCst);
+    }
+
     pub(super) fn local_store(&self, store: GroupId) -> Result<Store, String> {
         self.store(store).ok_or_else(|| format!("store {} is not on this node", store.0))
     }
@@ -87,6 +93,10 @@ impl Stores {
     }
 
     async fn execute_call(&self, store: &Store, call: Call) -> StoreResponse {
+        if self.inner.is_starting.load(Ordering::SeqCst) && store.is_sole_voter() {
+            let reason = format!("{} is starting", store.node());
+            return StoreResponse::Failed(StoreError::Unreachable(reason).into());
+        }
         match store.attempt(call).await {
             Ok(response) => StoreResponse::Done(response),
             Err(AttemptError::NotLeader(leader)) => StoreResponse::NotLeader(leader),

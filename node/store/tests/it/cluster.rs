@@ -2,14 +2,18 @@
 //! or duplicated.
 
 use std::{
+    collections::BTreeSet,
     io::{Read, Seek, SeekFrom, Write},
+    pin::pin,
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    GroupId, NodeId,
-    network::{MAX_MESSAGE_SIZE, Service},
+    Group, GroupId, NodeId,
+    env::BoxFuture,
+    network::{MAX_MESSAGE_SIZE, RequestHandler, Service},
 };
 use posthouse_store::{
     BodyHash, Event, Item, ItemParts, MailboxId, Request, Response, StoreError, Stores, UidSet,
@@ -346,4 +350,56 @@ async fn large_message_is_transferred_in_chunks() {
     assert!(body(cluster.stores(2), item.body).await.unwrap() == message);
     println!("40 MiB there and back in {:?}", since.elapsed());
     assert!(cluster.wires.max_message_size(Service::BODIES) < MAX_MESSAGE_SIZE / 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn forwarded_mail_waits_until_a_sole_voter_has_skipped_its_downtime() {
+    let mut cluster = Cluster::new(2).await;
+    cluster.add_store(GroupId(1), &[1]).await;
+    cluster.create_mailbox(ADA, 1).await;
+    let voter = cluster.stores(1);
+    voter.set_starting(true);
+    let mut delivery = pin!(assert_accepted(cluster.stores(2), deliver(1, &[ADA], b"text\r\n")));
+    assert!(tokio::time::timeout(Duration::from_secs(1), &mut delivery).await.is_err());
+    voter.skip_downtime(GroupId(1), 60_000).await.unwrap();
+    voter.set_starting(false);
+    delivery.await;
+    assert_eq!(Vec::from_iter(inbox(voter).await.iter().map(|item| item.uid)), [601]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn starting_leader_of_several_voters_accepts_forwarded_mail() {
+    let cluster = with_ada().await;
+    cluster.stores(1).set_starting(true);
+    assert_accepted(cluster.stores(2), deliver(1, &[ADA], b"text\r\n")).await;
+}
+
+/// Never responds.
+struct SilentHandler;
+
+impl RequestHandler for SilentHandler {
+    fn handle(&self, _: NodeId, _: Bytes) -> BoxFuture<Result<Bytes, String>> {
+        Box::pin(std::future::pending())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sole_voter_waits_once_for_a_nearby_learner_that_stores_no_body() {
+    let mut cluster = Cluster::new(2).await;
+    cluster.add_store(GroupId(1), &[1]).await;
+    cluster.create_mailbox(ADA, 1).await;
+    cluster.open(GroupId(1), 2, false).await;
+    let group = cluster.store(1, 1).group().clone();
+    group.add_learner(NodeId(2)).await.unwrap();
+    group.set_nearby_nodes(&BTreeSet::from([NodeId(2)]));
+    wait_until("the learner follows", || !group.synchronous_learners().is_empty()).await;
+    let timeouts_of_delivery = async |number: u64| {
+        let (start, message) = (Instant::now(), sized_message(number, LARGE_SIZE));
+        assert_accepted(cluster.stores(1), deliver(number.into(), &[ADA], &message)).await;
+        start.elapsed().as_millis() / Group::SYNCHRONOUS_TIMEOUT.as_millis()
+    };
+    assert_eq!(timeouts_of_delivery(1).await, 0);
+    cluster.wires.end(NodeId(2)).serve(Service::BODIES, Arc::new(SilentHandler));
+    assert_eq!(timeouts_of_delivery(2).await, 1);
+    assert_eq!(timeouts_of_delivery(3).await, 0);
 }

@@ -128,6 +128,10 @@ impl Network for Endpoint {
         self.wires.0.lock().handlers.insert((self.me, service), handler);
     }
 
+    fn recent_round_trip(&self, node: NodeId) -> Option<Duration> {
+        (!self.wires.0.lock().cut.contains(&(self.me, node))).then_some(Duration::ZERO)
+    }
+
     fn peers(&self) -> Vec<PeerState> {
         let state = self.wires.0.lock();
         let others = state.nodes.iter().filter(|node| **node != self.me);
