@@ -47,6 +47,8 @@ pub enum Feature {
     PreservedItems,
     /// The ledger of a collection account outlives the account.
     RemovedCollections,
+    /// Requests with an idempotency key are recorded in the sender's mailbox.
+    RequestReceipts,
     /// The URLs of Internet calendars are encrypted.
     SealedCalendarUrls,
     /// The authors of mail rules are recorded, and a rule ends with its author's access.
@@ -125,6 +127,7 @@ impl DocumentSpace {
             Self::DeletedDeviceUser => Some(Feature::DevicesOutliveUser),
             Self::EarlyReply | Self::OpenInvitation => Some(Feature::KeptSchedulingMessages),
             Self::RemovedCollection => Some(Feature::RemovedCollections),
+            Self::RequestReceipt => Some(Feature::RequestReceipts),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::Standby => Some(Feature::Standby),
             Self::RemovedEvent => Some(Feature::PreservedItems),

@@ -275,6 +275,8 @@ document_spaces! {
     OpenInvitation: "open invitation", "open invitation", Account;
     /// A collection account whose ledger is kept. Key: its id.
     RemovedCollection: "removed collection", "record of a removed collection account", Nothing;
+    /// A request with an idempotency key. Key: account, then the hash of the request.
+    RequestReceipt: "request receipt", "record of a request", Account;
 }
 
 impl DocumentSpace {

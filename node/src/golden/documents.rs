@@ -88,6 +88,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             vec![json::<posthouse_calendar::KeptMessage>("")]
         }
         DocumentSpace::RemovedCollection => vec![json::<posthouse_collection::RemovedAccount>("")],
+        DocumentSpace::RequestReceipt => vec![json::<posthouse_documents::RequestReceipt>("")],
         DocumentSpace::RuleAuthor => vec![json::<posthouse_mailbox::RuleAuthor>("")],
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],

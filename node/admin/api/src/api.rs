@@ -118,9 +118,10 @@ pub(crate) use session::login_error;
 /// Builds the API routes, each guarded by [`access::enforce`].
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let guard = middleware::from_fn_with_state(context.clone(), access::enforce);
+    let repetitions = repetition::Repetitions::new(context.clone());
     let routes = operation::routes()
         .route_layer(middleware::from_fn_with_state(context.clone(), versions::check))
         .route_layer(middleware::from_fn(unknown_fields::refuse))
-        .route_layer(middleware::from_fn(repetition::answer_once));
+        .route_layer(middleware::from_fn_with_state(repetitions, repetition::answer_once));
     Router::new().nest(API_PREFIX, routes.route_layer(guard)).with_state(context)
 }

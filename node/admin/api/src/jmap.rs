@@ -36,7 +36,8 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// client's address and the user's [`Identity`].
 pub fn with_jmap(web_ui: Router, jmap: Router, context: Arc<HttpContext>) -> Router {
     let auth = context.auth.clone();
-    let jmap = jmap.layer(from_fn(repetition::answer_once));
+    let repetitions = repetition::Repetitions::new(context.clone());
+    let jmap = jmap.layer(from_fn_with_state(repetitions, repetition::answer_once));
     let jmap = jmap.layer(from_fn_with_state(context, authenticate));
     let jmap = with_negotiate(jmap, auth, Service::Jmap, may_negotiate)
         .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))

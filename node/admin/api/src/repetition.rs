@@ -1,14 +1,14 @@
 //! Answers a repeated POST request with the response to the first one. A client that has lost the
 //! response marks the repetition by sending the same `Idempotency-Key` and the same body.
+//!
+//! A response can contain a secret, so it stays in the memory of one node. After a restart or a
+//! failover, a receipt in the sender's mailbox still prevents a second run.
 
-use std::{
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, Bytes, HttpBody, to_bytes},
-    extract::{FromRequest, Request},
+    extract::{FromRequest, Request, State},
     http::{Method, StatusCode, request, response},
     middleware::Next,
     response::Response,
@@ -17,9 +17,10 @@ use parking_lot::Mutex;
 use posthouse_auth::Identity;
 use posthouse_cache::Cache;
 use posthouse_directory::{AccountId, Rights};
+use posthouse_documents::MailboxDocuments;
 use posthouse_store::Actor;
 
-use crate::{Caller, Problem};
+use crate::{Caller, HttpContext, Problem};
 
 const KEY_HEADER: &str = "idempotency-key";
 const KEPT_FOR: Duration = Duration::from_mins(15);
@@ -34,8 +35,40 @@ type Slot = Arc<tokio::sync::Mutex<Option<(response::Parts, Option<Bytes>)>>>;
 type Sender = (Option<AccountId>, Option<Rights>);
 type Slots = Cache<blake3::Hash, Slot, MAX_KEPT_PER_SENDER>;
 
-static RESPONSES: LazyLock<Mutex<Cache<Option<AccountId>, Slots, MAX_SENDERS>>> =
-    LazyLock::new(Mutex::default);
+/// The state of [`answer_once`].
+pub(crate) struct Repetitions {
+    context: Arc<HttpContext>,
+    responses: Mutex<Cache<Option<AccountId>, Slots, MAX_SENDERS>>,
+}
+
+impl Repetitions {
+    pub(crate) fn new(context: Arc<HttpContext>) -> Arc<Self> {
+        Arc::new(Self { context, responses: Mutex::default() })
+    }
+
+    /// Runs a request unless a node has begun it before. It also runs if its receipt cannot be
+    /// stored, because it may be the one that repairs the store.
+    async fn run_unless_begun(
+        &self,
+        (account, hash): (Option<AccountId>, blake3::Hash),
+        work: impl Future<Output = Response>,
+    ) -> Result<Response, Problem> {
+        let Some(account) = account else { return Ok(work.await) };
+        let (stores, now) = (self.context.impatient_stores(), self.context.env.clock.now());
+        let documents = MailboxDocuments::new(&self.context.directory, &stores, account);
+        if let Ok(false) = documents.record_request(hash.as_bytes(), now, KEPT_FOR).await {
+            let message = "the server has already received this request, so check the result \
+                           before you repeat it";
+            return Err(Problem::new(StatusCode::CONFLICT, "repeated", message));
+        }
+        let response = work.await;
+        if !response.status().is_success() {
+            // A receipt that stays only makes the sender check the result.
+            let _ = documents.forget_request(hash.as_bytes()).await;
+        }
+        Ok(response)
+    }
+}
 
 /// Identifies the sender, the operation and the key, if an authenticated request has a key.
 fn identify(request: &request::Parts) -> Option<(Sender, blake3::Hasher)> {
@@ -49,7 +82,10 @@ fn identify(request: &request::Parts) -> Option<(Sender, blake3::Hasher)> {
     Some((sender, hasher))
 }
 
-async fn run_once(slot: Slot, request: Request, next: Next) -> Result<Response, Problem> {
+async fn run_once(
+    slot: Slot,
+    work: impl Future<Output = Result<Response, Problem>>,
+) -> Result<Response, Problem> {
     let mut kept = slot.lock().await;
     if let Some((parts, body)) = kept.clone() {
         let body = body.ok_or_else(|| {
@@ -58,7 +94,7 @@ async fn run_once(slot: Slot, request: Request, next: Next) -> Result<Response, 
         })?;
         return Ok(Response::from_parts(parts, Body::from(body)));
     }
-    let response = next.run(request).await;
+    let response = work.await?;
     if !response.status().is_success() {
         return Ok(response);
     }
@@ -82,15 +118,20 @@ async fn run_once(slot: Slot, request: Request, next: Next) -> Result<Response, 
     Ok(Response::from_parts(parts, Body::from(body)))
 }
 
-pub(crate) async fn answer_once(request: Request, next: Next) -> Result<Response, Problem> {
+pub(crate) async fn answer_once(
+    State(state): State<Arc<Repetitions>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
     let Some(((account, _), mut hasher)) = identify(&parts) else {
         return Ok(next.run(Request::from_parts(parts, body)).await);
     };
     let body = Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await?;
     let key = hasher.update(&body).finalize();
-    let slot = RESPONSES.lock().update(account, |slots| slots.update(key, |slot| slot.clone()));
-    let work = run_once(slot, Request::from_parts(parts, Body::from(body)), next);
+    let slot = state.responses.lock().update(account, |all| all.update(key, |slot| slot.clone()));
+    let run = next.run(Request::from_parts(parts, Body::from(body)));
+    let work = run_once(slot, async move { state.run_unless_begun((account, key), run).await });
     // The work goes on when the connection is lost, so that the repetition finds its result.
     let work = tokio::spawn(posthouse_memory::in_same_request(Actor::current().scope(work)));
     work.await.map_err(|error| Problem::internal(&error.to_string()))?

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 
-use posthouse_store::{DocumentEdit, DocumentKeys, DocumentRow, ModSeq};
+use posthouse_store::{DocumentEdit, DocumentKeys, DocumentRow, ModSeq, Refusal};
 
 /// The keys that were selected in a space, and the versions of their documents and tombstones.
 struct Read {
@@ -22,7 +22,7 @@ tokio::task_local! {
     static STATE: RefCell<State>;
 }
 
-/// Runs `work`, whose first change is refused if one of its documents has changed since `work`
+/// Runs `work`, whose changes are all refused if a document of the first one has changed since `work`
 /// first read it. Returns `None` in that case.
 pub async fn unless_overtaken<T>(work: impl Future<Output = T>) -> Option<T> {
     let guarded = async {
@@ -42,16 +42,20 @@ pub(crate) fn record(space: &'static str, keys: &DocumentKeys, rows: &[DocumentR
 }
 
 /// Adds the conditions of the current task to its first change. Returns whether there are any.
-pub(crate) fn add_conditions(edits: &mut [DocumentEdit]) -> bool {
-    let taken = STATE.try_with(|state| match &mut *state.borrow_mut() {
-        State::Overtaken => None,
-        state => Some(std::mem::replace(state, State::Off)),
-    });
-    let Ok(Some(State::Reading(reads))) = taken else { return false };
-    for edit in edits.iter_mut() {
-        edit.if_version = reads.iter().find_map(|read| read.version_of(edit));
+pub(crate) fn add_conditions(edits: &mut [DocumentEdit]) -> Result<bool, Refusal> {
+    match STATE.try_with(|state| state.replace(State::Off)) {
+        Ok(State::Reading(reads)) => {
+            for edit in edits.iter_mut() {
+                edit.if_version = reads.iter().find_map(|read| read.version_of(edit));
+            }
+            Ok(edits.iter().any(|edit| edit.if_version.is_some()))
+        }
+        Ok(State::Overtaken) => {
+            report_overtaken();
+            Err(Refusal::PreconditionFailed)
+        }
+        Ok(State::Off) | Err(_) => Ok(false),
     }
-    edits.iter().any(|edit| edit.if_version.is_some())
 }
 
 pub(crate) fn report_overtaken() {

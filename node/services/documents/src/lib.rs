@@ -9,6 +9,7 @@ mod audit;
 mod guard;
 mod migration;
 mod read;
+mod receipts;
 mod spaces;
 mod write;
 
@@ -19,6 +20,7 @@ pub use audit::{PendingAudit, forward_pending_audit};
 pub use guard::unless_overtaken;
 pub use migration::migrate;
 pub use read::{DocumentSet, StoredDocument};
+pub use receipts::RequestReceipt;
 pub use spaces::is_mailbox_space;
 pub use write::ConditionalWrite;
 

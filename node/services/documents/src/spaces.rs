@@ -41,6 +41,7 @@ pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::DeviceActivity, MIB, Visibility::Silent),
     rules(DocumentSpace::ClientData, 64 * MIB, Visibility::Silent),
     rules(DocumentSpace::DuplicateRecord, 16 * MIB, Visibility::Silent),
+    rules(DocumentSpace::RequestReceipt, MIB, Visibility::Silent),
     rules(DocumentSpace::EarlyReply, 4 * MIB, Visibility::Silent),
     rules(DocumentSpace::OpenInvitation, 8 * MIB, Visibility::Silent),
     rules(DocumentSpace::PendingAudit, 4 * MIB, Visibility::Silent),

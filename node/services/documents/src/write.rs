@@ -53,7 +53,7 @@ impl<'a> MailboxDocuments<'a> {
             if let Some((key, entries)) = &pending {
                 self.add(&mut batch, Change::put(key.clone(), entries))?;
             }
-            let is_guarded = guard::add_conditions(&mut batch.edits);
+            let is_guarded = guard::add_conditions(&mut batch.edits)?;
             self.commit(batch).await.inspect_err(|error| {
                 if is_guarded && matches!(error, CallError::Refused(Refusal::PreconditionFailed)) {
                     guard::report_overtaken();

@@ -3,7 +3,12 @@
 use posthouse_directory::Rights;
 use serde_json::{Value, json};
 
-use crate::{calendars::send, support::TestNode};
+use crate::{
+    calendars::send,
+    support::{TestNode, web_ui::WEB_UI},
+};
+
+const CSRF: (&str, &str) = (posthouse_api_types::CSRF_HEADER, "1");
 
 /// Returns a request that contains the text.
 type Body<'a> = &'a dyn Fn(&'static str) -> Value;
@@ -50,15 +55,36 @@ async fn repeated_creation_makes_one_item_and_belongs_to_its_sender() {
     node.user("root", Rights::Full, node.domain("other.test").await).await;
     let (mut admin, mut root) = (node.command_line(), node.login("root@other.test").await);
     let create = async |client: &mut crate::support::Client, name: &str, key: &str| {
-        let (body, headers) = (json!({"name": name}), [("idempotency-key", key)]);
+        let (body, headers) = (json!({"name": name}), [("idempotency-key", key), CSRF]);
         client.send_with("POST", "/api/v1/groups", Some(body), &headers).await
     };
     let first = create(&mut admin, "sales", "1").await;
     let again = create(&mut admin, "sales", "1").await;
     assert_eq!((again.status.as_u16(), again.json()), (201, first.json()));
     assert!(create(&mut admin, "sales", "2").await.status.is_client_error());
-    assert_ne!(create(&mut root, "sales", "1").await.json()["id"], first.json()["id"]);
+    assert_eq!(create(&mut root, "sales", "1").await.status, 409);
     assert_eq!(create(&mut admin, "support", "1").await.json()["name"], "support");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn creation_that_is_repeated_at_another_node_runs_only_if_it_had_failed() {
+    let mut node = TestNode::start().await;
+    node.user("root", Rights::Full, node.domain("other.test").await).await;
+    let create = async |node: &TestNode, path: &str, body: Value| {
+        let mut root = node.login("root@other.test").await;
+        let response =
+            root.send_with("POST", path, Some(body), &[("idempotency-key", "1"), CSRF]).await;
+        (response.status.as_u16(), response.json()["code"].as_str().map(str::to_owned))
+    };
+    let group = async |node: &TestNode| create(node, "/api/v1/groups", json!({"name": "a"})).await;
+    let invalid = async |node: &TestNode| create(node, "/api/v1/groups", json!({"name": ""})).await;
+    let refused = invalid(&node).await;
+    assert!(matches!(refused.0, 400 | 422), "{refused:?}");
+    assert_eq!(group(&node).await, (201, None));
+
+    node.router = posthouse_api::router(node.context.clone(), &WEB_UI);
+    assert_eq!(group(&node).await, (409, Some("repeated".into())));
+    assert_eq!(invalid(&node).await, refused);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

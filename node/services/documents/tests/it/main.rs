@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use posthouse_cluster::Environment;
 use posthouse_directory::{AccountId, Change, DocumentSpace, User};
 use posthouse_documents::{DocumentSet, forward_pending_audit, migrate, unless_overtaken};
 use posthouse_store::{CallError, DocumentChange, DocumentKeys, MailboxId, Refusal};
@@ -216,7 +217,9 @@ async fn change_between_a_guarded_read_and_its_write_stops_the_write() {
             node.documents(anna).load(space).await.unwrap();
             has_read.notify_one();
             has_changed.notified().await;
-            node.documents(anna).change(actor(), put(space, anna, 0, Some("own"))).await.is_ok()
+            let save = || node.documents(anna).change(actor(), put(space, anna, 0, Some("own")));
+            // The second attempt is that of a caller that ignores the refusal.
+            save().await.is_ok() | save().await.is_ok()
         });
         let interfere = async {
             has_read.notified().await;
@@ -228,4 +231,25 @@ async fn change_between_a_guarded_read_and_its_write_stops_the_write() {
         assert_eq!(tokio::join!(save, interfere).0, (expected == "own").then_some(true));
         assert_eq!(node.document_texts(anna, space).await[0], expected);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn request_is_new_until_it_is_recorded_and_after_its_receipt_has_ended() {
+    let (node, anna) = start().await;
+    let (begin, lifetime) = (Environment::real().clock.now(), Duration::from_secs(1));
+    let is_new = async |request: &[u8], millis| {
+        let now = begin.after(Duration::from_millis(millis));
+        node.documents(anna).record_request(request, now, lifetime).await.unwrap()
+    };
+    for (request, millis, expected) in [
+        (b"a", 0, true),
+        (b"a", 999, false),
+        (b"b", 999, true),
+        (b"a", 1000, true),
+        (b"a", 1001, false),
+    ] {
+        assert_eq!(is_new(request, millis).await, expected, "{request:?} at {millis}");
+    }
+    node.documents(anna).forget_request(b"a").await.unwrap();
+    assert!(is_new(b"a", 1002).await);
 }

@@ -17,8 +17,11 @@ export async function once<T>(
     if (Date.now() - sent > REPEAT_MS) unanswered.delete(other);
   const key = unanswered.get(request)?.key ?? crypto.randomUUID();
   unanswered.set(request, { key, sent: Date.now() });
-  // The server keeps only successes, so the key can stay after any error.
-  const answer = await send({ "Idempotency-Key": key });
+  const answer = await send({ "Idempotency-Key": key }).catch((error: unknown) => {
+    // The user has been asked to check the result, so the next attempt is deliberate.
+    if ((error as { status?: number }).status === 409) unanswered.delete(request);
+    throw error;
+  });
   unanswered.delete(request);
   return answer;
 }
