@@ -12,6 +12,7 @@ mod expunge;
 mod fetch;
 mod fetch_content;
 mod fetch_flags;
+mod fetch_values;
 mod flags;
 mod folders;
 mod list;

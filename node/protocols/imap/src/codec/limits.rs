@@ -26,6 +26,11 @@ pub const MAX_SEARCH_DEPTH: usize = 64;
 pub const MAX_SEARCH_KEYS: usize = 2_000;
 /// The maximum number of items, flags, patterns or fields in one list.
 pub const MAX_LIST_ITEMS: usize = 1_000;
+/// The maximum size of the sections and decoded parts that one FETCH takes from a message, as a
+/// multiple of its size. [`FETCH_ALLOWANCE`] is added.
+pub const MAX_FETCH_COPIES: usize = 3;
+/// Lets a client ask for many sections of a small message.
+pub const FETCH_ALLOWANCE: usize = 1 << 20;
 /// The maximum number of patterns in one LIST command.
 pub const MAX_PATTERNS: usize = 32;
 /// The maximum cost of one LIST command: the total length of the patterns times the total length of
@@ -93,6 +98,11 @@ pub const LIMITS: &[LimitSpec] = &[
         "timeout for a command, TLS handshake or SASL response before login, seconds",
         PRE_LOGIN_TIMEOUT.as_secs(),
         "connection closed",
+    ),
+    row(
+        "sections and decoded parts of one FETCH beyond 1 MiB, as a multiple of the message's size",
+        MAX_FETCH_COPIES as u64,
+        "NO [LIMIT]",
     ),
     row("login timeout, seconds", LOGIN_TIMEOUT.as_secs(), "BYE"),
     row("idle timeout within a command, seconds", READ_TIMEOUT.as_secs(), "connection closed"),

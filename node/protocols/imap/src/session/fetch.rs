@@ -5,28 +5,23 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use posthouse_mailbox::FlagUpdate;
-use posthouse_memory::{LARGE_BYTES, in_request, take_share};
+use posthouse_memory::{in_request, take_share};
 use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    fetch_content::Content, fetch_flags, section,
+    fetch_content::Content,
+    fetch_flags,
+    fetch_values::{BodyValue, as_section, body_values, is_binary},
 };
 use crate::codec::{
-    FetchArgs, FetchItem, PartialRange, RangeSet, ResponseCode, Section, SectionText, SequenceSet,
-    bodystructure, date,
+    FetchArgs, FetchItem, PartialRange, RangeSet, Section, SectionText, SequenceSet, bodystructure,
+    date,
 };
 
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
 const BATCH_SIZE: u32 = 500;
 const BATCH_SIZE_WITH_STRUCTURE: u32 = 200;
-
-/// The value of a data item that needs the message content.
-enum BodyValue {
-    Nil,
-    Bytes(Bytes),
-    Size(usize),
-}
 
 struct FetchPlan {
     items: Vec<FetchItem>,
@@ -71,22 +66,6 @@ fn plan_fetch(uid: bool, condstore: bool, fetch: FetchArgs) -> FetchPlan {
     });
     let parts = ItemParts { structure };
     FetchPlan { items, parts, content, sets_seen, changed_since: fetch.changed_since.unwrap_or(0) }
-}
-
-const fn is_binary(item: &FetchItem) -> bool {
-    matches!(item, FetchItem::Binary { .. } | FetchItem::BinarySize { .. })
-}
-
-/// Returns the section that a data item refers to, if any.
-fn as_section(item: &FetchItem) -> Option<(Section, Option<PartialRange>)> {
-    let whole = |text| Some((Section { part: Vec::new(), text }, None));
-    match item {
-        FetchItem::Section { section, partial, .. } => Some((section.clone(), *partial)),
-        FetchItem::Rfc822 => whole(SectionText::All),
-        FetchItem::Rfc822Header => whole(SectionText::Header),
-        FetchItem::Rfc822Text => whole(SectionText::Text),
-        _ => None,
-    }
 }
 
 impl<P: SessionBackend> ImapSession<P> {
@@ -207,7 +186,7 @@ impl<P: SessionBackend> ImapSession<P> {
             None => None,
         };
         let values = match message {
-            Some(message) => body_values(plan, &message, structure.as_ref())?,
+            Some(message) => body_values(&plan.items, &message, structure.as_ref())?,
             None if plan.content != Content::Nothing => return Ok(()),
             None => Vec::new(),
         };
@@ -218,7 +197,7 @@ impl<P: SessionBackend> ImapSession<P> {
             if as_section(requested).is_some() || is_binary(requested) {
                 out.writer.text(response_label(requested)).text(" ");
                 let is_literal8 = matches!(requested, FetchItem::Binary { .. });
-                write_value(values.next().unwrap_or(BodyValue::Nil), is_literal8, out).await?;
+                write_value(values.next().unwrap_or(BodyValue::Nil), is_literal8, out);
             } else {
                 write_metadata_item(requested, item, structure.as_ref(), out);
             }
@@ -228,60 +207,11 @@ impl<P: SessionBackend> ImapSession<P> {
             out.writer.flags(&item.flags);
         }
         out.writer.text(")\r\n");
-        Ok(())
+        Ok(out.send_literals().await?)
     }
 }
 
-/// Computes the values that need the message content, in the requested order.
-fn body_values(
-    plan: &FetchPlan,
-    message: &Bytes,
-    structure: Option<&MessageStructure>,
-) -> Result<Vec<BodyValue>, CommandError> {
-    let mut values = Vec::new();
-    for requested in &plan.items {
-        if let Some((section, partial)) = as_section(requested) {
-            let bytes = section::extract(message, structure, &section);
-            values.push(
-                bytes.map_or(BodyValue::Nil, |b| {
-                    BodyValue::Bytes(section::apply_partial(&b, partial))
-                }),
-            );
-        } else if let FetchItem::Binary { part, partial, .. } = requested {
-            let bytes = decode_part(message, structure, part)?;
-            values.push(bytes.map_or(BodyValue::Nil, |b| {
-                BodyValue::Bytes(section::apply_partial(&b, *partial))
-            }));
-        } else if let FetchItem::BinarySize { part } = requested {
-            let bytes = decode_part(message, structure, part)?;
-            values.push(BodyValue::Size(bytes.map_or(0, |bytes| bytes.len())));
-        }
-    }
-    // A slice that waits behind a slow literal would keep the whole message in memory.
-    for value in values.iter_mut().skip(1).filter(|_| message.len() >= LARGE_BYTES) {
-        if let BodyValue::Bytes(bytes) = value
-            && bytes.len() < LARGE_BYTES
-        {
-            *bytes = Bytes::copy_from_slice(bytes);
-        }
-    }
-    Ok(values)
-}
-
-fn decode_part(
-    message: &Bytes,
-    structure: Option<&MessageStructure>,
-    part: &[u32],
-) -> Result<Option<Bytes>, CommandError> {
-    section::decode_part(message, structure, part)
-        .map_err(|_| CommandError::no(ResponseCode::UnknownCte, "the transfer encoding is unknown"))
-}
-
-async fn write_value<W: ResponseStream>(
-    value: BodyValue,
-    binary: bool,
-    out: &mut ResponseOutput<W>,
-) -> Result<(), CommandError> {
+fn write_value<W: ResponseStream>(value: BodyValue, binary: bool, out: &mut ResponseOutput<W>) {
     match value {
         BodyValue::Nil => {
             out.writer.text("NIL");
@@ -291,10 +221,9 @@ async fn write_value<W: ResponseStream>(
         }
         BodyValue::Bytes(bytes) => {
             let binary = binary && bytes.contains(&0);
-            out.literal(bytes, binary).await?;
+            out.literal(bytes, binary);
         }
     }
-    Ok(())
 }
 
 fn write_metadata_item<W: ResponseStream>(

@@ -34,11 +34,13 @@ impl ResponseStream for Vec<u8> {
 pub struct ResponseOutput<W> {
     pub writer: ResponseWriter,
     pub stream: W,
+    /// Large literals and the output before each, which [`Self::send_literals`] sends.
+    queued: Vec<Bytes>,
 }
 
 impl<W: ResponseStream> ResponseOutput<W> {
     pub fn new(stream: W) -> Self {
-        Self { writer: ResponseWriter::default(), stream }
+        Self { writer: ResponseWriter::default(), stream, queued: Vec::new() }
     }
 
     /// Sends all buffered output.
@@ -55,15 +57,24 @@ impl<W: ResponseStream> ResponseOutput<W> {
         if self.writer.len() >= FLUSH_THRESHOLD { self.flush().await } else { Ok(()) }
     }
 
-    /// Appends a literal. A large literal is sent immediately.
-    pub async fn literal(&mut self, bytes: Bytes, binary: bool) -> Result<(), ClosedError> {
+    /// Appends a literal. [`Self::send_literals`] must precede the next flush.
+    pub fn literal(&mut self, bytes: Bytes, binary: bool) {
         self.writer.literal_header(bytes.len(), binary);
         if bytes.len() < WRITE_CHUNK {
             self.writer.bytes(&bytes);
-            return self.flush_if_full().await;
+        } else {
+            self.queued.extend([self.writer.take(), bytes]);
         }
-        let mut pieces = posthouse_memory::send(stream::iter([Ok(bytes)]), take_share());
-        self.flush().await?;
+    }
+
+    /// Sends the large literals of one message together, because each of them can keep the whole
+    /// message in memory.
+    pub async fn send_literals(&mut self) -> Result<(), ClosedError> {
+        if self.queued.is_empty() {
+            return Ok(());
+        }
+        let queued = std::mem::take(&mut self.queued).into_iter().map(Ok);
+        let mut pieces = posthouse_memory::send(stream::iter(queued), take_share());
         while let Some(piece) = pieces.next().await {
             self.send(piece.map_err(|_| ClosedError)?).await?;
         }

@@ -313,6 +313,29 @@ async fn appended_binary_part_is_readable_without_binary_extension() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn large_sections_arrive_in_order_and_cannot_multiply_a_message() {
+    let server = TestServer::start().await;
+    let mut client = server.login("ada").await;
+    let [first, second] =
+        ["a", "b"].map(|letter| format!("{}\r\n", letter.repeat(98)).repeat(11_000));
+    let message = format!(
+        "Content-Type: multipart/mixed; boundary=x\r\n\r\n--x\r\n\r\n{first}\r\n--x\r\n\r\n{second}\r\n--x--\r\n"
+    );
+    assert!(client.append("INBOX", message.as_bytes()).await.is_ok());
+    assert!(client.command("EXAMINE INBOX").await.is_ok());
+    let response = client.command("FETCH 1 (BODY[2] BODY[1]<0.3> BINARY[1] UID)").await;
+    let size = first.len();
+    assert!(response.contains(&format!(
+        "(BODY[2] {{{size}}}\r\n{second} BODY[1]<0> {{3}}\r\naaa BINARY[1] {{{size}}}\r\n{first} UID 1)"
+    )));
+    for (length, is_allowed) in [(10, true), (1_000_000, false)] {
+        let items = Vec::from_iter((0..100).map(|from| format!("BINARY[1]<{from}.{length}>")));
+        let response = client.command(&format!("FETCH 1 ({})", items.join(" "))).await;
+        assert_eq!((response.is_ok(), response.contains("[LIMIT]")), (is_allowed, !is_allowed));
+    }
+}
+
 /// An older release treated everything up to the first empty line as the header, and stored that
 /// structure.
 #[tokio::test(flavor = "multi_thread")]
