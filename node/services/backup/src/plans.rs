@@ -219,6 +219,7 @@ impl BackupPlans {
             return Err(BackupError::NotFound("backup job"));
         }
         self.save_tested(id, &[]).await?;
+        self.save_damaged_packs(id, &[]).await?;
         let mut all = self.clear_state(id);
         all.push(Change::remove::<BackupPlan>(id));
         self.change(actor, all).await
@@ -241,7 +242,7 @@ impl BackupPlans {
         Ok(DrillReport {
             domain: self.directory.cluster_name(),
             summary: self.state(id).restore_test.ok_or(BackupError::NotFound("restore test"))?,
-            mailboxes: self.tested_pages(id).flatten().collect(),
+            mailboxes: self.tested(id).collect(),
             destination: plan.location.to_string(),
             job: plan.name,
         })

@@ -1,6 +1,7 @@
 //! Restore tests. The newest restore point is restored in batches into a scratch store, as it would
 //! be onto a blank node, and compared with its manifests. The data that only older restore points
-//! refer to is then read and verified.
+//! refer to is then read and verified. A test writes nothing to the target: the next backup repairs
+//! what it finds.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -39,8 +40,6 @@ pub(crate) struct RestoreTest<'a> {
     pub(crate) scratch: &'a Path,
     /// See [`BATCH_BYTES`].
     pub(crate) batch_bytes: u64,
-    /// Whether this cluster may write to the repository.
-    pub(crate) is_writable: bool,
     pub(crate) progress: &'a Mutex<BackupProgress>,
     pub(crate) report: &'a mut RestoreTestReport,
     /// The result for each mailbox, in the order of the restore point.
@@ -73,15 +72,14 @@ impl RestoreTest<'_> {
         for pack in self.repository.damaged_packs() {
             add_report_line(&mut self.report.damaged, &pack.display_path());
         }
-        let marked = if self.is_writable { self.repository.report_damage().await } else { Ok(()) };
-        done.and(marked).and(remove_dir(self.scratch).await)
+        done.and(remove_dir(self.scratch).await)
     }
 
     async fn restore_and_read(&mut self) -> Result<()> {
         let repository = self.repository.clone();
         repository.track_reads();
         for id in repository.point_files().await?.into_keys() {
-            for path in repository.check_point(id, self.is_writable).await? {
+            for path in repository.check_point(id, false).await? {
                 add_report_line(&mut self.report.damaged, &path);
             }
         }

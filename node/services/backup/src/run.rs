@@ -56,6 +56,8 @@ pub(crate) struct RunOptions<'a> {
     pub(crate) zone: &'a TimeZone,
     /// The newest restore point that the cluster knows of.
     pub(crate) last_point: Option<u64>,
+    /// Whether both copies of every restore point are read, because a restore test found damage.
+    pub(crate) checks_all_points: bool,
     /// Whether the run may read all manifests to reclaim the space of individual messages.
     pub(crate) may_compact: bool,
     /// See [`PACK_SIZE`].
@@ -86,10 +88,7 @@ pub(crate) async fn run(
 ) -> Result<bool> {
     let cluster = options.parts.directory.cluster_id().unwrap_or_default();
     options.progress.lock().step = "checking the backup destination".into();
-    let first_contact =
-        tokio::time::timeout(FIRST_CONTACT_TIMEOUT, repository.newest_key(options.wrapped));
-    let silent = |_| BackupError::unavailable("the destination has not responded for 90 seconds");
-    let wrapped = first_contact.await.map_err(silent)??;
+    let wrapped = first_contact(repository, options.wrapped).await?;
     repository.check_owner(cluster).await?;
     // Expiry runs before anything is written, so that a shorter retention frees a full target.
     // Failures to delete are reported by the pruning after the backup.
@@ -131,6 +130,13 @@ pub(crate) async fn run(
     }
     run.report.sent += run.packer.sent;
     made.map(|()| run.has_compacted)
+}
+
+/// Returns the newest wrapped key, unless the destination does not respond.
+async fn first_contact(repository: &Repository, known: &WrappedKey) -> Result<WrappedKey> {
+    let newest = tokio::time::timeout(FIRST_CONTACT_TIMEOUT, repository.newest_key(known));
+    let silent = |_| BackupError::unavailable("the destination has not responded for 90 seconds");
+    newest.await.map_err(silent)?
 }
 
 /// Removes expired restore points and the packs that only they refer to. Packs uploaded by an
@@ -306,5 +312,27 @@ impl BackupRun<'_> {
             saved.extend(volumes.cloned());
         }
         Ok(saved)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::{
+        repository::keys::RepositoryKey,
+        testing::{FaultyTarget, PASSPHRASE},
+    };
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_destination_is_given_up_after_the_stated_time() {
+        let (target, key) = (Arc::new(FaultyTarget::default()), RepositoryKey::random());
+        target.0.lock().is_silent = true;
+        let wrapped = key.wrap(PASSPHRASE, 1).await.unwrap();
+        let start = tokio::time::Instant::now();
+        let error = first_contact(&Repository::new(target, key), &wrapped).await.unwrap_err();
+        let waited = format!("not responded for {} seconds", start.elapsed().as_secs());
+        assert!(error.to_string().contains(&waited), "{error}");
     }
 }

@@ -205,6 +205,7 @@ impl BackupRunner {
             }
         }
         if let Some(point) = &report.point {
+            state.has_damage &= !point.complete;
             state.last_point = Some((point.id, plan.placed));
             state.last_good =
                 Some(point.clone()).filter(|one| one.complete).or(state.last_good.take());
@@ -231,6 +232,7 @@ impl BackupRunner {
             retention: plan.retention,
             zone: &self.plans.zone,
             last_point: state.last_point_of(plan),
+            checks_all_points: state.has_damage,
             may_compact: state.may_compact(began),
             pack_size: self.sizes.0,
             compression: self.compression,
@@ -238,6 +240,9 @@ impl BackupRunner {
         };
         let repository = self.plans.repository(plan.id)?;
         repository.clear_pack_cache();
+        if state.has_damage {
+            self.plans.damaged_packs(plan.id).for_each(|pack| repository.record_damage(pack));
+        }
         run::run(&repository, &options, report).await
     }
 
@@ -259,6 +264,7 @@ impl BackupRunner {
         {
             add_report_line(&mut report.damaged, &format!("points/{last}-*"));
         }
+        state.has_damage |= !report.damaged.is_empty();
         report.error = done.err().map(|error| error.to_string().chars().take(1000).collect());
         report.passed =
             report.error.is_none() && report.damaged.is_empty() && report.differences.is_empty();
@@ -296,29 +302,16 @@ impl BackupRunner {
         mailboxes: &mut Vec<TestedMailbox>,
     ) -> Result<()> {
         let repository = self.plans.repository(plan.id)?.with_empty_cache();
-        let is_writable = match repository.check_owner(self.plans.cluster_id()).await {
-            Err(BackupError::OwnedByOtherCluster) => false,
-            other => other.map(|()| !self.parts.directory.is_on_standby())?,
-        };
         // The passphrase opens the backups only together with the wrapped key on the target, so the
-        // test also checks and repairs the key files.
+        // test also checks the key files.
         let wrapped = repository.newest_key(&plan.wrapped).await?;
-        if is_writable {
-            report.damaged = repository.ensure_key_files(&wrapped).await?;
-        }
+        report.damaged = repository.check_key_files(&wrapped).await?;
         let (env, scratch, batch_bytes) =
             (&self.parts.env, &self.folder.join(SCRATCH_FOLDER), self.sizes.1);
-        RestoreTest {
-            env,
-            repository,
-            scratch,
-            batch_bytes,
-            is_writable,
-            progress,
-            report,
-            mailboxes,
-        }
-        .run()
-        .await
+        let mut test =
+            RestoreTest { env, repository, scratch, batch_bytes, progress, report, mailboxes };
+        let done = test.run().await;
+        let packs = Vec::from_iter(test.repository.damaged_packs());
+        done.and(self.plans.save_damaged_packs(plan.id, &packs).await)
     }
 }

@@ -219,6 +219,8 @@ pub(crate) type Files = BTreeMap<String, Bytes>;
 pub(crate) struct FakeTargetState {
     pub(crate) files: Files,
     pub(crate) is_unavailable: bool,
+    /// Listings never return.
+    pub(crate) is_silent: bool,
     /// The target becomes unavailable after this many further writes and deletes. The last
     /// operation takes effect but returns an error.
     pub(crate) fail_after: Option<usize>,
@@ -285,6 +287,10 @@ impl FakeTargetState {
 #[async_trait]
 impl RemoteStorage for FaultyTarget {
     async fn list(&self, folder: &str) -> posthouse_remote_storage::Result<Vec<StorageEntry>> {
+        let is_silent = self.0.lock().is_silent;
+        if is_silent {
+            std::future::pending::<()>().await;
+        }
         let (state, prefix) = (self.0.lock(), format!("{folder}/"));
         state.check_available()?;
         let entry = |(path, content): (&String, &Bytes)| {

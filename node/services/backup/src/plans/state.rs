@@ -5,13 +5,16 @@ use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use uuid::Uuid;
 
 use super::{BackupPlan, BackupPlans};
 use crate::{
     BackupJob, BackupProgress, BackupReport, PlanView, RestorePointInfo, RestoreTestReport, Result,
-    TestedMailbox,
+    TestedMailbox, repository::pack::PackId,
 };
 
 /// The namespace of the ephemeral entries in the directory. Each key is a plan id followed by one
@@ -21,8 +24,10 @@ const STATE_KEY: u8 = b's';
 const PROGRESS_KEY: u8 = b'p';
 /// The mailboxes of the last restore test. A page number follows.
 const TESTED_KEY: u8 = b't';
-/// This many fit into one entry, even with the longest addresses.
-const MAILBOXES_PER_PAGE: usize = 100;
+/// The damaged packs of the last restore test. A page number follows.
+const DAMAGED_KEY: u8 = b'd';
+/// This many fit into one entry, even mailboxes with the longest addresses.
+const ITEMS_PER_PAGE: usize = 100;
 /// The key suffixes of job requests, indexed by [`BackupJob`].
 const REQUEST_KEYS: [u8; 2] = *b"br";
 
@@ -48,6 +53,8 @@ pub(crate) struct PlanState {
     pub(crate) last_point: Option<(u64, Timestamp)>,
     #[serde(rename = "rehearsal")]
     pub(crate) restore_test: Option<RestoreTestReport>,
+    /// Whether a restore test has found damage since the last complete restore point.
+    pub(crate) has_damage: bool,
     pub(crate) foreign: bool,
     pub(crate) thinned: Timestamp,
     /// The id of the last completed request for each [`BackupJob`].
@@ -80,8 +87,8 @@ fn key(plan: Uuid, what: u8) -> Vec<u8> {
     [plan.as_bytes().as_slice(), &[what]].concat()
 }
 
-fn page_key(plan: Uuid, number: u32) -> Vec<u8> {
-    [key(plan, TESTED_KEY).as_slice(), &number.to_be_bytes()].concat()
+fn page_key(plan: Uuid, what: u8, number: u32) -> Vec<u8> {
+    [key(plan, what).as_slice(), &number.to_be_bytes()].concat()
 }
 
 impl BackupPlans {
@@ -117,21 +124,40 @@ impl BackupPlans {
         all.map(|what| self.put_change::<()>(plan, what, None)).collect()
     }
 
-    /// Stores the results of a restore test for each mailbox, in place of the earlier ones.
-    pub(crate) async fn save_tested(&self, plan: Uuid, all: &[TestedMailbox]) -> Result<()> {
-        let mut pages: Vec<_> = all.chunks(MAILBOXES_PER_PAGE).map(Some).collect();
-        pages.resize(pages.len().max(self.tested_pages(plan).count()), None);
+    /// Stores a list that may not fit into one entry, in place of the earlier one.
+    async fn save_pages<T: Serialize>(&self, plan: Uuid, what: u8, all: &[T]) -> Result<()> {
+        let mut pages: Vec<_> = all.chunks(ITEMS_PER_PAGE).map(Some).collect();
+        pages.resize(pages.len().max(self.pages::<IgnoredAny>(plan, what).count()), None);
         for (number, page) in (0..).zip(pages) {
-            let put = self.put_at(page_key(plan, number), page.as_ref(), STATE_TTL);
+            let put = self.put_at(page_key(plan, what, number), page.as_ref(), STATE_TTL);
             self.change(actor(), vec![put]).await?;
         }
         Ok(())
     }
 
-    pub(crate) fn tested_pages(&self, plan: Uuid) -> impl Iterator<Item = Vec<TestedMailbox>> {
+    fn pages<T: DeserializeOwned>(&self, plan: Uuid, what: u8) -> impl Iterator<Item = Vec<T>> {
         (0..).map_while(move |number| {
-            serde_json::from_slice(&self.directory.ephemeral(SPACE, &page_key(plan, number))?).ok()
+            let page = self.directory.ephemeral(SPACE, &page_key(plan, what, number))?;
+            serde_json::from_slice(&page).ok()
         })
+    }
+
+    /// Stores the results of a restore test for each mailbox.
+    pub(crate) async fn save_tested(&self, plan: Uuid, all: &[TestedMailbox]) -> Result<()> {
+        self.save_pages(plan, TESTED_KEY, all).await
+    }
+
+    pub(crate) fn tested(&self, plan: Uuid) -> impl Iterator<Item = TestedMailbox> {
+        self.pages::<TestedMailbox>(plan, TESTED_KEY).flatten()
+    }
+
+    /// Stores the packs in which a restore test has found damage, for the backup that follows.
+    pub(crate) async fn save_damaged_packs(&self, plan: Uuid, all: &[PackId]) -> Result<()> {
+        self.save_pages(plan, DAMAGED_KEY, all).await
+    }
+
+    pub(crate) fn damaged_packs(&self, plan: Uuid) -> impl Iterator<Item = PackId> {
+        self.pages::<PackId>(plan, DAMAGED_KEY).flatten()
     }
 
     pub(crate) fn state(&self, plan: Uuid) -> PlanState {

@@ -123,22 +123,31 @@ impl Repository {
         }
     }
 
+    fn key_paths(&self, wrapped: &WrappedKey) -> [String; 2] {
+        let (ours, generation) = (self.inner.key.name(), wrapped.generation());
+        ["a", "b"].map(|copy| format!("{KEYS_FOLDER}/{ours}-{generation}-{copy}.key"))
+    }
+
+    /// Returns the paths of the copies of the wrapped key that are missing or damaged.
+    pub(crate) async fn check_key_files(&self, wrapped: &WrappedKey) -> Result<Vec<String>> {
+        let files = wrapped_keys(&*self.inner.target).await?;
+        let is_bad = |path: &String| {
+            !files.iter().any(|stored| stored.0 == *path && stored.1.as_ref() == Some(wrapped))
+        };
+        Ok(self.key_paths(wrapped).into_iter().filter(is_bad).collect())
+    }
+
     /// Ensures that the target has two copies of the wrapped key and none under an older
     /// passphrase. Returns the paths that had to be written.
     pub(crate) async fn ensure_key_files(&self, wrapped: &WrappedKey) -> Result<Vec<String>> {
-        let (files, ours) = (wrapped_keys(&*self.inner.target).await?, self.inner.key.name());
-        let paths = ["a", "b"]
-            .map(|copy| format!("{KEYS_FOLDER}/{ours}-{}-{copy}.key", wrapped.generation()));
-        let mut written = Vec::new();
-        for path in &paths {
-            if !files.iter().any(|stored| stored.0 == *path && stored.1.as_ref() == Some(wrapped)) {
-                self.put(path, wrapped.bytes()).await?;
-                written.push(path.clone());
-            }
+        let written = self.check_key_files(wrapped).await?;
+        for path in &written {
+            self.put(path, wrapped.bytes()).await?;
         }
-        for (path, _) in &files {
-            if path.contains(&ours) && !paths.contains(path) {
-                self.remove(path).await?;
+        let (ours, paths) = (self.inner.key.name(), self.key_paths(wrapped));
+        for (path, _) in wrapped_keys(&*self.inner.target).await? {
+            if path.contains(&ours) && !paths.contains(&path) {
+                self.remove(&path).await?;
             }
         }
         Ok(written)

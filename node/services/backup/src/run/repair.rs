@@ -23,9 +23,10 @@ impl BackupRun<'_> {
     pub(super) async fn repair_points(&mut self) -> Result<()> {
         let files = self.repository.point_files().await?;
         let newest = files.last_key_value().map(|(id, _)| *id);
-        for (id, _) in
-            files.iter().filter(|(id, has_both_copies)| !**has_both_copies || Some(**id) == newest)
-        {
+        for (id, has_both_copies) in &files {
+            if *has_both_copies && Some(*id) != newest && !self.options.checks_all_points {
+                continue;
+            }
             for path in self.repository.check_point(*id, true).await? {
                 // A restore point newer than `last_point` was still being written when its run was
                 // interrupted, so its missing copy is not reported as damage.

@@ -219,7 +219,31 @@ async fn restore_test_detects_bit_flip_and_next_run_repairs_it() {
         assert!(fixture.view().last.unwrap().read < 11_000);
         assert_eq!(saved_items(&fixture.repository(), first).await, all, "{path}");
     }
+    assert_eq!(fixture.try_to_back_up().await.damaged, [""; 0]);
     assert!(fixture.run_restore_test().await.passed && fixture.view().alerts.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restore_test_writes_nothing_and_leaves_the_repair_to_the_next_backup() {
+    let fixture = BackupFixture::new().await;
+    let anna = fixture.user("anna").await;
+    fill(&fixture.parts, anna, "anna", 1, 1000).await;
+    let older = fixture.back_up().await;
+    fixture.advance_clock(DAY);
+    fixture.back_up().await;
+    // No listing reveals this damage, and a backup normally reads only the newest restore point.
+    for top in ["bodies/", format!("points/{older}-").as_str(), "keys/"] {
+        let path = paths(&fixture, top).into_iter().find(|path| path != "keys/format-2.key");
+        flip_bit(&fixture, &path.unwrap(), 20);
+    }
+    let before = fixture.target.0.lock().files.clone();
+    let report = fixture.run_restore_test().await;
+    assert_eq!((report.passed, report.damaged.len()), (false, 3), "{report:?}");
+    assert!(fixture.target.0.lock().files == before, "the target has changed");
+
+    assert_eq!(fixture.try_to_back_up().await.damaged.len(), 3);
+    let report = fixture.run_restore_test().await;
+    assert!(report.passed, "{report:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,5 +1,7 @@
 //! Tests restoring from a diverged replica. A second node with the same mailbox stands in for it.
 
+use posthouse_directory::DocumentSpace;
+use posthouse_filter::rules::{StoredScript, user_scripts};
 use posthouse_store::{
     ArchiveCapture, ArchiveEnvelope, ArchiveParty, DeliveryId, HoldReason, HoldRecord, HoldTarget,
     OutgoingMessage, QuarantineChange, QuarantineQuery, Quota, SpoolId, SubmissionChange,
@@ -150,40 +152,79 @@ async fn reports_a_full_mailbox_and_continues_when_repeated() {
     assert_restores_once(&copy, &current, 1).await;
 }
 
+/// Writes a document into the store, whichever directory knows its owner.
+async fn write_document(side: &RestoreFixture, put: Change) {
+    let Change::PutDocument { space, key, value } = put else { unreachable!() };
+    let edit = posthouse_store::DocumentEdit {
+        space: space.key().into(),
+        key,
+        value,
+        expires: None,
+        if_version: None,
+        has_predecessor: false,
+        capacity: u64::MAX,
+    };
+    let edits = vec![edit];
+    let change = posthouse_store::DocumentChange::Edit { edits, purge_before: None, notify: true };
+    side.request(Request::ChangeDocuments { mailbox: side.anna, change }).await;
+}
+
+async fn save(side: &RestoreFixture, name: &str, text: &str, active: bool) {
+    let script = StoredScript { name: name.into(), text: text.into(), active };
+    write_document(side, script.put(side.anna.0)).await;
+}
+
+async fn scripts_of(side: &RestoreFixture) -> Vec<StoredScript> {
+    let (directory, stores) = (&side.restores.directory, &side.restores.stores);
+    let owner = posthouse_directory::AccountId(side.anna.0);
+    let documents = posthouse_documents::MailboxDocuments::new(directory, stores, owner);
+    user_scripts(documents).await.unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn restores_later_and_missing_scripts_but_revives_no_forward() {
-    use posthouse_filter::rules::{StoredScript, user_scripts};
-
     let (copy, current) = replicas().await;
-    let owner = posthouse_directory::AccountId(current.anna.0);
-    let save = async |side: &RestoreFixture, name: &str, text: &str, active| {
-        let script = StoredScript { name: name.into(), text: text.into(), active };
-        let Change::PutDocument { space, key, value } = script.put(owner.0) else { unreachable!() };
-        let edit = posthouse_store::DocumentEdit {
-            space: space.key().into(),
-            key,
-            value,
-            expires: None,
-            if_version: None,
-            has_predecessor: false,
-            capacity: u64::MAX,
-        };
-        let change = posthouse_store::DocumentChange::Edit {
-            edits: vec![edit],
-            purge_before: None,
-            notify: true,
-        };
-        side.request(Request::ChangeDocuments { mailbox: side.anna, change }).await;
-    };
     save(&current, "edit lost", "# outdated", false).await;
     save(&copy, "edited since", "# outdated", false).await;
     save(&copy, "forward", "redirect \"ben@example.net\";", true).await;
     save(&copy, "edit lost", "# latest", false).await;
     save(&current, "edited since", "# latest", false).await;
     assert_restores_once(&copy, &current, 2).await;
-    let (directory, stores) = (&current.restores.directory, &current.restores.stores);
-    let documents = posthouse_documents::MailboxDocuments::new(directory, stores, owner);
-    let scripts = user_scripts(documents).await.unwrap();
+    let scripts = scripts_of(&current).await;
     assert_eq!(scripts.iter().filter(|script| script.text == "# latest").count(), 2);
     assert_eq!((scripts.len(), scripts.iter().any(|script| script.active)), (3, false));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_a_switch_of_the_active_script_in_either_direction() {
+    let (copy, current) = replicas().await;
+    // The scripts are read in a random order, so one switch could succeed by chance.
+    for active in ["a", "b"].repeat(4) {
+        for name in ["a", "b"] {
+            save(&copy, name, "keep;", name == active).await;
+        }
+        assert_restores_once(&copy, &current, 2).await;
+        let scripts = scripts_of(&current).await;
+        assert_eq!(
+            Vec::from_iter(scripts.iter().map(|one| one.active)),
+            [active == "a", active == "b"]
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_the_author_of_a_rule_before_the_rule() {
+    let (copy, current) = replicas().await;
+    let owner = current.anna.0.as_bytes().to_vec();
+    save(&copy, "by a delegate", "keep;", true).await;
+    let (key, value) = ([owner.as_slice(), &[1; 16]].concat(), Some(r#"{"managers":[]}"#.into()));
+    write_document(&copy, Change::PutDocument { space: DocumentSpace::RuleAuthor, key, value })
+        .await;
+    assert_restores_once(&copy, &current, 2).await;
+    let keys = posthouse_store::DocumentKeys::Prefix(owner);
+    let version = async |space: DocumentSpace| {
+        let mailbox = current.restores.stores.mailbox(current.anna);
+        mailbox.documents(space.key(), &keys).await.unwrap()[0].version
+    };
+    assert!(version(DocumentSpace::RuleAuthor).await < version(DocumentSpace::SieveScript).await);
 }
