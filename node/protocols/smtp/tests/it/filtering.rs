@@ -605,6 +605,25 @@ async fn spamd_score_counts_and_unscanned_outbound_mail_is_marked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn standby_marks_mail_without_its_spam_filter_and_defers_it_without_its_virus_scanner() {
+    let site = site().await;
+    let _gate = posthouse_net::egress::install(|| true);
+    let answer = "SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nTHEIR_RULE\r\n";
+    let (spamd, _) = mock_daemon(b"the end\r\n", answer).await;
+    site.set(key::FILTER_EXTERNAL_SCORER, &format!("\"spamd://{spamd}\"")).await;
+    assert!(send(&site, TO, &mail("Subject: x\r\n\r\nthe end\r\n")).await.starts_with("250"));
+    assert!(site.inbox("anna").await[0].contains("filter-skipped 0.0"));
+
+    let (icap, _) = mock_daemon(b"\r\n0\r\n\r\n", "ICAP/1.0 204 No Content\r\n\r\n").await;
+    site.set(key::FILTER_SCANNERS, &format!("\"icap://{icap}/av\"")).await;
+    let reply = send(&site, TO, &mail("Subject: second\r\n\r\nthe end\r\n")).await;
+    assert!(reply.starts_with("451 4.7.1"), "{reply}");
+    assert_eq!(counts(&site).await, (1, 0));
+    let problems = site.mta.filter_problems();
+    assert!(problems.iter().any(|(_, text)| text.contains("standby")), "{problems:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn filter_timeout_defers_the_message() {
     let site = TestServer::with_options(
         Timeouts::default(),

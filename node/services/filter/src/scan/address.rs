@@ -98,7 +98,13 @@ impl ScannerAddress {
         })
     }
 
+    /// On standby, only clamd is asked. Spam filters learn from a message and count it towards
+    /// greylisting and rate limits, which no request can turn off. A milter or an ICAP service can
+    /// be any program, including such a filter, and a local one can share its database.
     pub(super) async fn connect(&self) -> Result<Box<dyn Stream>, String> {
+        if self.protocol != ScannerProtocol::Clamd {
+            egress::check().map_err(|refusal| refusal.to_string())?;
+        }
         let explain = |error: std::io::Error| format!("cannot connect: {error}");
         if self.address.starts_with('/') {
             let socket = UnixStream::connect(&self.address).await.map_err(explain)?;

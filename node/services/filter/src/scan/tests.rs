@@ -199,3 +199,17 @@ async fn rspamd_score_is_scaled_by_its_threshold() {
     let score = external_score(&url[0], &scan_request(), deadline()).await.unwrap();
     assert_eq!(score, ExternalScore { points: 30, rules: vec!["A".into()] });
 }
+
+#[tokio::test]
+async fn only_clamd_is_contacted_on_standby() {
+    let server = mock_server(b"never", b"").await;
+    for is_on_standby in [true, false] {
+        let _gate = posthouse_net::egress::install(move || is_on_standby);
+        for scheme in ["clamd", "icap", "milter", "rspamd", "spamd"] {
+            let address = ScannerAddress::parse_list(&format!("{scheme}://{server}")).unwrap();
+            let is_refused = address[0].connect().await.err().map(|text| text.contains("standby"));
+            let expected = (is_on_standby && scheme != "clamd").then_some(true);
+            assert_eq!(is_refused, expected, "{scheme} {is_on_standby}");
+        }
+    }
+}

@@ -22,12 +22,12 @@ pub(super) struct ExternalFilter {
 }
 
 impl ExternalFilter {
-    /// Returns the filter's score, or `None` if the filter does not respond.
+    /// Returns the filter's score, or a hit without points that records that there is none.
     pub(super) async fn score(
         &self,
         dns: Option<&TokioResolver>,
         request: &ScanRequest<'_>,
-    ) -> Option<RuleHit> {
+    ) -> RuleHit {
         let start = Instant::now();
         let client_name = match dns {
             Some(dns) => verified_client_name(dns, request.client, start + DNS_TIMEOUT).await,
@@ -40,11 +40,12 @@ impl ExternalFilter {
             Ok(score) => {
                 let rules = score.rules.join(", ");
                 let text = format!("The external spam filter matched these rules: {rules}.");
-                Some(RuleHit::custom("your-filter", score.points, text))
+                RuleHit::custom("your-filter", score.points, text)
             }
             Err(error) => {
                 tracing::warn!(target: "warning", filter = %self.address, error, "the external spam filter returned no score");
-                None
+                let text = "The external spam filter has not checked the message.";
+                RuleHit::custom("filter-skipped", 0, text)
             }
         }
     }

@@ -448,6 +448,6 @@ impl InboundCheck {
     }
 
     async fn external_score(&self, request: &ScanRequest<'_>) -> Option<RuleHit> {
-        self.external_filter.as_ref()?.score(self.client_resolver().as_ref(), request).await
+        Some(self.external_filter.as_ref()?.score(self.client_resolver().as_ref(), request).await)
     }
 }

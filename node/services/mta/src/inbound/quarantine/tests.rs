@@ -17,7 +17,8 @@ use posthouse_directory::{
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
 use posthouse_smtp_proto::{Address, MailFrom, MailParameters};
 use posthouse_store::{
-    DeletedItemRetention, DeliveryId, SpoolEntry, SpoolId, Store, StoreOptions, Stores,
+    DeletedItemRetention, DeliveryId, QuarantineHold, SpoolEntry, SpoolId, Store, StoreOptions,
+    Stores,
 };
 
 use super::*;
@@ -305,5 +306,29 @@ async fn link_stops_working_when_its_user_has_expired() {
         anna.kind = AccountKind::User(User { rights: Rights::Full, expires, ..User::default() });
         change(&mta.directory, Change::PutAccount(Box::new(anna))).await;
         assert_eq!(quarantine.get_by_link(&token).await.is_ok(), works, "{expires:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn full_quarantine_evicts_only_the_older_spam_for_forwards() {
+    for on_hold in [false, true] {
+        let site = TestSite::with_retention(DeletedItemRetention { days: 0, on_hold }).await;
+        let remote = || DeliveryTarget::Remote("friend@partner.test".into());
+        let own = site.hold(HoldReason::SpamScore(150)).await;
+        let unscanned = site.hold_for(remote(), HoldReason::NotScanned).await;
+        let older = site.hold_for(remote(), HoldReason::SpamScore(150)).await;
+        let newer = site.hold_for(remote(), HoldReason::SpamScore(150)).await;
+        let hold = async |id, count| {
+            let copies = vec![(site.anna, own.record.clone()); count];
+            let message = posthouse_store::Message(MESSAGE.into());
+            let hold = QuarantineHold { delivery: DeliveryId(id), copies, message };
+            site.quarantine.0.hold_in_store(hold).await.is_ok()
+        };
+        assert!(hold(1, HeldMessage::MAX_PER_MAILBOX as usize - 4).await);
+
+        assert_eq!(hold(2, 1).await, !on_hold);
+        let held = site.held().await;
+        let is_kept = [&own, &unscanned, &older, &newer].map(|one| held.contains(one));
+        assert_eq!(is_kept, [true, true, on_hold, true]);
     }
 }
