@@ -24,6 +24,7 @@ mod limits;
 mod mail_flow;
 mod mail_settings;
 mod managed_mailboxes;
+mod message_removals;
 mod mobile_devices;
 mod node_queries;
 mod outlook;

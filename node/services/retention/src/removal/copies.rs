@@ -1,6 +1,10 @@
 //! Finds and removes the copies of messages in mailboxes.
 
-use std::{collections::HashMap, sync::OnceLock, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::OnceLock,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -166,6 +170,21 @@ impl<'a> CopySearch<'a> {
         let items = self.recently_deleted(mailbox, RecoverableScope::Restricted).await?;
         let actor = posthouse_store::Actor::current();
         Ok(items.iter().filter(|item| item.by == actor.name).count() as u64)
+    }
+
+    /// Counts the copies and events that [`Self::remove`] would delete.
+    pub(super) async fn count_present(&self, mailbox: MailboxId) -> Result<u64, RetentionError> {
+        let deleted = self.in_recoverable_items(mailbox).await?;
+        let in_folders = self.in_folders(mailbox).await?;
+        let mut bodies: Vec<BodyHash> =
+            in_folders.iter().flat_map(|(_, items)| items).map(|item| item.body).collect();
+        let (messages, mut events) = (bodies.len(), BTreeSet::new());
+        bodies.extend(deleted.iter().map(|item| item.body));
+        for invitation in self.invitations_among(mailbox, bodies).await? {
+            let found = self.events_of(mailbox, &invitation).await?.unwrap_or_default();
+            events.extend(found.into_iter().map(|(_, event)| event.row.id));
+        }
+        Ok((messages + events.len()) as u64)
     }
 
     /// Deletes the copies in a mailbox with their events, and returns the number of both. The search

@@ -18,6 +18,8 @@ const LOG_ID_LENGTH: usize = 16;
 const RECEIVED_MARKER: &str = "id ";
 /// The name and the value of the field that marks scheduling mail from this server.
 const GENERATED: (&str, &str) = ("x-posthouse-sender", "calendar");
+/// The field that marks old collected mail, whose copies keep their arrival time at the provider.
+const COLLECTED_LATE: &str = "x-posthouse-collected-late";
 /// How much the clocks of two nodes may differ, in milliseconds.
 const CLOCK_MARGIN_MS: u64 = 3 * 24 * 3_600_000;
 /// The time within which nearly all copies are delivered, in milliseconds.
@@ -57,8 +59,9 @@ pub async fn has_copy(
     if !log_ids(message).contains(&log_id) {
         return Ok(false);
     }
-    let query =
-        query(&[RemovedMessage { log_id, accepted: accepted.0, ..RemovedMessage::default() }]);
+    let is_backdated = Header::parse(message).all(COLLECTED_LATE).next().is_some();
+    let accepted = if is_backdated { 0 } else { accepted.0 };
+    let query = query(&[RemovedMessage { log_id, accepted, ..RemovedMessage::default() }]);
     let mut folders = mailbox.folders().await?;
     folders
         .retain(|one| one.is_present() && one.purpose.is_mail() && one.purpose != FolderUse::Sent);

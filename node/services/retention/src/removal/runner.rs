@@ -34,14 +34,25 @@ struct Remainder {
     restricts: bool,
     backlog: Backlog,
     mailboxes: Vec<MailboxId>,
+    /// What the other mailboxes hold.
+    census: Census,
+}
+
+/// The copies that mailboxes hold. They reveal the work of a pass that was interrupted before it
+/// could record it.
+#[derive(Clone, Copy, Default)]
+struct Census {
+    /// The copies that all passes have removed, as far as they are still recoverable.
+    withheld: u64,
+    /// The copies that users have after an undo.
+    present: u64,
 }
 
 /// The result for a mailbox that has responded.
 #[derive(Default)]
 struct MailboxOutcome {
     copies: u64,
-    /// The copies that all passes have removed, as far as they are still recoverable.
-    withheld: u64,
+    census: Census,
     is_full: bool,
 }
 
@@ -92,11 +103,13 @@ impl RemovalRunner {
         let previous = previous.filter(|it| {
             it.is_undone == is_undone && it.restricts == restricts && it.backlog == backlog
         });
+        let census = previous.as_ref().map(|it| it.census).unwrap_or_default();
         let mailboxes = previous.map_or_else(|| all_mailboxes(&self.directory), |it| it.mailboxes);
-        let mut remainder = Remainder { is_undone, restricts, backlog, mailboxes: Vec::new() };
+        let mut remainder =
+            Remainder { is_undone, restricts, backlog, mailboxes: Vec::new(), census };
         let mut progress = self.directory.removal_progress(id, removal);
         let mut obstacles = remainder.backlog.obstacles();
-        let (mut unprocessed, mut withheld) = (mailboxes.len(), 0);
+        let mut unprocessed = mailboxes.len();
         for batch in mailboxes.chunks(BATCH_SIZE) {
             if self.directory.get::<MessageRemoval>(id)?.as_ref() != Some(removal) {
                 return Ok(None);
@@ -109,10 +122,12 @@ impl RemovalRunner {
                 let count =
                     if removal.is_undone { &mut progress.restored } else { &mut progress.removed };
                 *count += result.as_ref().map_or(0, |outcome| outcome.copies);
-                withheld += result.as_ref().map_or(0, |outcome| outcome.withheld);
                 if let Some(obstacle) = self.obstacle(mailbox, &result) {
                     obstacles.insert(obstacle);
                     remainder.mailboxes.push(mailbox);
+                } else if let Ok(outcome) = result {
+                    remainder.census.withheld += outcome.census.withheld;
+                    remainder.census.present += outcome.census.present;
                 }
             }
             unprocessed -= batch.len();
@@ -121,8 +136,9 @@ impl RemovalRunner {
                 self.save(id, removal, &progress).await?;
             }
         }
-        // An interrupted pass has removed copies without recording them.
-        progress.removed = progress.removed.max(withheld);
+        progress.removed = progress.removed.max(remainder.census.withheld);
+        // Users also have the copies that the removal had not reached when it was undone.
+        progress.restored = progress.restored.max(remainder.census.present.min(progress.removed));
         progress.is_finished = obstacles.is_empty();
         progress.is_restricted = restricts && progress.is_finished;
         progress.obstacles = obstacles.into_iter().take(MAX_OBSTACLES).collect();
@@ -219,14 +235,13 @@ async fn process(
 ) -> Result<MailboxOutcome, RetentionError> {
     let Some(still_removed) = still_removed else {
         let copies = search.remove(mailbox).await?;
-        return Ok(MailboxOutcome {
-            copies,
-            withheld: search.count_removed(mailbox).await?,
-            is_full: false,
-        });
+        let census = Census { withheld: search.count_removed(mailbox).await?, present: 0 };
+        return Ok(MailboxOutcome { copies, census, is_full: false });
     };
+    let withheld = search.count_removed(mailbox).await?;
     let result = search.restore(mailbox, still_removed).await?;
-    Ok(MailboxOutcome { copies: result.items, withheld: 0, is_full: result.is_over_quota })
+    let census = Census { withheld, present: search.count_present(mailbox).await? };
+    Ok(MailboxOutcome { copies: result.items, census, is_full: result.is_over_quota })
 }
 
 impl Backlog {

@@ -282,3 +282,47 @@ async fn copies_that_an_interrupted_pass_has_removed_are_counted() {
     incident.runner = RemovalRunner::new(incident.site.directory.clone(), &incident.site.stores);
     assert_eq!(incident.run(false).await.removed, 2);
 }
+
+#[tokio::test]
+async fn undo_counts_the_work_of_interrupted_passes() {
+    for is_undo_interrupted in [false, true] {
+        let mut incident = Incident::new().await;
+        let bob = incident.site.user("bob").await;
+        incident.site.append(&bob, "INBOX", 0, &[&invitation(true)]).await;
+        incident.add_event(&bob, "anna@example.test").await;
+        let removed = incident.run(false).await;
+        // The pass has done its work, but the record is still as it was before.
+        let mut record = RemovalProgress::default();
+        if is_undo_interrupted {
+            incident.run(true).await;
+            record = removed;
+        }
+        incident.site.change(Change::put(incident.id, &record)).await;
+        incident.runner =
+            RemovalRunner::new(incident.site.directory.clone(), &incident.site.stores);
+        let progress = incident.run(true).await;
+        assert_eq!((progress.removed, progress.restored), (2, 2), "{is_undo_interrupted}");
+    }
+}
+
+#[tokio::test]
+async fn undo_does_not_count_copies_that_were_never_removed() {
+    let mut incident = Incident::new().await;
+    let anna = incident.site.user("anna").await;
+    incident.site.append(&anna, "INBOX", 0, &[&message(PHISHING)]).await;
+    let progress = incident.run(true).await;
+    assert_eq!((progress.is_finished, progress.removed, progress.restored), (true, 0, 0));
+}
+
+#[tokio::test]
+async fn copy_of_old_collected_mail_is_found_although_it_precedes_its_acceptance() {
+    let site = RetentionFixture::new().await;
+    let anna = site.user("anna").await;
+    site.append(&anna, "INBOX", 400, &[&message(PHISHING)]).await;
+    for (mark, expected) in [("X-Posthouse-Collected-Late: 7\r\n", true), ("", false)] {
+        let queued = format!("{mark}{}", message(PHISHING));
+        let mailbox = site.stores.mailbox(MailboxId(anna.id.0));
+        let found = removal::has_copy(mailbox, queued.as_bytes(), PHISHING.log_id(), site.now);
+        assert_eq!(found.await.unwrap(), expected, "{mark}");
+    }
+}

@@ -11,8 +11,6 @@ use crate::{HttpContext, Problem};
 
 const LOG_ID_LENGTH: usize = 16;
 const CONCURRENT_LOOKUPS: usize = 8;
-/// The age of the oldest message in message tracking, in milliseconds.
-const TRACKING_PERIOD_MS: u64 = 30 * 24 * 3_600_000;
 
 /// Returns the messages that have these log ids.
 pub(super) async fn resolve(
@@ -59,15 +57,15 @@ async fn look_up(context: &HttpContext, log_id: String) -> Result<RemovedMessage
     }
     // The node that accepted the message may be unreachable, which must not prevent the removal.
     let first = found.items.first();
-    let earliest = context.env.clock.now().0.saturating_sub(TRACKING_PERIOD_MS);
     let subject = found.items.iter().map(|event| &event.subject).find(|text| !text.is_empty());
-    let accepted = first.filter(|_| is_accepted).map_or(earliest, |event| event.at);
     let is_old =
         found.items.iter().any(|event| event.text.contains(CollectedMessage::OLD_MAIL_NOTE));
+    // Old collected mail keeps its earlier arrival time, and only its acceptance shows that it is old.
+    let accepted = first.filter(|_| is_accepted && !is_old).map_or(0, |event| event.at);
     Ok(RemovedMessage {
         sender: first.map(|event| event.from.clone()).unwrap_or_default(),
         subject: subject.cloned().unwrap_or_default(),
-        accepted: if is_old { 0 } else { accepted },
+        accepted,
         log_id,
     })
 }
