@@ -57,20 +57,22 @@ impl ImapSession {
         require_ok(self.connection.execute(ImapCommand::new(&expunge), |_| Ok(())).await?)
     }
 
-    /// Returns whether EXPUNGE would also erase messages that were not collected.
+    /// Returns whether EXPUNGE could also erase messages that were not collected. It could if the
+    /// server answers in another form, such as ESEARCH.
     async fn has_other_deleted(&mut self, own: &[u32]) -> Result<bool, SourceError> {
-        let mut has_other = false;
+        let (mut is_answered, mut has_other) = (false, false);
         let handle = |response: ImapResponse| {
             if let ImapResponse::Data(values) = response
                 && values.first().is_some_and(|word| word.is("SEARCH"))
             {
+                is_answered = true;
                 has_other |=
                     values.iter().filter_map(ImapValue::number).any(|it| !own.contains(&it));
             }
             Ok(())
         };
         require_ok(self.connection.execute(ImapCommand::new("UID SEARCH DELETED"), handle).await?)?;
-        Ok(has_other)
+        Ok(has_other || !is_answered)
     }
 }
 

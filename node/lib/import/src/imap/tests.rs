@@ -210,6 +210,28 @@ C: LOGOUT
 }
 
 #[tokio::test]
+async fn deletion_never_expunges_what_another_client_has_marked() {
+    let search = |answer: &str| format!("C: UID SEARCH DELETED\n{answer}\n$ OK\n");
+    for (capabilities, then) in [
+        ("UIDPLUS", "C: UID EXPUNGE 1,3\n$ OK\n".to_owned()),
+        ("", search("* SEARCH 1 3") + "C: EXPUNGE\n$ OK\n"),
+        ("", search("* SEARCH 1 2 3")),
+        ("", search("* SEARCH 2\n* SEARCH 1 3")),
+        ("", search("* ESEARCH UID ALL 1:3")),
+    ] {
+        let script = format!(
+            "C: SELECT \"INBOX\"\n* OK [UIDVALIDITY 7] valid\n$ OK\n\
+             C: UID STORE 1,3 +FLAGS.SILENT (\\Deleted)\n$ OK\n{then}C: LOGOUT\n"
+        );
+        let (port, served) = server(vec![logged_in(capabilities, &script)]).await;
+        let mut imap = ImapSource::new(account(port, LoginMethod::Password));
+        imap.delete(&inbox(), &entries(&[1, 3])).await.unwrap();
+        imap.close().await;
+        served.await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn reconnects_after_connection_loss_or_throttling() {
     let fetching = |validity: u32, then: &str| {
         logged_in("", &format!("C: EXAMINE \"INBOX\"\n* OK [UIDVALIDITY {validity}]\n$ OK\n{then}"))
