@@ -4,6 +4,7 @@
 //! are still missing afterwards were deleted in the source.
 
 mod append;
+mod contents;
 mod dry_run;
 mod folders;
 mod matching;
@@ -13,7 +14,7 @@ mod sync_changes;
 use std::collections::{HashMap, HashSet};
 
 use posthouse_import::{Listing, SourceError, SourceFolder, SourceItem};
-use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
+use posthouse_store::{Flags, FolderId, FolderUse, UidSet};
 
 use crate::{
     MigrationAmount, MigrationJob,
@@ -26,7 +27,7 @@ use crate::{
     tracker::{describe_item, display_name},
 };
 pub(crate) use append::recover;
-use matching::Matching;
+use matching::{Candidates, Matching};
 
 /// A source folder that is being synchronised.
 struct FolderSync<'a> {
@@ -66,7 +67,7 @@ struct MailImporter<'a> {
     listed_counts: HashMap<ShortHash, usize>,
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
-    unmatched_messages: HashMap<(u64, Matching), HashMap<ShortHash, Vec<Uid>>>,
+    unmatched_messages: HashMap<(u64, Matching), Candidates>,
     /// The sizes of new messages that could not be imported. A missing message of the same size is
     /// not deleted locally, because it may merely have been moved in the source.
     failed_sizes: HashSet<u64>,
@@ -394,7 +395,7 @@ impl<'a> MailImporter<'a> {
         &mut self,
         folder: u64,
         matching: Matching,
-    ) -> Result<&mut HashMap<ShortHash, Vec<Uid>>, RunError> {
+    ) -> Result<&mut Candidates, RunError> {
         if !self.unmatched_messages.contains_key(&(folder, matching)) {
             let (source_run, id) = (self.source_run, FolderId(folder));
             let mut uids = source_run.run.target.uids(id).await?;
@@ -408,10 +409,13 @@ impl<'a> MailImporter<'a> {
                     locations.filter(|location| location.0 == folder).map(|location| location.1);
                 uids = uids.minus(&UidSet::from_uids(own));
             }
-            let mut found = HashMap::<ShortHash, Vec<Uid>>::new();
+            let mut found = Candidates::new();
             let items = source_run.run.target.client().items(id, uids, matching.parts()).await;
-            for item in empty_if_folder_is_gone(items)?.into_iter().rev() {
-                found.entry(matching.key_of_item(&item)).or_default().push(item.uid);
+            let mut items = empty_if_folder_is_gone(items)?;
+            // The smallest copy is preferred, so that a larger one remains for a message that needs it.
+            items.sort_by_key(|item| item.size);
+            for item in items.into_iter().rev() {
+                found.entry(matching.key_of_item(&item)).or_default().push((item.uid, item.body));
             }
             self.unmatched_messages.insert((folder, matching), found);
         }

@@ -138,12 +138,8 @@ impl MailImporter<'_> {
                 continue;
             }
             let target = self.target_folder(sync).await?.id.0;
-            let matching = Matching::of(sync.folder);
-            let unmatched = self.unmatched_messages(target, matching).await?;
-            let key = || matching.key_of_message(&prepared.message.0, prepared.hash);
-            if !unmatched.is_empty()
-                && let Some(uid) = unmatched.get_mut(&key()).and_then(Vec::pop)
-            {
+            let (matching, bytes) = (Matching::of(sync.folder), &prepared.message.0);
+            if let Some(uid) = self.take_unmatched(target, matching, bytes, prepared.hash).await? {
                 let imported = prepared.to_record((target, uid), false);
                 self.ledger.record(LedgerRecord::Message(
                     sync.folder_key,

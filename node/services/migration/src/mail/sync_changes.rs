@@ -132,7 +132,7 @@ impl MailImporter<'_> {
                     .await?
                     .get_mut(&imported.hash)
                     .and_then(Vec::pop);
-                imported.location = uid.map_or(imported.location, |uid| (target, uid));
+                imported.location = uid.map_or(imported.location, |(uid, _)| (target, uid));
             }
             self.ledger.record(LedgerRecord::Message(
                 missing.folder_key,

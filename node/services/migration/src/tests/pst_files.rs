@@ -166,3 +166,35 @@ async fn message_that_another_conversion_has_stored_is_not_imported_again() {
     assert_eq!(fixture.import(fixture.run()).await.unwrap().0, (2, 2));
     assert_eq!(fixture.node.mail().await, MAIL);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_without_its_attachment_does_not_stand_for_the_message() {
+    let mut file = TestFile::default();
+    let work = file.folder(TestFile::TOP, "Work");
+    let attachment = "--b\r\nContent-Disposition: attachment; filename=a.txt\r\n\r\nfigures\r\n";
+    let mut copies = Vec::new();
+    for (name, part) in [("complete", attachment), ("stripped", "")] {
+        let id = format!("<{name}@example.test>");
+        let item = TestItem::new("IPM.Note", name).with(F::MessageId, id.as_str());
+        let item = item.with(F::Sent, Value::Time(TIME)).with(F::Body, "Hello");
+        file.add(work, &item.with_attachment(TestItem::file("a.txt", b"figures")));
+        let text = format!(
+            "Message-ID: {id}\r\nDate: 2 Mar 2026 09:00:00 +0000\r\nSubject: {name}\r\n\
+             Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nHello\r\n{part}--b--\r\n"
+        );
+        let (message, (flags, received)) =
+            (posthouse_store::Message(text.into()), Default::default());
+        copies.push(posthouse_store::NewItem { message, flags, received });
+    }
+    let fixture = Fixture::new(&file.into_bytes()).await;
+    let client = fixture.node.target.client();
+    client.create_folder("Work", FolderUse::None).await.unwrap();
+    client.append("Work", copies).await.unwrap();
+    for imported in [1, 0] {
+        assert_eq!(fixture.import(fixture.run()).await.unwrap().0, (imported, 0));
+        assert_eq!(
+            fixture.node.mail().await,
+            ["Work: complete", "Work: stripped", "Work: stripped"]
+        );
+    }
+}
