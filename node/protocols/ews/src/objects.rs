@@ -29,7 +29,7 @@ use crate::{
 
 /// What a conversion depends on besides the object.
 struct Context {
-    /// The time zones, with that of the folder as the default.
+    /// The time zones, with the user's as the default, or else the folder's.
     zones: TimeZones,
     client: ClientZone,
     now: i64,
@@ -37,10 +37,9 @@ struct Context {
 
 impl Context {
     async fn new(session: &Session, folder: &ObjectFolder) -> Self {
-        let zones = session.service.calendar.time_zones(&folder.view);
         let chosen = session.chosen_zones().await;
-        let client = ClientZone::new(session.header.as_ref(), chosen.as_ref().unwrap_or(&zones));
-        Self { client, zones, now: session.now() }
+        let zones = chosen.unwrap_or_else(|| session.service.calendar.time_zones(&folder.view));
+        Self { client: ClientZone::new(session.header.as_ref(), &zones), zones, now: session.now() }
     }
 }
 

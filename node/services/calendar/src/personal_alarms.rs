@@ -1,7 +1,8 @@
 //! The reminders of a colleague who can edit a calendar but does not act for its owner.
 //!
 //! They are personal properties of the folder, one for each event, so the event keeps the owner's.
-//! Only CalDAV has them, because its clients edit the text that they were sent.
+//! Only CalDAV shows them, because its clients edit the text that they were sent. They follow a copy
+//! or a move by any protocol.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use posthouse_directory::ShareAccess;
 use posthouse_groupware::{Calendar, TimeZones, sharing};
 use posthouse_store::{MailboxId, Object, ObjectSelector, Property};
 
-use crate::{CalendarError, CalendarService, CollectionView};
+use crate::{CalendarError, CalendarService, CollectionView, Transfer};
 
 const PREFIX: &str = "alarms:";
 /// Beyond this number, the reminders of deleted events are removed, and then the oldest ones.
@@ -58,18 +59,43 @@ impl CollectionView {
 }
 
 impl CalendarService {
-    /// Records the alarms of the object that the viewer has just stored.
+    /// Records the alarms of the object that the viewer has just stored, if they are personal ones.
     pub async fn set_personal_alarms(
         self: &Arc<Self>,
         view: &CollectionView,
         sent: Bytes,
     ) -> Result<(), CalendarError> {
+        if !view.has_personal_alarms() {
+            return Ok(());
+        }
         let read = move |_: &Self| {
             let event = Calendar::parse(&sent)?;
             Ok::<_, CalendarError>((event.uid().unwrap_or_default(), sharing::only_alarms(&event)))
         };
         let (uid, value) = self.compute(false, read).await?;
-        let (viewer, name) = (Some(MailboxId(view.viewer)), property_name(&uid));
+        self.store_personal_alarms(view, &uid, value).await
+    }
+
+    /// Lets the viewer's alarms follow an object that has moved to another folder of its owner.
+    pub(crate) async fn move_personal_alarms(
+        &self,
+        transfer: Transfer<'_>,
+    ) -> Result<(), CalendarError> {
+        let Transfer { from, object, to, .. } = transfer;
+        if !to.has_personal_alarms() {
+            return Ok(());
+        }
+        let alarms = from.personal_alarms(object).map(str::to_owned);
+        self.store_personal_alarms(to, &object.row.facts.ident, alarms).await
+    }
+
+    async fn store_personal_alarms(
+        &self,
+        view: &CollectionView,
+        uid: &str,
+        value: Option<String>,
+    ) -> Result<(), CalendarError> {
+        let (viewer, name) = (Some(MailboxId(view.viewer)), property_name(uid));
         if view.folder.property(&name) == value.as_deref() {
             return Ok(());
         }

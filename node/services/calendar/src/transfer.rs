@@ -88,7 +88,9 @@ impl CalendarService {
             replace: existing.is_some(),
             precondition,
         };
-        Ok(self.stores.mailbox(transfer.from.mailbox()).move_object(request).await?.is_new)
+        let moved = self.stores.mailbox(transfer.from.mailbox()).move_object(request).await?;
+        self.move_personal_alarms(transfer).await?;
+        Ok(moved.is_new)
     }
 
     /// Copies what the viewer sees of an object, and sends no messages. Returns whether the name
@@ -128,6 +130,21 @@ impl CalendarService {
         removed.map(|()| is_new)
     }
 
+    /// Returns what the viewer sees of an object, with the viewer's alarms. Once a copy is stored,
+    /// [`Self::set_personal_alarms`] records those that the destination has not accepted.
+    pub async fn content_to_copy(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        object: &Object,
+    ) -> Result<Bytes, CalendarError> {
+        let (is_cheap, view, object) = (are_cheap([object]), view.clone(), object.clone());
+        let read = move |service: &Self| {
+            let zones = service.time_zones(&view);
+            Ok::<_, CalendarError>(view.content_with_personal_alarms(&object, &zones))
+        };
+        self.compute(is_cheap, read).await
+    }
+
     /// Stores an object exactly as it is, and sends no messages. Only the owner may import.
     pub async fn import_object(
         &self,
@@ -164,10 +181,8 @@ impl CalendarService {
         transfer: Transfer<'_>,
         target: WriteTarget,
     ) -> Result<bool, CalendarError> {
-        let from = transfer.from.clone();
-        let object = transfer.object.clone();
-        let read = move |_: &Self| Ok::<_, CalendarError>(from.visible_content(&object));
-        let text = self.compute(are_cheap([transfer.object]), read).await?;
+        let text = self.content_to_copy(transfer.from, transfer.object).await?;
+        let copied = text.clone();
         let edit = move |current: Option<Object>| {
             let content = NewContent {
                 text: text.clone(),
@@ -179,6 +194,7 @@ impl CalendarService {
             ready(checked.map(|()| (Update::Store(content), ())))
         };
         let (stored, ()) = self.write(viewer, transfer.to, target, edit).await?;
+        self.set_personal_alarms(transfer.to, copied).await?;
         Ok(stored.is_new)
     }
 }

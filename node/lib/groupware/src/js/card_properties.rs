@@ -143,13 +143,13 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
     MapProperty {
         property: "links",
         lines: &["URL"],
-        read: |line| Some(with_types(line, single_value(line, "uri")?, &[CONTEXTS])),
+        read: |line| Some(with_types(line, labelled_value(line, "uri")?, &[CONTEXTS])),
         write: write_link,
     },
     MapProperty {
         property: "onlineServices",
         lines: &["IMPP"],
-        read: |line| Some(with_types(line, single_value(line, "uri")?, &[CONTEXTS])),
+        read: |line| Some(with_types(line, labelled_value(line, "uri")?, &[CONTEXTS])),
         write: write_link,
     },
     MapProperty {
@@ -218,6 +218,7 @@ fn write_text(line: &mut IcalLine<'_>, value: &Value) -> ValueResult {
 
 fn write_link(line: &mut IcalLine<'_>, old: &Value, new: &Value) -> ValueResult {
     set_value(line, uri(&new["uri"])?);
+    set_parameter(line, LABEL, text(&new["label"])?);
     write_types(line, (old, new), &[CONTEXTS])
 }
 

@@ -1,4 +1,5 @@
 //! Tests the crate through its public interface.
 
+mod cards;
 mod files;
 mod series;

@@ -52,10 +52,26 @@ impl Server {
     }
 
     pub async fn phone(&self, user: &str, version: &'static str) -> Phone {
+        self.device(user, version, "iPhone", "").await
+    }
+
+    pub async fn android(&self, user: &str, version: &'static str) -> Phone {
+        self.device(user, version, "Android", "Android-Mail/8").await
+    }
+
+    async fn device(
+        &self,
+        user: &str,
+        version: &'static str,
+        device_type: &'static str,
+        user_agent: &'static str,
+    ) -> Phone {
         let mut phone = Phone {
             router: self.router(self.services.calendar.clone()),
             identity: self.node.sign_in(user, Service::ActiveSync).await,
             version,
+            device_type,
+            user_agent,
             policy_key: "0".into(),
             hierarchy: folders::Changes.empty(),
             sync_keys: HashMap::new(),
@@ -133,6 +149,8 @@ pub struct Phone {
     router: Router,
     identity: Identity,
     version: &'static str,
+    device_type: &'static str,
+    user_agent: &'static str,
     policy_key: String,
     hierarchy: Element,
     pub sync_keys: HashMap<u8, String>,
@@ -159,7 +177,8 @@ impl Phone {
         let device = self.version.replace('.', "");
         let request = Request::builder()
             .method(method)
-            .uri(format!("/?Cmd={command}&DeviceId={device}&DeviceType=iPhone"))
+            .uri(format!("/?Cmd={command}&DeviceId={device}&DeviceType={}", self.device_type))
+            .header("user-agent", self.user_agent)
             .header("ms-asprotocolversion", self.version)
             .header("x-ms-policykey", &self.policy_key)
             .extension(IpAddr::from([127, 0, 0, 1]))

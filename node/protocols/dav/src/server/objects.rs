@@ -323,15 +323,7 @@ impl DavContext {
             name: &target_path.2,
             on_collision,
         };
-        let work = async {
-            let is_new = self.transfer(&request, transfer, is_copy).await?;
-            if view.personal_alarms(&object).is_some() && target.has_personal_alarms() {
-                let text = view.content_with_personal_alarms(&object, &self.zones);
-                self.service.set_personal_alarms(&target, text).await?;
-            }
-            Ok(is_new)
-        };
-        match work.await {
+        match self.transfer(&request, transfer, is_copy).await {
             Ok(true) => Ok(StatusCode::CREATED.into_response()),
             Ok(false) => Ok(StatusCode::NO_CONTENT.into_response()),
             Err(error @ CalendarError::NotDelegate) => Err(view.to_dav_error(error)),

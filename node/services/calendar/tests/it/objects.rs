@@ -7,7 +7,7 @@ use posthouse_calendar::{
     CalendarError, CollectionView, NewContent, NotifyScope, OnCollision, PutRequest, Transfer,
     Update, WriteTarget,
 };
-use posthouse_directory::{AccountKind, AccountState, ResourceInfo, ShareAccess};
+use posthouse_directory::{AccountKind, AccountState, ResourceInfo, Share, ShareAccess};
 use posthouse_store::{Object, Precondition, Refusal};
 
 use crate::support::{Fixture, MEETING, event, text};
@@ -163,4 +163,48 @@ async fn move_to_another_account_leaves_exactly_one_object() {
     service.move_by_copy(ben, transfer(&from, &current, &to), NotifyScope::All).await.unwrap();
     assert_eq!(site.get(&from, "a").await, None);
     assert!(text(&site.get(&to, "a").await.unwrap()).contains("SUMMARY:Cake"));
+}
+
+#[tokio::test]
+async fn personal_reminder_follows_a_copy_or_a_move() {
+    let site = Fixture::start().await;
+    let Fixture { service, anna, ben, node } = &site;
+    let (first, second) = (site.annas_calendar().await, site.add_calendar().await);
+    let bens = site.calendar(ben, ben.id).await;
+    for view in [&first, &second] {
+        node.change(Share::set(anna.id, view.folder.id.0, ben.id, Some(ShareAccess::Write))).await;
+    }
+    let with_alarm = |uid: &str, trigger: &str| {
+        event(uid, 9, &format!("BEGIN:VALARM\nACTION:DISPLAY\nTRIGGER:{trigger}\nEND:VALARM"))
+    };
+    for (uid, from, to, is_copy) in [
+        ("copy-out", &first, &bens, true),
+        ("move-out", &first, &bens, false),
+        ("copy-within", &first, &second, true),
+        ("move-within", &first, &second, false),
+        ("copy-in", &bens, &first, true),
+        ("move-in", &bens, &first, false),
+    ] {
+        site.put(from, uid, with_alarm(uid, "-PT5M")).await.unwrap();
+        let source = site.view(ben, from.owner, &from.slug).await;
+        let object = site.put(&source, uid, with_alarm(uid, "-PT9M")).await.unwrap();
+        service.set_personal_alarms(&source, with_alarm(uid, "-PT9M").into()).await.unwrap();
+
+        let source = site.view(ben, from.owner, &from.slug).await;
+        let target = site.view(ben, to.owner, &to.slug).await;
+        let transfer = transfer(&source, &object, &target);
+        let done = match (is_copy, service.can_move(&source, &target)) {
+            (true, _) => service.copy_to(ben, transfer).await,
+            (false, true) => service.move_to(transfer, Precondition::None).await,
+            (false, false) => service.move_by_copy(ben, transfer, NotifyScope::All).await,
+        };
+        done.unwrap();
+
+        let stored = site.get(to, uid).await.unwrap();
+        assert_eq!(text(&stored).contains("-PT9M"), to.owner == ben.id, "{uid}");
+        let target = site.view(ben, to.owner, &to.slug).await;
+        let seen = target.content_with_personal_alarms(&stored, &service.time_zones(&target));
+        let seen = String::from_utf8_lossy(&seen);
+        assert!(seen.contains("-PT9M") && !seen.contains("-PT5M"), "{uid}: {seen}");
+    }
 }

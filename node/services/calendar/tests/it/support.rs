@@ -48,14 +48,24 @@ impl Fixture {
 
     /// Returns a user's view of an account's default calendar.
     pub async fn calendar(&self, viewer: &Arc<Account>, owner: AccountId) -> CollectionView {
+        self.view(viewer, owner, "calendar").await
+    }
+
+    /// Returns a user's view of the folder that has this slug for its owner.
+    pub async fn view(
+        &self,
+        viewer: &Arc<Account>,
+        owner: AccountId,
+        slug: &str,
+    ) -> CollectionView {
         if viewer.id == owner {
             let views = self.service.own_views(owner).await.unwrap();
-            return views.into_iter().find(|view| view.slug == "calendar").unwrap();
+            return views.into_iter().find(|view| view.slug == slug).unwrap();
         }
         let access = self.node.directory.mailbox_access(viewer.id, owner).unwrap();
         let owner = self.node.directory.account(owner).unwrap();
         let all = self.service.shared_folders(&owner, viewer).await.unwrap();
-        let folder = all.iter().find(|folder| folder.slug == "calendar").unwrap();
+        let folder = all.iter().find(|folder| folder.slug == slug).unwrap();
         self.service.mount_view(viewer, (&*owner, &access), folder, &all).unwrap()
     }
 

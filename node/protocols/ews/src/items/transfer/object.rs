@@ -95,9 +95,12 @@ async fn copy_to(session: &Session, item: &ObjectItem, to: &ObjectFolder) -> Res
     if has(item, ObjectMetadata::MEETING) {
         return Err(Error::of("ErrorMoveCopyFailed", "A meeting cannot be copied."));
     }
-    let (view, object) = (view.clone(), item.object.clone());
-    let copy = move || Ok(objects::with_new_uid(&view.visible_content(&object)));
-    create_object(session, to, blocking(session, copy).await?, &Sending::Nothing).await
+    let service = &session.service.calendar;
+    let content = service.content_to_copy(view, &item.object).await?;
+    let content = blocking(session, move || Ok(objects::with_new_uid(&content))).await?;
+    let copy = create_object(session, to, content.clone(), &Sending::Nothing).await?;
+    service.set_personal_alarms(&to.view, content.into()).await?;
+    Ok(copy)
 }
 
 fn has(item: &ObjectItem, flag: u32) -> bool {

@@ -1,5 +1,8 @@
 //! Tasks, and the dates that they have in common with contacts.
 
+use posthouse_directory::{Account, Actor, Change, Preferences};
+use posthouse_documents::MailboxDocuments;
+
 use super::*;
 
 #[tokio::test]
@@ -31,6 +34,30 @@ async fn dates_keep_their_day_in_every_time_zone() {
             assert!(content.contains(line), "{sent}: {content}");
             let read = in_zone(anna, zone, &retrieval(id, "")).await;
             assert_eq!(read.get(name), format!("2027-06-{expected}"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn dates_are_in_the_zone_that_the_user_has_chosen() {
+    let server = TestServer::new().await;
+    // Each time that is sent or stored is on 7 June only in the user's zone.
+    for (user, zone, sent, timed, returned) in [
+        (&server.anna, "Pacific/Tongatapu", "06T11:00:00Z", "06T200000Z", "07T10:59:00Z"),
+        (&server.ben, "America/Los_Angeles", "08T00:30:00Z", "08T030000Z", "07T11:59:00Z"),
+    ] {
+        let chosen = Preferences([("timeZone".into(), zone.into())].into_iter().collect());
+        let documents = MailboxDocuments::new(&server.directory, &server.stores, user.id);
+        documents.change(Actor::Account(user.id), Change::put(user.id, &chosen)).await.unwrap();
+
+        let task = format!("<t:Task><t:DueDate>2027-06-{sent}</t:DueDate></t:Task>");
+        let created = create(user, &task).await;
+        let content = stored(user, Class::Tasks).await;
+        assert!(content.contains("DUE;VALUE=DATE:20270607"), "{zone}: {content}");
+        let timed = put(user, Class::Tasks, "timed", &format!("DUE:202706{timed}")).await;
+        for id in [created, timed] {
+            let read = user.get_item(&id, "").await;
+            assert_eq!(read.get("DueDate"), format!("2027-06-{returned}"), "{zone}");
         }
     }
 }
@@ -114,4 +141,26 @@ async fn editor_neither_sees_nor_removes_the_reminder() {
     assert_eq!(read.get("ReminderIsSet"), "false");
     server.ben.ok(&returned(&id, &read)).await;
     assert_eq!(stored(&server.anna, Class::Tasks).await, before);
+}
+
+#[tokio::test]
+async fn editors_copy_has_his_personal_reminder() {
+    let server = TestServer::new().await;
+    let (anna, ben) = (&server.anna, &server.ben);
+    let lines = "DUE;VALUE=DATE:20270607\nBEGIN:VALARM\nACTION:DISPLAY\nTRIGGER:PT1H\nEND:VALARM";
+    let id = put(anna, Class::Tasks, "t", lines).await;
+    share(&server, Class::Tasks, ShareAccess::Write).await;
+    let (service, viewer) = (&ben.session.service.calendar, ben.session.account());
+    let owner: &Account = anna.session.account();
+    let access = server.directory.mailbox_access(ben.id, anna.id).unwrap();
+    let folder = anna.object_folder(Class::Tasks).await.view.folder.clone();
+    let all = service.shared_folders(owner, viewer).await.unwrap();
+    let view = service.mount_view(viewer, (owner, &access), &folder, &all).unwrap();
+    let edited = stored(anna, Class::Tasks).await.replace("PT1H", "PT2H");
+    service.set_personal_alarms(&view, edited.into()).await.unwrap();
+
+    let to = "<ToFolderId><t:DistinguishedFolderId Id='tasks'/></ToFolderId>";
+    ben.ok(&format!("<CopyItem>{to}<ItemIds>{id}</ItemIds></CopyItem>")).await;
+    let copy = stored(ben, Class::Tasks).await;
+    assert!(copy.contains("PT2H") && !copy.contains("PT1H"), "{copy}");
 }
