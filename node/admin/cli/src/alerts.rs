@@ -177,6 +177,7 @@ async fn channel(session: &CliSession, command: ChannelCommand) -> Result<()> {
             let input =
                 AlertChannelInput { name, kind, min_severity, addresses, url: None, disabled };
             let path = format!("alerts/channels/{id}");
+            session.client.use_list_version(&path);
             let saved = session.put_as::<AlertChannelView>(&path, &options.apply(input)?).await?;
             session.print_success("The channel was changed.", &saved.json)
         }

@@ -177,7 +177,9 @@ pub(super) async fn collection(session: &CliSession, command: CollectionCommand)
             let input = options
                 .into_input(settings, server, |new| new_password || !new.has_same_login(&old))?;
             let text = format!("The account {} was changed.", input.settings.label());
-            session.print_success(&text, &session.put(&format!("collection/{id}"), &input).await?)
+            let path = format!("collection/{id}");
+            session.client.use_list_version(&path);
+            session.print_success(&text, &session.put(&path, &input).await?)
         }
         CollectionCommand::Test(name) => {
             let CollectionAccountView { id, settings, .. } = find(session, &name).await?;

@@ -231,9 +231,10 @@ async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
         }
         AccessCommand::Set { name, fields } => {
             let rule = find_rule(session, &name).await?;
-            let (id, mut rule) = (rule.id, json!(rule));
+            let (path, mut rule) = (format!("access-rules/{}", rule.id), json!(rule));
             set_fields(&mut rule, &fields)?;
-            let created = session.put(&format!("access-rules/{id}"), &rule).await?;
+            session.client.use_list_version(&path);
+            let created = session.put(&path, &rule).await?;
             session.print_success("The access rule was changed on all nodes.", &created)
         }
         AccessCommand::Remove { name } => {

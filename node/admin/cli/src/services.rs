@@ -83,6 +83,7 @@ pub(super) async fn service(session: &CliSession, command: ServiceCommand) -> Re
 
 async fn change(session: &CliSession, name: &str, setting: &ServiceSetting) -> Result<()> {
     let path = format!("services/{}", percent_encode_all(name));
+    session.client.use_list_version(&path);
     let list = session.put_as::<ServiceList>(&path, setting).await?;
     let mut rows = rows(&list);
     rows.retain(|row| row.status.name == name);

@@ -1,19 +1,13 @@
 //! The client that the command line uses to call the admin API of a node.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    net::SocketAddr,
-    path::Path,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, anyhow, bail};
 use http_body_util::Full;
 use hyper::{
     Method, Request, Response, StatusCode,
     body::{Bytes, Incoming},
-    header::{self, HeaderValue},
+    header,
 };
 use parking_lot::Mutex;
 use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
@@ -22,7 +16,9 @@ use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 
-use crate::{DataDirectory, Port, files::read_untrusted, remote::RemoteNode, tls};
+use crate::{
+    DataDirectory, Port, files::read_untrusted, remote::RemoteNode, tls, versions::Versions,
+};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
@@ -30,9 +26,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 pub struct AdminClient {
     node: Node,
     token: String,
-    /// The versions of the objects that have been read, by URI. A change names the version, so that
-    /// it cannot undo what somebody else has saved since.
-    versions: Mutex<HashMap<String, HeaderValue>>,
+    versions: Mutex<Versions>,
 }
 
 enum Node {
@@ -81,6 +75,11 @@ impl AdminClient {
         serde_json::from_slice(&bytes).context("the node's response is not valid JSON")
     }
 
+    /// Makes the next save of `path` name the version of the list from which the object was read.
+    pub fn use_list_version(&self, path: &str) {
+        self.versions.lock().inherit(&format!("{API_PREFIX}/{path}"));
+    }
+
     /// Sends `body` with the given content type to an API path and returns the response body.
     pub async fn send(
         &self,
@@ -118,9 +117,9 @@ impl AdminClient {
         content_type: &str,
         body: Vec<u8>,
     ) -> Result<Bytes> {
-        let response = self.start_request(method, uri, content_type, body).await?;
-        if let Some(version) = response.headers().get(header::ETAG) {
-            self.versions.lock().insert(uri.to_owned(), version.clone());
+        let response = self.start_request(method.clone(), uri, content_type, body).await?;
+        if response.status().is_success() {
+            self.versions.lock().record(&method, uri, response.headers().get(header::ETAG));
         }
         read_body(response).await
     }
@@ -137,12 +136,7 @@ impl AdminClient {
             Node::Local(node) => node.address.to_string(),
             Node::Remote(node) => node.authority.to_string(),
         };
-        let version = match method {
-            Method::GET => None,
-            // A change can alter any object that has been read.
-            _ => std::mem::take(&mut *self.versions.lock()).remove(uri),
-        };
-        let version = version.filter(|_| method == Method::PUT);
+        let version = self.versions.lock().named_by(&method, uri);
         let mut request = Request::builder()
             .method(method)
             .uri(uri)

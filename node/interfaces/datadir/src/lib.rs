@@ -20,6 +20,7 @@ pub mod remote;
 mod time_sync;
 pub mod tls;
 pub mod update_protocol;
+mod versions;
 pub mod web_client;
 
 pub use addresses::{addresses, url};

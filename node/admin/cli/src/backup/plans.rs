@@ -249,12 +249,14 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
                 .await?
         }
         PlanCommand::Set { name, settings, new_passphrase, yes } => {
-            let before = find(session, Some(&name)).await?;
+            let path = format!("backup-plans/{}", find(session, Some(&name)).await?.id);
+            // The list has no version.
+            let before = session.get_as::<PlanView>(&path).await?.body;
             let input = settings.to_input(&before.name, Some(&before), new_passphrase)?;
             if !yes {
                 confirm_retention(session, &before, input.retention).await?;
             }
-            session.put_as(&format!("backup-plans/{}", before.id), &input).await?
+            session.put_as(&path, &input).await?
         }
         PlanCommand::Remove { name } => {
             let plan = find(session, Some(&name)).await?;
