@@ -303,6 +303,27 @@ scenario("a page that was left open keeps what others have saved since", async (
   assert.equal((await api("GET", "/script")).text, "# theirs");
 });
 
+scenario("a stale list setting is refused, and a stale service is merged", async () => {
+  resetAfterwards("smtp.relay_networks");
+  defer(() => api("PUT", "/services/pop3s", { enabled: true }));
+  ({ page } = await signedIn(browser));
+  await page.goto(`${URL}/admin/relay`);
+  const form = page.getByRole("form", { name: "Settings" });
+  await form.getByRole("textbox", { name: "Relay for trusted networks" }).fill("192.0.2.1");
+  await api("PUT", "/settings/smtp.relay_networks", { value: "192.0.2.2" });
+  await form.getByRole("button", { name: "Save", exact: true }).click();
+  await form.getByText("This has been changed elsewhere since you opened it.").waitFor();
+  assert.equal(await stored("smtp.relay_networks"), "192.0.2.2");
+  await form.getByRole("button", { name: "Discard" }).click();
+
+  await page.goto(`${URL}/admin/services`);
+  await page.getByRole("button", { name: /pop3s/ }).click();
+  await dialog().getByRole("textbox", { name: "Port", exact: true }).fill("1995");
+  await api("PUT", "/services/pop3s", { enabled: false });
+  await saveDialog();
+  assert.deepEqual((await api("GET", "/services")).settings.pop3s, { enabled: false, port: 1995, addresses: [] });
+});
+
 scenario("the limits of a domain and the HTTP proxy are saved", async () => {
   ({ page } = await openConsole(browser));
   const [{ id, name }] = await api("GET", "/domains");

@@ -65,6 +65,29 @@ scenario("phishing mail is removed from all mailboxes, its sender is blocked, an
   await receives(hanna, 2);
 });
 
+scenario("a repeated removal continues the first one, and its Undo restores the message", async () => {
+  const [ida] = await newUsers("ida");
+  const subject = "Parcel waiting";
+  await deliver("ida@example.test", 1, { subject });
+  await receives(ida, 1);
+  const tracked = async () => (await api("GET", "/messages?text=parcel")).items[0]?.id;
+  await expect.poll(tracked).toBeTruthy();
+  const { id } = await api("POST", "/message-removals", { messages: [await tracked()] });
+  await expect.poll(async () => (await api("GET", "/message-removals")).find((one) => one.id === id).state).toBe("removed");
+  assert.equal(await messages(ida), 0);
+
+  const { page } = await openConsole(browser, { path: "/messages", title: "Message tracking" });
+  await page.getByRole("button", { name: subject, exact: true }).click();
+  await page.getByRole("button", { name: "Show copies or remove from all mailboxes…" }).click();
+  const dialog = page.getByRole("dialog", { name: "Remove from all mailboxes" });
+  await dialog.getByText("Copies: 0.").waitFor();
+  await dialog.getByRole("button", { name: "Remove from all mailboxes" }).click();
+  await dialog.getByText("1 copy has been removed.").waitFor();
+  await dialog.getByRole("button", { name: "Undo the removal" }).click();
+  await dialog.getByText("Undone. Copies restored: 1 of 1.").waitFor();
+  assert.equal(await messages(ida), 1);
+});
+
 scenario("securing an account ends the intruder's access and forward, and keeps what the administrator clears", async () => {
   const [anna, bob] = await newUsers("anna", "bob", "chen");
   await api("PUT", `/users/${anna}/rules`, forwardTo("bob@example.test"));

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, DESK, launch, PHONE, shot } from "./browser.js";
-import { newUser } from "./new-users.js";
-import { assertAccessibleInBoth, HOSTILE, person } from "./planning.js";
+import { newUser, newUsers } from "./new-users.js";
+import { assertAccessibleInBoth, HOSTILE, person, URL } from "./planning.js";
 import { expect, scenario } from "./scenario.js";
 import { becomes, eventually } from "./waiting.js";
 
@@ -256,4 +256,61 @@ scenario("saving a contact keeps a number that was added elsewhere", async () =>
   await chen.jmap("ContactCard/set", { update: { [(await stored()).id]: { "phones/added": { number: "333" } } } });
   await button("Save").click();
   await becomes(async () => Object.values((await stored()).phones).map(({ number }) => number).sort(), ["222", "333"]);
+});
+
+scenario("a stale Share dialog does not restore a share that was ended elsewhere", async () => {
+  const [dora, emil] = (await newUsers("dora", "emil")).map((id) => `a${id.replaceAll("-", "")}`);
+  await start(null);
+  const { page, dialog, button } = chen;
+  const { id } = (await chen.jmap("AddressBook/set", { create: { book: { name: "Suppliers" } } })).created.book;
+  const change = (patch) => chen.jmap("AddressBook/set", { update: { [id]: patch } });
+  await change({ shareWith: { [dora]: { mayRead: true }, [emil]: { mayRead: true } } });
+  await page.goto(`${URL}/contacts`);
+  await button("More actions for Suppliers").click();
+  await page.getByRole("menuitem", { name: "Share" }).click();
+  await dialog.getByLabel("Permission for Dora Example").waitFor();
+
+  await change({ [`shareWith/${dora}`]: null });
+  await dialog.getByLabel("Permission for Emil Example").selectOption("write");
+  const shares = async () => (await chen.folders("AddressBook")).find((book) => book.id === id).shareWith;
+  await becomes(async () => (await shares())[emil].mayWrite, true);
+  assert.deepEqual(Object.keys(await shares()), [emil]);
+});
+
+/** Lets the server perform the next call of `method`, but gives the page a gateway's error instead of the response. */
+async function loseResponse(page, method) {
+  let isLost = false;
+  await page.route("**/jmap/api", async (route) => {
+    if (isLost || !route.request().postData().includes(method)) return route.fallback();
+    isLost = true;
+    await route.fetch({ headers: await route.request().allHeaders() });
+    await route.fulfill({ status: 502 });
+  });
+}
+
+scenario("a contact and a task that are repeated after a lost response are created once", async () => {
+  await start("/contacts");
+  const { page, dialog, button } = chen;
+  const count = async (type, text) => (await chen.find(type, { text })).length;
+  await button("New contact").click();
+  await dialog.getByRole("textbox", { name: "First name", exact: true }).fill("Petra");
+  await loseResponse(page, "ContactCard/set");
+  await button("Save").click();
+  await dialog.getByRole("alert").waitFor();
+  assert.equal(await count("ContactCard", "Petra"), 1);
+  await button("Save").click();
+  await page.getByRole("article", { name: "Petra" }).waitFor();
+  assert.equal(await count("ContactCard", "Petra"), 1);
+
+  await chen.go("/tasks");
+  const title = page.getByLabel("New task");
+  await loseResponse(page, "Task/set");
+  await title.fill("Order toner");
+  await title.press("Enter");
+  await button("Order toner").waitFor();
+  await expect(title).toHaveValue("Order toner");
+  const repeated = page.waitForResponse((response) => response.ok() && !!response.request().postData()?.includes("Task/set"));
+  await title.press("Enter");
+  await repeated;
+  assert.equal(await count("Task", "toner"), 1);
 });

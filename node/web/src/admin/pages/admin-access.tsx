@@ -2,7 +2,8 @@ import { Alert, Button, Code, Group, Paper, Stack, Text, Textarea, Title } from 
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
-import { api } from "../../shared/api/client";
+import { useBase } from "../../shared/api/base";
+import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -18,7 +19,7 @@ export function AdminAccessPage() {
   return (
     <Page title={t("Admin access")} about={t("Restrict the admin console and the admin API to your own networks. Webmail, mail clients and users’ own settings remain available from anywhere.")}>
       <Loaded query={settings}>
-        {(all) => <NetworksForm stored={lines(String(all.find((one) => one.name === SETTING)?.value ?? ""))} />}
+        {(all) => <NetworksForm setting={all.find((one) => one.name === SETTING)} />}
       </Loaded>
       <Stack gap="xs" maw={640}>
         <Title order={2} size="h4">{t("If you are locked out")}</Title>
@@ -32,7 +33,8 @@ export function AdminAccessPage() {
   );
 }
 
-function NetworksForm({ stored }: { stored: string[] }) {
+function NetworksForm({ setting }: { setting?: Schemas["SettingView"] }) {
+  const stored = lines(String(setting?.value ?? ""));
   const queries = useQueryClient();
   const readOnly = !useRights().full;
   const address = useSession().data?.address ?? "";
@@ -40,9 +42,10 @@ function NetworksForm({ stored }: { stored: string[] }) {
   const text = draft ?? stored.join("\n");
   const networks = lines(text);
   const changed = networks.join() !== stored.join();
+  const base = useBase(setting, { listedBy: "name", isEdited: draft !== undefined });
   useUnsavedWarning(changed);
   const save = useMutation({
-    mutationFn: () => api("put", "/settings/{name}", { at: { name: SETTING }, body: { value: networks.join(", ") } }),
+    mutationFn: () => api("put", "/settings/{name}", { at: { name: SETTING }, body: { value: networks.join(", ") }, base }),
     onSuccess: async () => {
       await queries.invalidateQueries();
       setDraft(undefined);

@@ -2,6 +2,7 @@ import { Alert, Badge, Button, Checkbox, Group, Select, Stack, Table, Text, Text
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
+import { Base } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
 import { plural, said, t } from "../../shared/language";
@@ -204,7 +205,7 @@ function Wrong({ event }: { event: Event }) {
       for (const id of domains) {
         const lists = await api("get", "/domains/{id}/senders", { at: { id } });
         const body = { allow: [...(lists.allow ?? []), author], block: (lists.block ?? []).filter((one) => one !== author.toLowerCase()) };
-        await api("put", "/domains/{id}/senders", { at: { id }, body });
+        await api("put", "/domains/{id}/senders", { at: { id }, body, base: new Base(lists) });
       }
     },
     onSuccess: () => queries.invalidateQueries({ queryKey: ["senders"] }),

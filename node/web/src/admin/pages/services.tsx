@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { type ReactElement, useState } from "react";
 
+import { useBase } from "../../shared/api/base";
 import { api, type Schemas, sentence } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
@@ -125,8 +126,9 @@ function ServiceDialog({ service, stored, nodes, onClose }: DialogProps): ReactE
   const readOnly = !useRights().full;
   const queries = useQueryClient();
   const [setting, setSetting] = useState(stored);
+  const base = useBase(stored, { list: { path: "/services", find: (list: Schemas["ServiceList"]) => list.settings?.[service.name] } });
   const save = useMutation({
-    mutationFn: (body: Setting) => api("put", "/services/{name}", { at: { name: service.name }, body }),
+    mutationFn: (body: Setting) => api("put", "/services/{name}", { at: { name: service.name }, body, base }),
     onSuccess: (list) => {
       queries.setQueryData(QUERY_KEY, list);
       onClose();

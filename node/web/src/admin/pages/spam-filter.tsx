@@ -4,7 +4,7 @@ import { Alert, Anchor, Button, Checkbox, Group, NumberInput, Switch, Table, Tex
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
-import { api, type Schemas } from "../../shared/api/client";
+import { api, type Schemas, staleSave } from "../../shared/api/client";
 import { locale, said, t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
@@ -12,7 +12,9 @@ import { useRights } from "../../shared/session";
 import { Panel } from "./dashboard/panel";
 
 type View = Schemas["SpamFilterView"];
-type Patch = Partial<Schemas["SpamFilterPatch"]>;
+type List = Schemas["DnsblEntry"];
+type ListEdit = [list: List, change: Partial<List>];
+type Patch = Partial<Schemas["SpamFilterPatch"]> & { edit?: ListEdit };
 
 interface SectionProps {
   view: View;
@@ -21,11 +23,18 @@ interface SectionProps {
 
 const KEY = ["spam-filter"];
 
+/** The API replaces all options of a list, so those that were not edited are read again. */
+async function edited([{ zone, kind }, change]: ListEdit): Promise<List> {
+  const current = (await api("get", "/spam-filter")).lists.find((one) => one.zone === zone && one.kind === kind);
+  if (!current) throw staleSave();
+  return { ...current, ...change };
+}
+
 export function SpamFilterPage(): ReactElement {
   const queries = useQueryClient();
   const filter = useQuery({ queryKey: KEY, queryFn: () => api("get", "/spam-filter") });
   // Adding a list also changes a setting and the go-live checklist, so all queries are refreshed.
-  const change = useMutation({ mutationFn: (patch: Patch) => api("patch", "/spam-filter", { body: { rules: {}, lists: [], lists_declined: null, ...patch } }), onSuccess: () => queries.invalidateQueries(), scope: { id: "spam-filter" } });
+  const change = useMutation({ mutationFn: async ({ edit, ...patch }: Patch) => api("patch", "/spam-filter", { body: { rules: {}, lists: edit ? [await edited(edit)] : [], lists_declined: null, ...patch } }), onSuccess: () => queries.invalidateQueries(), scope: { id: "spam-filter" } });
   return (
     <Page title={t("Spam scoring")} about={t("The spam score of a message is the sum of the scores of all matching rules and block lists. Changes take effect immediately.")}>
       <ProblemAlert error={change.error} />
@@ -90,9 +99,9 @@ function BlockLists({ view, save }: SectionProps): ReactElement {
           <Table.Tr key={list.kind + list.zone}>
             <Table.Td className="wrap">{list.zone}</Table.Td>
             <Table.Td>{kinds[list.kind]}</Table.Td>
-            <Table.Td><Switch aria-label={t("Query {name}", { name: list.zone })} checked={list.enabled} disabled={!mayChange} onChange={(event) => save({ lists: [{ ...list, enabled: event.currentTarget.checked }] })} /></Table.Td>
-            <Table.Td><ScoreInput name={list.zone} score={list.score ?? null} placeholder={t("By rule")} save={(score) => save({ lists: [{ ...list, score }] })} /></Table.Td>
-            <Table.Td><DescriptionInput name={list.zone} text={list.description ?? ""} save={(description) => save({ lists: [{ ...list, description }] })} /></Table.Td>
+            <Table.Td><Switch aria-label={t("Query {name}", { name: list.zone })} checked={list.enabled} disabled={!mayChange} onChange={(event) => save({ edit: [list, { enabled: event.currentTarget.checked }] })} /></Table.Td>
+            <Table.Td><ScoreInput name={list.zone} score={list.score ?? null} placeholder={t("By rule")} save={(score) => save({ edit: [list, { score }] })} /></Table.Td>
+            <Table.Td><DescriptionInput name={list.zone} text={list.description ?? ""} save={(description) => save({ edit: [list, { description }] })} /></Table.Td>
           </Table.Tr>
         ))}
         {view.suggested_lists.map(({ zone, kind, website }) => (

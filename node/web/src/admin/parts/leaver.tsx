@@ -1,6 +1,7 @@
 import { Checkbox, Select, Stack, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
+import { type Base, useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
@@ -16,10 +17,10 @@ const load = (of: Of): Promise<View> =>
     ? api("get", "/users/{id}/leaver-mail", { at: { id: of.user } })
     : api("get", "/domains/{id}/leaver-mail", { at: { id: of.domain } });
 
-const store = (of: Of, body: Input): Promise<View> =>
+const store = (of: Of, body: Input, base: Base): Promise<View> =>
   "user" in of
-    ? api("put", "/users/{id}/leaver-mail", { at: { id: of.user }, body })
-    : api("put", "/domains/{id}/leaver-mail", { at: { id: of.domain }, body });
+    ? api("put", "/users/{id}/leaver-mail", { at: { id: of.user }, body, base })
+    : api("put", "/domains/{id}/leaver-mail", { at: { id: of.domain }, body, base });
 
 /** What becomes of the mail of a user, or of a domain's users, after leaving. The enclosing dialog saves it. */
 export function LeaverMail({ of, readOnly }: { of: Of; readOnly?: boolean }) {
@@ -35,11 +36,12 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
   const [copy, setCopy] = useDraft(before.copy);
   const [outside, setOutside] = useDraft(before.outside);
   const ofDomain = "domain" in of;
+  const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
+  const base = useBase(before, { isEdited: changed });
   const save = useMutation({
-    mutationFn: () => store(of, { mail, to, copy, ...(ofDomain && { outside }) }),
+    mutationFn: () => store(of, { mail, to, copy, ...(ofDomain && { outside }) }, base),
     onSuccess: () => queries.invalidateQueries({ queryKey: ["leaver-mail"] }),
   });
-  const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
   useSection(changed, save.mutateAsync);
   const choices = [
     ...(ofDomain ? [] : [{ value: "domain", label: t("Use the domain’s setting") }]),

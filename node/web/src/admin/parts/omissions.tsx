@@ -1,6 +1,7 @@
 import { Alert, Button, Group, List, Stack, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 
+import { Base } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
@@ -96,7 +97,7 @@ function SkippedDomain({
         primary: host.primary,
         description: host.description,
       };
-      return api("put", "/domains/{id}", { at: { id: host.id }, body });
+      return api("put", "/domains/{id}", { at: { id: host.id }, body, base: new Base(host) });
     },
     onSuccess: () => queries.invalidateQueries(),
   });

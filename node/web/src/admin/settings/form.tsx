@@ -2,6 +2,7 @@ import { Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type FormEvent, type ReactNode, useRef, useState } from "react";
 
+import { Base } from "../../shared/api/base";
 import { api, Problem } from "../../shared/api/client";
 import { plural, t } from "../../shared/language";
 import { useUnsavedWarning } from "../../shared/parts/form";
@@ -10,7 +11,7 @@ import { SettingField } from "./field";
 import { type Draft, matches, rangeError, type Setting, toDraft, toValue } from "./setting";
 
 /** The input that has not been saved, with its error, by the name of the setting. */
-type Edits = Record<string, { draft: Draft; error?: string } | undefined>;
+type Edits = Record<string, { draft: Draft; base?: Base; error?: string } | undefined>;
 
 /** Omits the start of the server's message, which names the setting by its key. */
 function errorText(error: unknown): string {
@@ -37,7 +38,7 @@ function useEdits(settings: Setting[]) {
     const { name } = setting;
     const draft = draftOf(setting);
     const value = matches(setting, draft, setting.default) ? null : toValue(draft);
-    const stored = await api("put", "/settings/{name}", { at: { name }, body: { value } });
+    const stored = await api("put", "/settings/{name}", { at: { name }, body: { value }, base: edits[name]?.base });
     queries.setQueryData<Setting[]>(["settings"], (all) => all?.map((one) => (one.name === name ? stored : one)));
     // Input that was typed during the request is kept.
     setEdits((all) => (all[name]?.draft === draft ? { ...all, [name]: undefined } : all));
@@ -62,7 +63,9 @@ function useEdits(settings: Setting[]) {
   });
   const edit = (setting: Setting, draft: Draft) => {
     if (!save.isPending) save.reset();
-    setEdits((all) => ({ ...all, [setting.name]: { draft } }));
+    // A list or a text contains what others have entered. Any other value is entered whole.
+    const base = Array.isArray(draft) || setting.kind === "text" ? new Base(setting, { listedBy: "name" }) : undefined;
+    setEdits((all) => ({ ...all, [setting.name]: { draft, base: all[setting.name]?.base ?? base } }));
   };
   return { edits, draftOf, changed, edit, save, discard: () => setEdits({}) };
 }

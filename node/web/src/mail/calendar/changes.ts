@@ -1,7 +1,7 @@
 // Changes of events: of one date, of a series from a date on, or of all of it. Each says how it is taken back.
 import { Temporal } from "temporal-polyfill";
 
-import { Problem } from "../../shared/api/client";
+import { Problem, staleSave } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { rebased } from "../groupware/concurrent";
@@ -159,8 +159,24 @@ export async function addEvent(accountId: string, wanted: Patch) {
   done(hasGuests(event) ? t("Invitations sent.") : t("Event saved."), () => destroy(EVENT, accountId, id, TELL));
 }
 
+/** Splitting a series copies it, and rescheduling it can replace its exceptions. Both must include what was changed elsewhere while the editor was open. */
+async function storeEdit(subject: Subject, changes: Patch): Promise<Undo> {
+  const { event, before } = subject;
+  const isRescheduled = !!event.recurrenceRule && !event.baseEventId && ("start" in changes || "recurrenceRule" in changes);
+  // An attempt whose response was lost may already have ended the series.
+  if (before ? tried.has(event.uid) : !isRescheduled) return store(subject, changes);
+  const series = await seriesOf(event);
+  const { start, recurrenceRule } = before ?? event;
+  const hasSameDates = series.start === start && isSame(series.recurrenceRule, recurrenceRule);
+  if (!before) return store(hasSameDates ? { event: { ...event, recurrenceOverrides: series.recurrenceOverrides } } : subject, changes);
+  if (!hasSameDates) throw staleSave();
+  const recurrenceOverrides = overrides(series, (date) => date >= event.start);
+  const rest = { ...series, uid: event.uid, start: event.start, recurrenceRule: event.recurrenceRule, recurrenceOverrides };
+  return store({ before: series, event: rest }, await rebased(EVENT, series.accountId, series.id, event, changes));
+}
+
 export async function changeEvent(subject: Subject, changes: Patch) {
-  if (Object.keys(changes).length > 0) done(t("Event saved."), await changing(EVENT, () => store(subject, changes)));
+  if (Object.keys(changes).length > 0) done(t("Event saved."), await changing(EVENT, () => storeEdit(subject, changes)));
 }
 
 /** The same move for a series as for one of its dates, by the clock of the event's own zone. */

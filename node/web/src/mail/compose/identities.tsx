@@ -60,7 +60,9 @@ export default function IdentitiesPage() {
   );
 }
 
-function Form({ identity, done }: { identity: Identity; done: () => void }) {
+function Form({ identity: stored, done }: { identity: Identity; done: () => void }) {
+  const [identity] = useState(stored);
+  const texts: Record<string, string | undefined> = { name: identity.name, replyTo: identity.replyTo?.map(written).join(", "), bcc: identity.bcc?.map(written).join(", ") };
   const squire = useRef<Squire>(null);
   const [isTouched, setTouched] = useState(!identity.id);
   const [changed, setChanged] = useState(false);
@@ -76,7 +78,9 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
       // one that was not touched goes on following the company's
       const signature = isTouched && (await readSignature(squire.current!));
       const values = { name: form.get("name"), replyTo: people("replyTo"), bcc: people("bcc"), ...signature };
-      await set("Identity", identity.id ? { update: { [identity.id]: values } } : { create: { it: { ...values, email: String(form.get("email")).trim() } } });
+      // A field that was not edited may have been changed elsewhere.
+      const edited = Object.fromEntries(Object.entries(values).filter(([name]) => !(name in texts) || form.get(name) !== (texts[name] ?? "")));
+      await set("Identity", identity.id ? { update: { [identity.id]: edited } } : { create: { it: { ...values, email: String(form.get("email")).trim() } } });
       await reload();
     },
     onSuccess: () => [notify({ text: t("Saved") }), done()],
@@ -91,8 +95,8 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           <TextInput name="name" label={t("Name|person")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />
           <TextInput name="email" label={t("Address")} defaultValue={identity.email} readOnly={!!identity.id} required={!identity.id} />
-          <TextInput name="replyTo" label={t("Reply-To")} defaultValue={identity.replyTo?.map(written).join(", ")} />
-          <TextInput name="bcc" label={t("Always Bcc")} defaultValue={identity.bcc?.map(written).join(", ")} />
+          <TextInput name="replyTo" label={t("Reply-To")} defaultValue={texts.replyTo} />
+          <TextInput name="bcc" label={t("Always Bcc")} defaultValue={texts.bcc} />
         </SimpleGrid>
         <SignatureField html={signatureHtml(identity)} editor={squire} onChange={() => setTouched(true)} />
         {save.error && <Alert color="red">{save.error.message}</Alert>}

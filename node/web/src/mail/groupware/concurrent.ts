@@ -11,6 +11,7 @@ const LISTS: Record<string, string | null> = {
   phones: "number",
   addresses: "components",
   members: null,
+  keywords: null,
 };
 
 const entriesOf = (record: object, name: string) => ((record as Patch)[name] ?? {}) as Entries;

@@ -4,6 +4,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { type ReactElement, type ReactNode, useRef, useState } from "react";
 import type Squire from "squire-rte";
 
+import { staleSave } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useUnsavedWarning } from "../../shared/parts/form";
 import { loadSanitiser, textOf } from "../compose/html";
@@ -54,9 +55,13 @@ interface FormProps {
 function Form({ accountId, signature, done }: FormProps): ReactElement {
   const editor = useRef<Squire>(null);
   const [isChanged, setChanged] = useState(false);
+  const [opened] = useState(signature);
   useUnsavedWarning(isChanged);
   const save = useMutation({
     mutationFn: async () => {
+      const { textSignature, htmlSignature } = await load(accountId);
+      if (textSignature !== opened.textSignature || htmlSignature !== opened.htmlSignature)
+        throw staleSave();
       await set("TeamInbox", {
         accountId,
         update: { singleton: await readSignature(editor.current!) },

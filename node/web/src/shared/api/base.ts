@@ -8,6 +8,8 @@ type Fields = Record<string, unknown>;
 interface Source {
   /** The field that identifies the object in its list, if the API cannot read it alone. */
   listedBy?: string;
+  /** For a list at another path or of another shape: its path, and how to find the object in it. */
+  list?: { path: string; find: (list: never) => object | undefined };
   /** The field of the response that has the shape of the request. */
   part?: string;
 }
@@ -33,12 +35,14 @@ export class Base {
 
   /** Returns the path that reads the object which is saved at `path`. */
   readPath(path: string): string {
+    if (this.#source.list) return this.#source.list.path;
     return this.#source.listedBy ? path.slice(0, path.lastIndexOf("/")) : path;
   }
 
   /** Returns the object's fields in a response from `readPath`, or nothing if it has been deleted. */
   find(response: Fields | Fields[]): Fields | undefined {
-    const key = this.#source.listedBy;
+    const { list, listedBy: key } = this.#source;
+    if (list) return list.find(response as never) as Fields | undefined;
     if (!key) return this.#partOf(response as Fields);
     const found = (Array.isArray(response) ? response : (response.items as Fields[])).find(
       (one) => one[key] === this.#stored?.[key],

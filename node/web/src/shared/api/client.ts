@@ -67,6 +67,10 @@ export async function request<T>(method: string, path: string, body?: unknown, b
 
 const contentOf = async <T>(response: Response): Promise<T> => (response.status === 204 ? (undefined as T) : response.json());
 
+/** The error for a save that would undo a change made elsewhere. */
+export const staleSave = (): Problem =>
+  new Problem(409, "conflict", t("This has been changed elsewhere since you opened it. Nothing was saved."), t("Reload the page and repeat your change."));
+
 /** How often a save reads and merges again because another one came between. */
 const MAX_MERGES = 3;
 
@@ -84,7 +88,7 @@ async function saveMerged<T>(path: string, mine: Record<string, unknown>, base: 
       const isOvertaken = error instanceof Problem && error.status === 412;
       if (isOvertaken && attempt < MAX_MERGES) continue;
       if (!isOvertaken && !(error instanceof Conflict)) throw error;
-      throw new Problem(409, "conflict", t("This has been changed elsewhere since you opened it. Nothing was saved."), t("Reload the page and repeat your change."));
+      throw staleSave();
     }
   }
 }

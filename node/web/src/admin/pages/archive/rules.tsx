@@ -2,6 +2,7 @@ import { Checkbox, Group, NativeSelect, NumberInput, Text, TextInput } from "@ma
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { Base } from "../../../shared/api/base";
 import { api, request, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -26,7 +27,9 @@ async function replaced<K extends keyof Rules>(kind: K, before?: Rules[K][number
 }
 
 async function replace<K extends keyof Rules>(kind: K, before?: Rules[K][number], after?: Rules[K][number]): Promise<Rules> {
-  return api("put", "/archive/rules", { body: await replaced(kind, before, after) });
+  // The merge adds all other rules, and refuses the change of a rule that has been changed or deleted elsewhere.
+  const only = (rule?: Rules[K][number]): Rules => ({ scopes: [], retention: [], [kind]: rule ? [rule] : [] });
+  return api("put", "/archive/rules", { body: only(after), base: new Base(only(before)) });
 }
 
 async function countExpired(before?: Retention, after?: Retention): Promise<Erasure> {

@@ -2,6 +2,7 @@ import { Alert, Badge, Button, Group, List, Paper, Stack, Text, Textarea, TextIn
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { useBase } from "../../../shared/api/base";
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { lines, when } from "../../../shared/format";
 import { said, t } from "../../../shared/language";
@@ -110,8 +111,9 @@ function AddressEditor({ site, before, hostName, close }: { site: string; before
   const queries = useQueryClient();
   const [addresses, setAddresses] = useState((before?.addresses ?? []).join("\n"));
   const [name, setName] = useState(hostName);
+  const base = useBase(before, { list: { path: "/floating-addresses", find: (all: View[]) => all.find((one) => one.site === site) } });
   const save = useMutation({
-    mutationFn: () => api("put", "/floating-addresses", { query: { site }, body: { addresses: lines(addresses), host_name: name === hostName ? null : name } }),
+    mutationFn: () => api("put", "/floating-addresses", { query: { site }, body: { addresses: lines(addresses), host_name: name === hostName ? null : name }, base }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();

@@ -4,6 +4,7 @@ import { Alert, Button, Group, Stack, Switch, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
+import { Base } from "../../../shared/api/base";
 import { api } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
@@ -20,7 +21,7 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
   const [asked, setAsked] = useState<{ id: string; name: string }>();
   const [opened, setOpened] = useState<string>();
   const share = useMutation({
-    mutationFn: (shares_domain: boolean) => api("put", "/migrations/{id}", { at, body: { settings: { ...plan.settings, shares_domain } } }),
+    mutationFn: (shares_domain: boolean) => api("put", "/migrations/{id}", { at, body: { settings: { ...plan.settings, shares_domain } }, base: new Base(plan) }),
     onSuccess: () => queries.invalidateQueries(),
   });
   const bring = useMutation({

@@ -5,6 +5,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { type ReactNode, useState } from "react";
 
+import { Base } from "../../../shared/api/base";
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { span } from "../../../shared/format";
 import { plural, said, t } from "../../../shared/language";
@@ -171,7 +172,7 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
     });
     const trust = async () => {
       const at = { id: plan.id };
-      await api("put", "/migrations/{id}", { at, body: { settings: { ...plan.settings, origins } } });
+      await api("put", "/migrations/{id}", { at, body: { settings: { ...plan.settings, origins } }, base: new Base(plan) });
       await api("post", "/migrations/{id}/runs", { at, body: { job: "survey", users: whose.map((one) => one.account) } });
     };
     return (

@@ -1,6 +1,7 @@
 import { Alert, Button, Code, Group, Stack, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 
+import { Base } from "../../../shared/api/base";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
@@ -10,7 +11,7 @@ export function CustomScript({ userId, view }: { userId?: string; view: Schemas[
   const queries = useQueryClient();
   const deactivate = useMutation({
     // Users have no operation for this, but storing their rules activates those instead.
-    mutationFn: async () => void (await (userId ? api("post", "/users/{id}/rules/deactivate-script", { at: { id: userId } }) : api("put", "/session/rules", { body: view.rules }))),
+    mutationFn: async () => void (await (userId ? api("post", "/users/{id}/rules/deactivate-script", { at: { id: userId } }) : api("put", "/session/rules", { body: view.rules, base: new Base(view, { part: "rules" }) }))),
     onSuccess: () => queries.invalidateQueries(),
   });
   if (!view.by_hand) return null;

@@ -5,7 +5,9 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { awayOf } from "../../../shared/account/away-period";
 import { AwayFields, RuleList } from "../../../shared/account/sorting";
+import { Base, useHeld } from "../../../shared/api/base";
 import { api, Problem, type Schemas } from "../../../shared/api/client";
+import { isSame } from "../../../shared/api/merge";
 import { lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
@@ -44,16 +46,17 @@ function join({ forwardTo, forwardingName = t("Forwarding"), rules, away }: Part
 }
 
 /** Stores some parts. The others are read again first, because the user may have changed them in the meantime. */
-function useSaveParts(id: string, shown: Parts) {
+function useSaveParts(id: string) {
   const queries = useQueryClient();
   return useMutation({
-    mutationFn: async (parts: Partial<Parts>) => {
-      const current = split(await api("get", "/users/{id}/rules", { at: { id } }));
+    mutationFn: async ({ shown, ...parts }: Partial<Parts> & { shown: Partial<Parts> }) => {
+      const view = await api("get", "/users/{id}/rules", { at: { id } });
+      const current = split(view);
       // The list is stored as a whole, so an outdated copy would undo the user's changes.
-      if (parts.rules && JSON.stringify(current.rules) !== JSON.stringify(shown.rules)) {
+      if ((Object.keys(parts) as (keyof Parts)[]).some((name) => !isSame(current[name], shown[name]))) {
         throw new Problem(409, "conflict", t("The rules have been changed since this page was loaded."), t("Reload the page and repeat your change."));
       }
-      return api("put", "/users/{id}/rules", { at: { id }, body: join({ ...current, ...parts }) });
+      return api("put", "/users/{id}/rules", { at: { id }, body: join({ ...current, ...parts }), base: new Base(view, { part: "rules" }) });
     },
     onSuccess: (saved) => queries.setQueryData(["users", id, "rules"], saved),
   });
@@ -68,9 +71,15 @@ function Form({ id, view }: { id: string; view: View }) {
   const stored = split(view);
   const [forwardTo, setForwardTo, forwardingChanged] = useDraft(stored.forwardTo.join(", "));
   const [away, setAway, awayChanged] = useDraft(stored.away);
-  const saveFields = useSaveParts(id, stored);
-  const saveRules = useSaveParts(id, stored);
-  useSection(forwardingChanged || awayChanged, () => saveFields.mutateAsync({ ...(forwardingChanged && { forwardTo: lines(forwardTo) }), ...(awayChanged && { away }) }));
+  const shownFields = { forwardTo: useHeld(stored.forwardTo, forwardingChanged), away: useHeld(stored.away, awayChanged) };
+  const saveFields = useSaveParts(id);
+  const saveRules = useSaveParts(id);
+  useSection(forwardingChanged || awayChanged, async () => {
+    const saved = split(await saveFields.mutateAsync({ ...(forwardingChanged && { forwardTo: lines(forwardTo) }), ...(awayChanged && { away }), shown: shownFields }));
+    // The next edit starts from the stored form of this one.
+    setForwardTo(saved.forwardTo.join(", "));
+    setAway(saved.away);
+  });
   return (
     <Stack gap="lg">
       <CustomScript userId={id} view={view} />
@@ -83,7 +92,7 @@ function Form({ id, view }: { id: string; view: View }) {
         </Stack>
       </Paper>
       <Paper withBorder p="md"><Stack><AwayFields before={stored.away} away={away} set={setAway} /></Stack></Paper>
-      <RuleList home={`/users/${id}`} rules={stored.rules} busy={saveRules.isPending} error={saveRules.error} reset={saveRules.reset} save={(rules) => saveRules.mutateAsync({ rules })} />
+      <RuleList home={`/users/${id}`} rules={stored.rules} busy={saveRules.isPending} error={saveRules.error} reset={saveRules.reset} save={(rules, _, shown) => saveRules.mutateAsync({ rules, shown: { rules: shown } })} />
     </Stack>
   );
 }

@@ -1,4 +1,5 @@
 // Actions on the sender of a message that change the user's contacts or the mailbox's block list.
+import { Base } from "../../../shared/api/base";
 import { request, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import type { Address } from "../../compose/open";
@@ -45,7 +46,7 @@ async function setListed(accountId: string, address: string, wanted: (keyof Send
   const before = await request<SenderList>("get", `${home}/senders`);
   const isSame = (entry: string) => entry.toLowerCase() === address;
   const changed = (list: keyof SenderList) => [...before[list].filter((entry) => !isSame(entry)), ...(wanted.includes(list) ? [address] : [])];
-  queries.setQueryData(["senders", home], await request("put", `${home}/senders`, { allow: changed("allow"), block: changed("block") }));
+  queries.setQueryData(["senders", home], await request("put", `${home}/senders`, { allow: changed("allow"), block: changed("block") }, new Base(before)));
   return (["allow", "block"] as const).filter((list) => before[list].some(isSame));
 }
 

@@ -2,7 +2,7 @@ import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Te
 import { useMutation } from "@tanstack/react-query";
 import { useRef, useState } from "react";
 
-import { request, type Schemas } from "../../api/client";
+import { request, type Schemas, staleSave } from "../../api/client";
 import { readText } from "../../file-text";
 import { said, t } from "../../language";
 import { CharsetChoice, CharsetGuess } from "../charset";
@@ -31,7 +31,7 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
       <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
       {home === "/session" && <Address address={calendar.address} />}
       <Shares home={home} folder={calendar.id} shares={calendar.shares} events={events} />
-      {events && <Publication path={`${path}/publication`} known={calendar.publication} />}
+      {events && <Publication home={home} id={calendar.id} known={calendar.publication} />}
       <Files path={path} calendar={calendar} />
     </Editor>
   );
@@ -53,8 +53,14 @@ export function Address({ address, title = t("URL for clients") }: { address: st
 }
 
 /** An address at which people outside read a calendar. Administrators are told it only when they ask, which the audit log says. */
-function Publication({ path, known }: { path: string; known?: Schemas["PublicationView"] | null }) {
-  const publish = useChange((input: Schemas["PublicationInput"]) => request<Schemas["PublicationView"]>("put", path, input));
+function Publication({ home, id, known }: { home: Home; id: string; known?: Schemas["PublicationView"] | null }) {
+  const path = `${home}/calendars/${id}/publication`;
+  // The options are read again, so that an outdated dialog does not publish what has been withdrawn.
+  const publish = useChange(async (change: Partial<Schemas["PublicationInput"]>) => {
+    const current = (await request<Schemas["CalendarList"]>("get", `${home}/calendars`)).items.find((one) => one.id === id)?.publication;
+    if (known && !current) throw staleSave();
+    return request<Schemas["PublicationView"]>("put", path, { busy_only: current?.busy_only ?? true, descriptions: current?.descriptions, ...change });
+  });
   const withdraw = useChange(() => request("delete", path), () => publish.reset());
   const address = known && (known.address ?? publish.data?.address);
   return (
@@ -62,9 +68,9 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
       {address ? <Address title={t("Published at")} address={address} /> : <Text fw={600} size="sm">{t("Public link")}</Text>}
       <Text size="sm">{t("Anyone who has the link can read a published calendar without signing in.")}</Text>
       <Group>
-        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate({ busy_only: known?.busy_only ?? true, descriptions: known?.descriptions })}>{known ? t("Show link") : t("Publish")}</Button>}
+        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate({})}>{known ? t("Show link") : t("Publish")}</Button>}
         {known && <Checkbox label={t("Free/busy only")} checked={known.busy_only} onChange={(e) => publish.mutate({ busy_only: e.currentTarget.checked })} />}
-        {known && !known.busy_only && <Checkbox label={t("Include descriptions")} checked={!!known.descriptions} onChange={(e) => publish.mutate({ busy_only: false, descriptions: e.currentTarget.checked })} />}
+        {known && !known.busy_only && <Checkbox label={t("Include descriptions")} checked={!!known.descriptions} onChange={(e) => publish.mutate({ descriptions: e.currentTarget.checked })} />}
         {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Stop publishing")}</Button>}
       </Group>
       <ProblemAlert error={publish.error ?? withdraw.error} />

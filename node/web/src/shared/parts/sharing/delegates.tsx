@@ -14,6 +14,7 @@ import {
 import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { useBase } from "../../api/base";
 import { api, type Schemas } from "../../api/client";
 import { t } from "../../language";
 import { Editor } from "../editor";
@@ -105,6 +106,9 @@ export function Delegates(): ReactNode {
   );
 }
 
+const inputOf = (delegate?: Delegate): Schemas["DelegateAccessInput"] | undefined =>
+  delegate && { who: delegate.who.id, permissions: delegate.permissions };
+
 function DelegateEditor({
   delegate,
   close,
@@ -115,8 +119,11 @@ function DelegateEditor({
   const [who, setWho] = useState(delegate?.who.id ?? "");
   const [chosen, setChosen] = useState(delegate?.permissions ?? DEFAULT_PERMISSIONS);
   const permissions = effectivePermissions(chosen);
+  const find = (all: Delegate[]): object | undefined =>
+    inputOf(all.find((one) => one.who.id === delegate?.who.id));
+  const base = useBase(inputOf(delegate), { list: { path: "/session/delegate-access", find } });
   const save = useChange(
-    () => api("put", "/session/delegate-access", { body: { who, permissions } }),
+    () => api("put", "/session/delegate-access", { body: { who, permissions }, base }),
     close,
   );
   const removal = delegate && <RemoveDelegate who={delegate.who} onRemoved={close} />;
