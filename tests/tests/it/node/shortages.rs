@@ -2,6 +2,7 @@
 
 mod downloads;
 mod growth;
+mod slow_reader;
 
 use std::{
     fs,
@@ -41,8 +42,13 @@ fn http(
     );
     stream.send(head.as_bytes())?;
     body.chunks(PIECE_BYTES).try_for_each(|piece| stream.send(piece))?;
+    succeeded(stream).context(request.to_owned())
+}
+
+/// Reads and checks the status line of an HTTP response.
+fn succeeded(mut stream: LineStream) -> Result<LineStream> {
     let status = stream.line()?;
-    ensure!(status.starts_with("HTTP/1.1 20"), "{request}: {status}");
+    ensure!(status.starts_with("HTTP/1.1 20"), "{status}");
     Ok(stream)
 }
 

@@ -17,7 +17,10 @@ use posthouse_tests::{
 use ring::rand::{SecureRandom, SystemRandom};
 use serde_json::json;
 
-use super::{ATTACHMENT_BYTES, PIECE_BYTES, TRANSFER_TIMEOUT, connect, http, measure, soap};
+use super::{
+    ATTACHMENT_BYTES, TRANSFER_TIMEOUT, connect, http, measure, slow_reader::SlowReader, soap,
+    succeeded,
+};
 use crate::cluster::user_data::client::Client;
 
 /// The files of an event are limited to this size.
@@ -99,6 +102,11 @@ struct Site {
     node: TestNode,
     users: Vec<User>,
     message: String,
+    /// The attachment, and its forms in MIME, in XML and in the event.
+    file: Vec<u8>,
+    mime: String,
+    base64: String,
+    folded: String,
     /// The path of Anna's event with a file. All CalDAV clients are hers.
     event: String,
 }
@@ -118,11 +126,11 @@ impl Site {
         let mut file = vec![0; ATTACHMENT_BYTES];
         SystemRandom::new().fill(&mut file).unwrap();
         let lines = Vec::from_iter(file.chunks(57).map(|line| STANDARD.encode(line)));
+        let (mime, base64) = (lines.join("\r\n"), lines.concat());
         let message = format!(
             "Subject: Film\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nHi\r\n--b\r\n\
              Content-Disposition: attachment; filename=a.mp4\r\nContent-Type: video/mp4\r\n\
-             Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
-            lines.join("\r\n")
+             Content-Transfer-Encoding: base64\r\n\r\n{mime}\r\n--b--\r\n"
         );
         let reply = Smtp::connect(node.port("smtp"))?.deliver("all@example.test", &message)?;
         ensure!(reply.starts_with("250"), "{reply}");
@@ -130,13 +138,13 @@ impl Site {
             ensure!(node.json(["queue", "list"])? == json!([]), "the message is still queued");
             Ok(())
         })?;
-        let file = lines[..EVENT_FILE_BYTES / 57].join("\r\n ");
+        let folded = lines[..EVENT_FILE_BYTES / 57].join("\r\n ");
         let dav = DavClient::new(&node, Vec::new(), "anna")?;
         let lines =
-            format!("DTSTART:20900101T090000Z\r\nATTACH;ENCODING=BASE64;VALUE=BINARY:{file}");
+            format!("DTSTART:20900101T090000Z\r\nATTACH;ENCODING=BASE64;VALUE=BINARY:{folded}");
         dav.put("film", &event("film", &lines))?;
         let users = names.iter().map(|name| User::new(&node, name)).collect::<Result<_>>()?;
-        Ok(Self { node, users, message, event: dav.event_path("film") })
+        Ok(Self { node, users, message, file, mime, base64, folded, event: dav.event_path("film") })
     }
 
     fn request(&self, user: &User, protocol: Protocol) -> Result<LineStream> {
@@ -158,21 +166,23 @@ impl Site {
             Protocol::Ews => {
                 http(node, name, "POST /EWS/Exchange.asmx", ("text/xml", user.ews.as_bytes()))
             }
-            Protocol::ActiveSync => user.phone.0.connection.start_command(&user.phone.1),
+            Protocol::ActiveSync => {
+                succeeded(user.phone.0.connection.start_command(&user.phone.1)?)
+            }
             Protocol::CalDav => get("anna", &self.event),
         }
     }
 
-    /// Reads as many bytes as the attachment has, with a pause after each piece.
+    /// Reads the response to its end, and compares the attachment.
     fn download(&self, user: &User, protocol: Protocol, pause: Duration) -> Result<()> {
-        let size =
-            if let Protocol::CalDav = protocol { EVENT_FILE_BYTES } else { ATTACHMENT_BYTES };
-        let mut stream = self.request(user, protocol)?;
-        for _ in 0..size / PIECE_BYTES {
-            stream.bytes(PIECE_BYTES)?;
-            thread::sleep(pause);
+        let reader = SlowReader { stream: self.request(user, protocol)?, pause };
+        match protocol {
+            Protocol::Imap => reader.read_message(&self.mime, "c OK"),
+            Protocol::Pop3 => reader.read_message(&self.mime, "."),
+            Protocol::Jmap => reader.read_http(&self.file),
+            Protocol::Ews | Protocol::ActiveSync => reader.read_http(self.base64.as_bytes()),
+            Protocol::CalDav => reader.read_http(self.folded.as_bytes()),
         }
-        Ok(())
     }
 
     /// Uploads the message by JMAP, SMTP and IMAP in turn.
@@ -213,9 +223,9 @@ impl Site {
 #[test]
 fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
     let site = Site::new(12)?;
-    let load = || site.load(12, &PROTOCOLS, Duration::from_millis(50));
+    let load = || site.load(12, &PROTOCOLS, Duration::from_millis(100));
     let peak = measure(&site.node, "all protocols", load)?;
-    ensure!(peak < 1536, "the node used {peak} MiB");
+    ensure!(peak < 1024, "the node used {peak} MiB");
     Ok(())
 }
 
@@ -223,12 +233,12 @@ fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
 #[test]
 #[ignore = "run by `tests/tools/bench load`"]
 fn slow_clients_of_each_protocol() -> Result<()> {
-    let site = Site::new(200)?;
+    let (site, pause) = (Site::new(200)?, Duration::from_secs(1));
     for protocol in PROTOCOLS {
         for count in [20, 200] {
-            let load = || site.load(count, &[protocol], Duration::from_millis(500));
+            let load = || site.load(count, &[protocol], pause);
             measure(&site.node, &format!("{protocol:?}, {count} slow clients"), load)?;
         }
     }
-    Ok(())
+    measure(&site.node, "all six, 240 slow clients", || site.load(40, &PROTOCOLS, pause)).map(drop)
 }
