@@ -7,6 +7,7 @@
 //! 18). A restore point can be read as the same sequence of records, so it is restored in the same
 //! way.
 
+mod early_bodies;
 pub(crate) mod encryption;
 pub(crate) mod point_reader;
 mod reader;

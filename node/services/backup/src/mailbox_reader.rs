@@ -28,6 +28,8 @@ const CONCURRENT_REMOTE_READS: usize = 8;
 /// The maximum number of read passes for a snapshot of a mailbox that keeps changing. Each pass
 /// reads only the changes since the previous one.
 const MAX_SNAPSHOT_PASSES: usize = 1000;
+/// How often a mailbox is read whose items change before their bodies have been saved.
+pub(crate) const MAX_SNAPSHOTS: usize = 10;
 /// The retry delay and timeout for a mailbox that is being moved or whose store has no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);

@@ -103,8 +103,11 @@ impl RestoreTest<'_> {
         if (saved.mailboxes, saved.messages, saved.bytes)
             != (restored.mailboxes, restored.messages, restored.bytes)
         {
-            let line =
-                format!("{} of {} messages were restored", restored.messages, saved.messages);
+            let line = format!(
+                "{} of {} messages",
+                saved.messages.saturating_sub(restored.messages),
+                saved.messages
+            );
             self.report.differences.insert(0, line);
         }
         self.set_step("verifying the data of older restore points");

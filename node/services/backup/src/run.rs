@@ -77,6 +77,8 @@ struct BackupRun<'a> {
     has_compacted: bool,
     /// Whether an expected restore point could not be read.
     has_missing_points: bool,
+    /// Whether a body has been deleted since the snapshot of the current mailbox.
+    has_vanished_items: bool,
 }
 
 /// Creates a restore point and returns whether packs were compacted. `report` records the progress
@@ -122,6 +124,7 @@ pub(crate) async fn run(
         report,
         has_compacted: false,
         has_missing_points: false,
+        has_vanished_items: false,
     };
     let made = run.create_point(cluster).await;
     if made.is_ok() {

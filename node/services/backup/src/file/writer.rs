@@ -1,17 +1,18 @@
 //! Writes a single-file backup.
 
 use std::{
-    collections::HashSet,
+    collections::{BTreeMap, HashSet},
     iter::Peekable,
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
-use posthouse_store::{BodyHash, FolderId, MoveStep, MovedItem, SyncPosition};
+use posthouse_store::{BodyHash, FolderId, Message, MoveStep, MovedItem, SyncPosition};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
 use super::{
     BackupHeader, BackupTotals,
+    early_bodies::EarlyBodies,
     encryption::Encryptor,
     point_reader::PointReader,
     record::{BackupRecord, MAX_BATCH_BYTES, MAX_DEDUP_HASHES},
@@ -30,8 +31,7 @@ const DIRECTORY_CHUNK_SIZE: usize = 1 << 20;
 pub type ChunkSender = mpsc::Sender<Result<Bytes, String>>;
 
 /// Writes an online backup of the whole domain. Each mailbox is a consistent snapshot, and the
-/// directory and the queue are copied at the start. `folder` holds the
-/// temporary copy of the directory.
+/// directory and the queue are copied at the start. `folder` holds the temporary files.
 ///
 /// The backup is complete only if this function returns `Ok`.
 pub async fn write_backup(
@@ -49,10 +49,10 @@ pub async fn write_backup(
     let mut writer = BackupWriter::new(passphrase, out).await?;
     writer.write_record(&BackupRecord::Header(start)).await?;
     writer.write_directory(parts, tracking, folder).await?;
+    let mut early = EarlyBodies::new(unnamed_file(folder.join("bodies.copy")).await?);
     for one in all {
-        writer
-            .write_mailbox(&MailboxReader::new(&parts.stores, &parts.env, one.id, one.store))
-            .await?;
+        let source = MailboxReader::new(&parts.stores, &parts.env, one.id, one.store);
+        writer.write_mailbox(&source, &mut early).await?;
     }
     let contents = writer.contents;
     writer.write_record(&BackupRecord::End(contents)).await?;
@@ -119,6 +119,12 @@ impl Drop for TempFile {
     }
 }
 
+/// Creates a file that is deleted when it is closed.
+async fn unnamed_file(path: PathBuf) -> std::io::Result<tokio::fs::File> {
+    let (name, mut options) = (TempFile(path), tokio::fs::File::options());
+    options.read(true).write(true).create(true).truncate(true).mode(0o600).open(&name.0).await
+}
+
 impl BackupWriter {
     async fn new(passphrase: &str, out: ChunkSender) -> Result<Self, BackupError> {
         let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
@@ -166,9 +172,12 @@ impl BackupWriter {
         }
     }
 
-    async fn write_mailbox(&mut self, source: &MailboxReader<'_>) -> Result<(), BackupError> {
-        let Some(MailboxSnapshot { state, folders }) = source.snapshot(&Default::default()).await?
-        else {
+    async fn write_mailbox(
+        &mut self,
+        source: &MailboxReader<'_>,
+        early: &mut EarlyBodies,
+    ) -> Result<(), BackupError> {
+        let Some(MailboxSnapshot { state, folders }) = early.snapshot(source).await? else {
             return Ok(());
         };
         let totals = self.contents;
@@ -182,7 +191,8 @@ impl BackupWriter {
             let mut items = changes.items.into_values().peekable();
             while items.peek().is_some() {
                 let (batch, new) = next_batch(&mut items, &self.written);
-                self.write_items(source, folder.folder.id, batch, &new).await?;
+                let bodies = early.read(source, &new).await?;
+                self.write_items(folder.folder.id, batch, &new, bodies).await?;
             }
             let mut after = SyncPosition::default();
             while let Some(emails) = source.next_emails(&folder.folder, &mut after).await? {
@@ -194,8 +204,6 @@ impl BackupWriter {
             if !properties.is_empty() {
                 self.write_record(&BackupRecord::Properties { folder, properties }).await?;
             }
-            // All object rows are written, even those whose item was deleted during the backup.
-            // Such rows are dropped when the restored mailbox is activated.
             for batch in rows.chunks(MoveStep::CHUNK_SIZE) {
                 self.write_record(&BackupRecord::Objects { folder, objects: batch.to_vec() })
                     .await?;
@@ -217,15 +225,11 @@ impl BackupWriter {
     /// meantime.
     async fn write_items(
         &mut self,
-        source: &MailboxReader<'_>,
         folder: FolderId,
         mut items: Vec<MovedItem>,
         new: &HashSet<BodyHash>,
+        bodies: BTreeMap<BodyHash, Message>,
     ) -> Result<(), BackupError> {
-        let (bodies, damaged) = source.bodies(new).await?;
-        if let Some(error) = damaged {
-            return Err(error);
-        }
         items.retain(|item| !new.contains(&item.body) || bodies.contains_key(&item.body));
         if self.written.len() < MAX_DEDUP_HASHES {
             self.written.extend(bodies.keys());

@@ -11,7 +11,7 @@ use crate::{
     BackupError, BlobAddress, FolderSegment, MailboxOwner, Result, SavedFolder, SavedItem,
     SavedMailbox,
     file::point_reader::batches,
-    mailbox_reader::{FolderChanges, MailboxReader, MailboxSnapshot},
+    mailbox_reader::{FolderChanges, MAX_SNAPSHOTS, MailboxReader, MailboxSnapshot},
     repository::{
         manifest::{AuditLogChunk, MailboxManifest, sorted_unique},
         pack::{Blob, PackId, PackKind},
@@ -87,10 +87,32 @@ impl BackupRun<'_> {
                 return Ok(saved);
             }
         }
-        let saved = self.save_changes(source, owner, MailboxManifest::default()).await?;
-        saved.map_err(|BaselineMismatch| {
-            BackupError::unavailable("the mailbox's item lists are inconsistent")
-        })
+        self.save_whole(source, owner).await
+    }
+
+    /// Saves a mailbox without a baseline. An item that is replaced after the snapshot has lost its
+    /// body, so the snapshot is taken again. The bodies that were saved are not read again.
+    async fn save_whole(
+        &mut self,
+        source: &MailboxReader<'_>,
+        owner: &MailboxOwner,
+    ) -> Result<Option<SavedMailbox>> {
+        let mut saved = None;
+        for _ in 0..MAX_SNAPSHOTS {
+            self.has_vanished_items = false;
+            let attempt = self.save_changes(source, owner, MailboxManifest::default()).await?;
+            saved = attempt.map_err(|BaselineMismatch| {
+                BackupError::unavailable("the mailbox's item lists are inconsistent")
+            })?;
+            if !self.has_vanished_items {
+                return Ok(saved);
+            }
+        }
+        self.report_skipped(&format!(
+            "{}: items kept changing while they were read",
+            owner.label()
+        ));
+        Ok(saved)
     }
 
     fn has_damaged_pack(&self, packs: &[PackId]) -> bool {
@@ -308,6 +330,7 @@ impl BackupRun<'_> {
                 batch.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
             let wanted: HashSet<BodyHash> = wanted.map(|item| item.body).collect();
             let (bodies, damaged) = source.bodies(&wanted).await?;
+            self.has_vanished_items |= damaged.is_none() && bodies.len() < wanted.len();
             if let Some(error) = damaged {
                 self.report_skipped(&format!("{}, {}: {error}", owner.label(), folder.name));
             }

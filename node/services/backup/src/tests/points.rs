@@ -68,9 +68,18 @@ async fn incremental_backup_reads_and_uploads_only_changes() {
 }
 
 async fn put_event(parts: &NodeState, mailbox: MailboxId, name: &str, title: &str) {
+    put_object(parts, (mailbox, "calendar"), name, title).await;
+}
+
+async fn put_object(
+    parts: &NodeState,
+    (mailbox, slug): (MailboxId, &str),
+    name: &str,
+    title: &str,
+) {
     let all = parts.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let change = ObjectChange::Put {
-        folder: all.iter().find(|one| one.slug == "calendar").unwrap().id,
+        folder: all.iter().find(|one| one.slug == slug).unwrap().id,
         name: name.into(),
         object: Message(format!("BEGIN:VCALENDAR\r\nSUMMARY:{title}\r\n").into()),
         facts: ObjectMetadata {
@@ -86,6 +95,60 @@ async fn put_event(parts: &NodeState, mailbox: MailboxId, name: &str, title: &st
         mail: Vec::new(),
     };
     store_request(parts, Request::ChangeObjects { mailbox, change }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn object_that_changes_while_its_mailbox_is_read_is_saved() {
+    let fixture = BackupFixture::new().await;
+    let (parts, mailbox) = (&fixture.parts, fixture.user("anna").await);
+    for (round, title) in ["first backup", "incremental backup"].into_iter().enumerate() {
+        // The backup waits for the upload of these events before it reads the tasks.
+        for name in (0..4).map(|number| format!("{round}-{number}")) {
+            put_event(parts, mailbox, &name, &name.repeat(25_000)).await;
+        }
+        put_object(parts, (mailbox, "tasks"), "task", &format!("Open {round}")).await;
+        let mut colleague = Some(parts.clone());
+        fixture.target.0.lock().hook = Some(Box::new(move |path, _| {
+            let parts = colleague.take_if(|_| path.starts_with("bodies/"))?;
+            let edit = put_object(&parts, (mailbox, "tasks"), "task", title);
+            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(edit));
+            None
+        }));
+        let point = fixture.back_up().await;
+        let saved = saved_items(&fixture.repository(), point).await;
+        assert_eq!(saved, live_items(parts).await, "{title}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn object_that_changes_during_a_download_is_in_the_file() {
+    let fixture = BackupFixture::new().await;
+    let (parts, mailbox) = (&fixture.parts, fixture.user("anna").await);
+    for name in (0..10).map(|number| number.to_string()) {
+        put_event(parts, mailbox, &name, &name.repeat(1 << 20)).await;
+    }
+    put_object(parts, (mailbox, "tasks"), "task", "Open").await;
+    let before = live_items(parts).await;
+    let (out, mut chunks) = tokio::sync::mpsc::channel::<Result<Bytes, String>>(1);
+    let download = async {
+        let mut all = Vec::new();
+        while let Some(chunk) = chunks.recv().await {
+            all.push(chunk.unwrap());
+            // Each chunk holds 1 MiB, so the events are being written.
+            if all.len() == 5 {
+                put_object(parts, (mailbox, "tasks"), "task", "Done").await;
+            }
+        }
+        all.concat()
+    };
+    let (header, folder) = (test_header(parts, parts.env.clock.now()), fixture.folder.path());
+    let (backup, written) =
+        tokio::join!(download, file::write_backup(parts, None, header, PASSPHRASE, folder, out));
+    written.unwrap();
+    let mut restore = FullRestore::open(&backup[..], PASSPHRASE).await.unwrap();
+    let (_node, restored) = restore_node(&mut restore, &folder.join("restored")).await;
+    assert_ne!(live_items(parts).await, before);
+    assert_eq!(live_items(&restored).await, before);
 }
 
 async fn audit_rows(parts: &NodeState, mailbox: MailboxId) -> Vec<posthouse_store::AuditLogRow> {

@@ -222,6 +222,7 @@ async fn restore(
         server.run_restores().await;
         admin.call(&format!("POST {path}/start"), Value::Null).await;
         server.run_restores().await;
-        assert_eq!(admin.get(&path).await["state"], "done");
+        let restore = admin.get(&path).await;
+        assert_eq!(restore["state"], "done", "{restore}");
     }
 }
