@@ -56,7 +56,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The minimum interval between deletions of expired statistics.
 const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 /// Maximum number of recipients stored in one event.
-pub(crate) const MAX_EVENT_RECIPIENTS: usize = 100;
+const MAX_EVENT_RECIPIENTS: usize = 100;
 /// Maximum length of a text field of an event, in characters.
 const MAX_TEXT: usize = 300;
 

@@ -50,6 +50,21 @@ async fn message_reaches_each_mailbox_once_through_any_web_of_forwards() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tracking_finds_a_forward_under_each_mailbox_that_it_reaches() {
+    let site = TestServer::new().await;
+    site.add_alias("pair", &["anna@example.test", "ben@example.test"]).await;
+    for (subject, to) in [("Extension", "ben+x"), ("Alias", "pair")] {
+        let rule = format!("require \"copy\"; redirect :copy \"{to}@example.test\";");
+        site.set_script("anna", &rule).await;
+        receive(&site, "pal@far.test", "anna@example.test", subject).await;
+        let to = format!("{to}@example.test");
+        let events = site.wait_for_event("ben@example.test", |one| one.to == [to.as_str()]).await;
+        let delivery = events.iter().find(|one| one.to == [to.as_str()]).unwrap();
+        assert_eq!(delivery.text, "into the mailbox", "{subject}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn limit_counts_external_recipients_after_expansion_and_covers_replies() {
     for rule in [
         "redirect \"desk@far.test\";",

@@ -1,9 +1,6 @@
 //! Records acceptances and rejections in message tracking and in the metrics.
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    net::IpAddr,
-};
+use std::{collections::HashSet, net::IpAddr};
 
 use parking_lot::Mutex;
 use posthouse_directory::DeliveryTarget;
@@ -13,7 +10,7 @@ use super::{Mta, mail::InboundMail};
 use crate::{
     folder_selector::FolderSelector,
     message::log_id,
-    tracking::{DiscardReason, EventKind, MAX_EVENT_RECIPIENTS, TrackingEvent, subject_of},
+    tracking::{DiscardReason, EventKind, TrackingEvent, subject_of},
     transaction::{AuthenticatedUser, EarlyRejection, Recipient},
 };
 
@@ -120,30 +117,14 @@ impl Mta {
             reason = rejected.map(|event| event.text.as_str()), "message {label}");
         if event.what == EventKind::Accepted {
             event.submitted = self.has_local_origin(mail);
-            event.mailboxes = self.expanded_mailboxes(&transaction.recipients);
+            let targets = transaction.recipients.iter().flat_map(|to| &to.targets);
+            event.add_mailboxes(&self.directory, targets);
             if let Some(tracker) = &self.tracker {
                 tracker.track_groups(&self.directory, &mut event);
             }
         }
         self.record(event);
         discards.into_iter().chain(held).for_each(|event| self.record(event));
-    }
-
-    /// Returns the primary addresses of the target mailboxes that the tracked recipients do not name.
-    fn expanded_mailboxes(&self, recipients: &[Recipient]) -> Vec<String> {
-        let primary_address = |target: &DeliveryTarget| match target {
-            DeliveryTarget::Mailbox(id) => {
-                self.directory.address_of(&*self.directory.account(*id)?)
-            }
-            DeliveryTarget::Remote(_) => None,
-        };
-        let targets = recipients.iter().flat_map(|to| &to.targets);
-        let addresses = targets.filter_map(primary_address);
-        let mut mailboxes: BTreeSet<String> = addresses.map(|one| one.to_lowercase()).collect();
-        for named in recipients.iter().take(MAX_EVENT_RECIPIENTS) {
-            mailboxes.remove(&named.address.to_string().to_lowercase());
-        }
-        mailboxes.into_iter().collect()
     }
 
     /// Returns the events for the addresses that get no copy although `result` accepts the message.

@@ -347,7 +347,9 @@ impl<'a> ActiveEntry<'a> {
                 };
                 // Mail that the server generates or redirects is expanded only by the queue.
                 if kind == EventKind::Delivered && !state.recipient.is_mailbox() {
-                    tracker.track_groups(&self.context.directory, &mut event);
+                    let directory = &self.context.directory;
+                    event.add_mailboxes(directory, &directory.resolve(address).targets);
+                    tracker.track_groups(directory, &mut event);
                 }
                 tracker.record(match outcome {
                     DeliveryOutcome::Discarded(reason, _) => event.discarded(*reason),

@@ -36,6 +36,7 @@ use crate::{
     mail_flow::{in_place_of, screened},
     mailboxes::parse_remote,
     message::with_delivered_to,
+    tracking::DUPLICATE_NOTE,
     unpack::unpack,
 };
 
@@ -327,7 +328,8 @@ impl QueueContext {
         };
         match self.forward(spooled, &route).await {
             DeliveryOutcome::Delivered(_) => {
-                let note = held.or(route.note).or_else(|| calendar_notes(own()));
+                let note =
+                    held.or(route.note).or_else(|| combined_notes(&route.mailboxes, outcomes));
                 waiting.unwrap_or(DeliveryOutcome::Delivered(note))
             }
             other => other,
@@ -449,13 +451,18 @@ fn with_note(outcome: DeliveryOutcome, sentence: Option<&str>) -> DeliveryOutcom
     DeliveryOutcome::Delivered(Some(format!("{note} {sentence}")))
 }
 
-/// Combines the calendar results of one recipient, which may be a group, into a tracking note.
-fn calendar_notes<'a>(outcomes: impl Iterator<Item = &'a DeliveryOutcome>) -> Option<String> {
-    let notes = outcomes.filter_map(|outcome| match outcome {
+/// Combines the results of one recipient, which may be a group, into a tracking note.
+fn combined_notes(mailboxes: &[MailboxId], outcomes: &MailboxOutcomes) -> Option<String> {
+    let notes = mailboxes.iter().map(|mailbox| match outcomes.get(mailbox)? {
         DeliveryOutcome::Delivered(note) => note.as_deref(),
         _ => None,
     });
-    let notes: Vec<&str> = notes.collect::<BTreeSet<_>>().into_iter().collect();
+    let mut notes: BTreeSet<Option<&str>> = notes.collect();
+    // The note would deny the delivery to the other members.
+    if notes.len() > 1 {
+        notes.remove(&Some(DUPLICATE_NOTE));
+    }
+    let notes: Vec<&str> = notes.into_iter().flatten().collect();
     (!notes.is_empty())
         .then(|| format!("into the mailbox. {}", notes.join(" For other recipients: ")))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_directory::{AccountId, Directory};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory};
 
 use super::{MAX_EVENT_RECIPIENTS, MessageTracker, TrackingEvent, TrackingRecord};
 
@@ -13,6 +13,30 @@ pub struct GroupUse {
     /// The start of the period that the record covers.
     pub since: u64,
     pub last_received: BTreeMap<AccountId, u64>,
+}
+
+impl TrackingEvent {
+    /// Adds the primary addresses of the target mailboxes that the recipients do not name.
+    pub(crate) fn add_mailboxes<'a>(
+        &mut self,
+        directory: &Directory,
+        targets: impl IntoIterator<Item = &'a DeliveryTarget>,
+    ) {
+        let primary_address = |target: &DeliveryTarget| match target {
+            DeliveryTarget::Mailbox(id) => directory.address_of(&*directory.account(*id)?),
+            DeliveryTarget::Remote(_) => None,
+        };
+        self.mailboxes = self.unnamed(targets.into_iter().filter_map(primary_address));
+    }
+
+    /// Returns those of the addresses that are not among the stored recipients, in lower case.
+    fn unnamed(&self, addresses: impl Iterator<Item = String>) -> Vec<String> {
+        let mut addresses: BTreeSet<String> = addresses.map(|one| one.to_lowercase()).collect();
+        for named in self.to.iter().take(MAX_EVENT_RECIPIENTS) {
+            addresses.remove(&named.to_lowercase());
+        }
+        addresses.into_iter().collect()
+    }
 }
 
 impl MessageTracker {
@@ -29,13 +53,9 @@ impl MessageTracker {
         let ids: BTreeSet<_> = event.to.iter().flat_map(|to| directory.resolve(to).via).collect();
         let addresses = ids.iter().filter_map(|id| {
             let group = directory.account(*id)?;
-            Some(directory.address_of(&group).unwrap_or_else(|| group.name.clone()).to_lowercase())
+            Some(directory.address_of(&group).unwrap_or_else(|| group.name.clone()))
         });
-        let mut addresses: BTreeSet<String> = addresses.collect();
-        for named in event.to.iter().take(MAX_EVENT_RECIPIENTS) {
-            addresses.remove(&named.to_lowercase());
-        }
-        event.groups = addresses.into_iter().collect();
+        event.groups = event.unnamed(addresses);
         self.record_group_use(ids, event.at);
     }
 
