@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_accounts::{AccountError, Conflict};
-use posthouse_api_types::{API_PREFIX, InvalidField};
+use posthouse_api_types::{API_PREFIX, InvalidField, MAX_BODY};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_mailbox::{AccessError, MailboxError};
 use posthouse_store::{CallError, Refusal, StoreError};
@@ -335,7 +335,10 @@ impl From<JsonRejection> for Problem {
     fn from(rejection: JsonRejection) -> Self {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
             return Self::new(rejection.status(), "bad_request", "the request is too large")
-                .remedy("Split the data into several smaller requests.");
+                .remedy(format!(
+                    "The limit is {} MiB, except for imports. Split the data into several requests.",
+                    MAX_BODY >> 20
+                ));
         }
         Self::new(rejection.status(), "bad_request", rejection.body_text())
     }

@@ -9,7 +9,7 @@ use posthouse_import::{
     SourceError::{self, Permanent, Transient},
     SourceItem,
 };
-use posthouse_net::Stream;
+use posthouse_net::{Stream, egress};
 use posthouse_remote_storage::net;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
@@ -60,6 +60,7 @@ impl Pop3Session {
         password: &str,
     ) -> Result<Self, SourceError> {
         let (host, port) = (&settings.host, settings.effective_port());
+        egress::admit().map_err(|refusal| Permanent(refusal.to_string()))?;
         let stream = net::connect(host, port).await.map_err(|error| {
             Permanent(format!("{error}. Check the server name, the port and the firewall"))
         })?;

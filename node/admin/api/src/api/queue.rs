@@ -138,6 +138,7 @@ async fn retry_queue(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
+    posthouse_net::egress::check()?;
     for store in context.stores.all() {
         queue_stores(&context).in_store(store).retry_spooled(None).await?;
     }
@@ -153,6 +154,7 @@ async fn retry_entry(
     caller: Caller,
     PathParams(id): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
+    posthouse_net::egress::check()?;
     let id = SpoolId(id);
     find_entry(&context, id).await?;
     queue_stores(&context).in_store(id.store()).retry_spooled(Some(id)).await?;

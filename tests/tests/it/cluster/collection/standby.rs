@@ -69,8 +69,9 @@ fn restored_copy_changes_nothing_outside_until_it_takes_over() -> Result<()> {
     cli(&copy, "queue release")?;
     cli(&copy, "collection set bob --enabled true")?;
     queue(&copy)?;
-    cli(&copy, "queue retry")?;
-    for line in ["queue flush", "collection run anna", "relay test friend@partner.test"] {
+    for line in
+        ["queue retry", "queue flush", "collection run anna", "relay test friend@partner.test"]
+    {
         let text = refusal(&copy, line);
         ensure!(text.contains("standby"), "{line}: {text}");
     }

@@ -63,6 +63,7 @@ async fn subscribe(
     home: &MailboxAccess,
     input: InternetCalendarInput,
 ) -> Result<(StatusCode, Json<InternetCalendarView>), Problem> {
+    posthouse_net::egress::check()?;
     let (name, mut properties) = name_property(&input.name)?;
     properties.extend(input.colour.as_deref().map(colour_property).transpose()?);
     let new = NewSubscription { url: input.url, properties };
@@ -76,6 +77,7 @@ async fn refresh(
     home: &MailboxAccess,
     id: u64,
 ) -> Result<Json<InternetCalendarView>, Problem> {
+    posthouse_net::egress::check()?;
     Ok(Json(view(context.internet_calendars.refresh(&home.owner, FolderId(id)).await?)))
 }
 
