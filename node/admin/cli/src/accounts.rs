@@ -49,6 +49,9 @@ pub(super) fn set_fields(object: &mut Value, fields: &[String]) -> Result<()> {
         };
         let value = match value.as_str() {
             Some(text) if current.is_boolean() => json!(parse_switch(&key, text)?),
+            Some(text) if current.is_array() => {
+                text.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
+            }
             _ => value,
         };
         set(object, &key, value)?;
@@ -287,6 +290,11 @@ mod tests {
             user,
             json!({ "person": { "phone": "+49 30 1" }, "published": false, "quota_bytes": 1000 })
         );
+        for (field, expected) in [("list=a, b", json!(["a", "b"])), ("list=", json!([]))] {
+            let mut object = json!({ "list": ["old"] });
+            set_fields(&mut object, &[field.to_owned()]).unwrap();
+            assert_eq!(object["list"], expected);
+        }
         for wrong in ["persn.phone=x", "person.fone=x", "display=x", "nothing"] {
             assert!(set_fields(&mut user, &[wrong.to_owned()]).is_err(), "{wrong}");
         }

@@ -401,7 +401,8 @@ fn print_restore_test_report(session: &CliSession, report: &RestoreTestReport) -
     }
     ensure!(
         report.passed,
-        "the restore test failed: the next backup uploads the damaged data again"
+        "the restore test failed: unless this cluster is on standby, a backup now replaces the \
+         damaged data"
     );
     Ok(())
 }
