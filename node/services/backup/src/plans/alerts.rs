@@ -150,7 +150,8 @@ fn repository_alerts(name: &str, state: &PlanState, last: &BackupReport) -> Vec<
 
 fn restore_test_alert(name: &str, state: &PlanState) -> Option<BackupAlert> {
     let failed = state.restore_test.as_ref().filter(|one| !one.passed)?;
-    let what = [failed.error.as_slice(), &failed.damaged, &failed.differences].concat();
+    let missing = Vec::from_iter(failed.differences.iter().map(|it| format!("not restored: {it}")));
+    let what = [failed.error.as_slice(), &failed.damaged, &missing].concat();
     let is_repaired =
         !failed.damaged.is_empty() && !state.needs_repair() && state.failure().is_none();
     Some(alert(

@@ -83,6 +83,7 @@ impl BackupRun<'_> {
             }
             if let Ok(folders) = self.read_manifest(previous.manifest).await?
                 && let Ok(saved) = self.save_changes(source, owner, folders).await?
+                && !self.has_vanished_items
             {
                 return Ok(saved);
             }
@@ -99,7 +100,6 @@ impl BackupRun<'_> {
     ) -> Result<Option<SavedMailbox>> {
         let mut saved = None;
         for _ in 0..MAX_SNAPSHOTS {
-            self.has_vanished_items = false;
             let attempt = self.save_changes(source, owner, MailboxManifest::default()).await?;
             saved = attempt.map_err(|BaselineMismatch| {
                 BackupError::unavailable("the mailbox's item lists are inconsistent")
@@ -144,6 +144,7 @@ impl BackupRun<'_> {
         owner: &MailboxOwner,
         MailboxManifest { folders: previous, audit_log, .. }: MailboxManifest,
     ) -> Result<Result<Option<SavedMailbox>, BaselineMismatch>> {
+        self.has_vanished_items = false;
         let known = previous.iter().map(|one| (one.state.folder.id, one.state.folder.clone()));
         let known = known.collect();
         let Some(MailboxSnapshot { state, folders }) = source.snapshot(&known).await? else {
