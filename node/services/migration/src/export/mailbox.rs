@@ -133,6 +133,14 @@ async fn fetch_body(
     }
 }
 
+/// Returns the UID after the last message that a folder has now.
+async fn end_of_uids(stores: &Stores, mailbox: MailboxId, folder: &Folder) -> CallResult<u32> {
+    match stores.mailbox(mailbox).uids(folder.id).await {
+        Err(CallError::Refused(Refusal::NoSuchFolder)) => Ok(1),
+        found => Ok(found?.uids.0.last().map_or(1, |range| range.1.saturating_add(1))),
+    }
+}
+
 impl MailboxWriter<'_> {
     /// Returns the path for a folder. `known` maps folder names to the paths that they already
     /// have.
@@ -175,13 +183,14 @@ impl MailboxWriter<'_> {
         let (mut keywords, mut from) = (maildir::MaildirKeywords::default(), 1);
         // The UID range is fixed in advance, so that arriving mail cannot keep the export from
         // finishing.
-        while from < folder.uid_next {
-            let (uids, parts) = (UidSet(vec![(from, folder.uid_next - 1)]), ItemParts::default());
+        let mut end = end_of_uids(stores, mailbox, folder).await?;
+        while from < end {
+            let (uids, parts) = (UidSet(vec![(from, end - 1)]), ItemParts::default());
             let items = match stores.mailbox(mailbox).items_page(folder.id, uids, parts, 0).await {
                 Err(CallError::Refused(Refusal::NoSuchFolder)) => break,
                 result => result?.items,
             };
-            from = items.last().map_or(folder.uid_next, |last| last.uid + 1);
+            from = items.last().map_or(end, |last| last.uid + 1);
             for group in items.chunk_by(|one, next| one.size.max(next.size) < LARGE_MESSAGE_SIZE) {
                 let requests: Vec<_> =
                     group.iter().map(|item| fetch_body(stores, mailbox, item.body)).collect();
@@ -195,7 +204,8 @@ impl MailboxWriter<'_> {
                             &format!("{}, message {}", folder.name, item.uid),
                             &reason,
                         ),
-                        None => {}
+                        // A draft that was saved again has a new UID.
+                        None => end = end_of_uids(stores, mailbox, folder).await?,
                     }
                 }
             }

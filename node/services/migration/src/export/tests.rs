@@ -271,3 +271,38 @@ async fn deleted_items_are_exported_only_under_a_hold_and_on_request() {
         assert_eq!(mbox.unwrap_or_default().matches("Subject: ").count() as u64, deleted);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn draft_that_is_saved_again_during_an_export_is_included() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_node, stores, _) = populated_store(folder.path()).await;
+    let mailbox = stores.mailbox(ANNA);
+    let append = async |folder, text: String| {
+        let (message, flags) = (Message(text.into()), Flags::default());
+        let item = NewItem { message, flags, received: Timestamp(1) };
+        mailbox.append(folder, vec![item]).await.unwrap();
+    };
+    // The export waits for its reader in this folder, which comes first.
+    for number in 0..16 {
+        append("../../up", format!("Subject: {number}\r\n\r\n{}", "text\r\n".repeat(100_000)))
+            .await;
+    }
+    append("Drafts", "Subject: First version\r\n\r\n".into()).await;
+    let export = MailboxExport {
+        stores: stores.clone(),
+        mailboxes: vec![(ANNA, "anna@x.test".to_owned())],
+        format: ExportFormat::Mbox,
+        packing: ExportPacking::Pieces,
+        includes_held_items: false,
+        now: 1_800_000_000,
+    };
+    let (mut stream, mut bytes) = (export.start(), Vec::new());
+    stream.recv().await.unwrap().unwrap();
+    let drafts = mailbox.folder("Drafts").await.unwrap().id;
+    append("Drafts", "Subject: Second version\r\n\r\n".into()).await;
+    mailbox.remove_items(drafts, UidSet(vec![(1, 1)])).await.unwrap();
+    while let Some(chunk) = stream.recv().await {
+        bytes.extend(chunk.unwrap());
+    }
+    assert!(String::from_utf8_lossy(&bytes).contains("Subject: Second version"));
+}
