@@ -17,7 +17,6 @@ use parking_lot::Mutex;
 use posthouse_auth::Identity;
 use posthouse_cache::Cache;
 use posthouse_directory::{AccountId, Rights};
-use posthouse_documents::MailboxDocuments;
 use posthouse_store::Actor;
 
 use crate::{Caller, HttpContext, Problem};
@@ -54,8 +53,7 @@ impl Repetitions {
         work: impl Future<Output = Response>,
     ) -> Result<Response, Problem> {
         let Some(account) = account else { return Ok(work.await) };
-        let (stores, now) = (self.context.impatient_stores(), self.context.env.clock.now());
-        let documents = MailboxDocuments::new(&self.context.directory, &stores, account);
+        let (documents, now) = (self.context.documents(account), self.context.env.clock.now());
         if let Ok(false) = documents.record_request(hash.as_bytes(), now, KEPT_FOR).await {
             let message = "the server has already received this request, so check the result \
                            before you repeat it";
