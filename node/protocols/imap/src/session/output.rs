@@ -34,7 +34,7 @@ impl ResponseStream for Vec<u8> {
 pub struct ResponseOutput<W> {
     pub writer: ResponseWriter,
     pub stream: W,
-    /// Large literals and the output before each, which [`Self::send_literals`] sends.
+    /// The literals that do not fit into the buffer and the output before each, which [`Self::send_literals`] sends.
     queued: Vec<Bytes>,
 }
 
@@ -60,14 +60,14 @@ impl<W: ResponseStream> ResponseOutput<W> {
     /// Appends a literal. [`Self::send_literals`] must precede the next flush.
     pub fn literal(&mut self, bytes: Bytes, binary: bool) {
         self.writer.literal_header(bytes.len(), binary);
-        if bytes.len() < WRITE_CHUNK {
+        if bytes.len() < WRITE_CHUNK && self.writer.len() < WRITE_CHUNK {
             self.writer.bytes(&bytes);
         } else {
             self.queued.extend([self.writer.take(), bytes]);
         }
     }
 
-    /// Sends the large literals of one message together, because each of them can keep the whole
+    /// Sends the queued literals of one message together, because each of them can keep the whole
     /// message in memory.
     pub async fn send_literals(&mut self) -> Result<(), ClosedError> {
         if self.queued.is_empty() {
