@@ -27,6 +27,9 @@ use crate::cluster::user_data::client::Client;
 const EVENT_FILE_BYTES: usize = 14_000_000;
 /// One user in so many uploads too, by each protocol.
 const UPLOADERS: usize = 10;
+/// The time between two users' arrivals. A node refuses the passwords that it cannot check within ten
+/// seconds. 200 users still arrive before the first download ends.
+const ARRIVAL_INTERVAL: Duration = Duration::from_millis(60);
 
 #[derive(Clone, Copy, Debug)]
 enum Protocol {
@@ -214,6 +217,7 @@ impl Site {
                 if number % UPLOADERS == 0 {
                     transfers.push(scope.spawn(|| self.upload(user).context("upload")));
                 }
+                thread::sleep(ARRIVAL_INTERVAL);
             }
             transfers.into_iter().try_for_each(|transfer| transfer.join().unwrap())
         })
@@ -234,8 +238,8 @@ fn slow_downloads_and_uploads_share_the_memory_budget() -> Result<()> {
 #[ignore = "run by `tests/tools/bench load`"]
 fn slow_clients_of_each_protocol() -> Result<()> {
     let (site, pause) = (Site::new(200)?, Duration::from_secs(1));
-    for protocol in PROTOCOLS {
-        for count in [20, 200] {
+    for count in [200, 20] {
+        for protocol in PROTOCOLS {
             let load = || site.load(count, &[protocol], pause);
             measure(&site.node, &format!("{protocol:?}, {count} slow clients"), load)?;
         }

@@ -20,7 +20,7 @@ fn calendar(components: &str) -> String {
 
 fn event(uid: usize, lines: &str) -> String {
     format!(
-        "BEGIN:VEVENT\r\nUID:{uid}\r\nDTSTAMP:20260101T000000Z\r\nSUMMARY:Tide\r\n{lines}\r\nEND:VEVENT\r\n"
+        "BEGIN:VEVENT\r\nUID:{uid}\r\nDTSTAMP:20260101T000000Z\r\nSUMMARY:Tide {uid}\r\n{lines}\r\nEND:VEVENT\r\n"
     )
 }
 

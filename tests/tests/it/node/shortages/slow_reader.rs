@@ -55,7 +55,11 @@ impl SlowReader {
 
     /// Reads a message with one attachment in base64, and the line that ends the response.
     pub(super) fn read_message(mut self, attachment: &str, end: &str) -> Result<()> {
-        while self.stream.line()? != "Content-Transfer-Encoding: base64" {}
+        while let line = self.stream.line()?
+            && line != "Content-Transfer-Encoding: base64"
+        {
+            ensure!(!line.starts_with("-ERR") && !line.contains(" NO "), "{line}");
+        }
         ensure!(self.stream.line()?.is_empty());
         let mut comparison = Comparison { missing: attachment.as_bytes(), preamble: None };
         self.read(attachment.len(), &mut comparison)?;
