@@ -317,7 +317,7 @@ scenario("a stale list setting is refused, and a stale service is merged", async
   await form.getByRole("button", { name: "Discard" }).click();
 
   await page.goto(`${URL}/admin/services`);
-  await page.getByRole("button", { name: /pop3s/ }).click();
+  await page.getByRole("button", { name: "POP3 pop3s" }).click();
   await dialog().getByRole("textbox", { name: "Port", exact: true }).fill("1995");
   await api("PUT", "/services/pop3s", { enabled: false });
   await saveDialog();
