@@ -125,7 +125,11 @@ fn ldapsearch_scrolls_through_a_sorted_list() {
     let text = String::from_utf8_lossy(&output.stdout);
     let shown: Vec<(String, &str)> = text
         .split("Press [")
-        .filter_map(|part| part.split_once("# vlvResultpos="))
+        .filter_map(|part| {
+            // Versions of ldapsearch differ in what they print between these words.
+            let (entries, result) = part.split_once("# vlvResult")?;
+            Some((entries, result.split_once("pos=")?.1))
+        })
         .map(|(entries, result)| {
             let names = entries.lines().filter_map(|line| line.strip_prefix("uid: "));
             (names.collect::<Vec<_>>().join(" "), result.lines().next().unwrap_or_default())
