@@ -41,16 +41,13 @@ fn parsed<T>(
     context: &OwnerContext,
     work: impl FnOnce(&Event<'_>) -> Result<T>,
 ) -> Result<T> {
-    with_event(&Calendar::parse(content).map_err(AppointmentError::from)?, context, work)
+    let calendar = Calendar::parse(content).map_err(AppointmentError::from)?;
+    work(&event_of(&calendar, context)?)
 }
 
-fn with_event<T>(
-    calendar: &Calendar<'_>,
-    context: &OwnerContext,
-    work: impl FnOnce(&Event<'_>) -> Result<T>,
-) -> Result<T> {
+fn event_of<'c>(calendar: &'c Calendar<'c>, context: &'c OwnerContext) -> Result<Event<'c>> {
     let event = Event::new(calendar, context.model())?;
-    if event.has_start() { work(&event) } else { Err(AppointmentError::InvalidTimes.into()) }
+    if event.has_start() { Ok(event) } else { Err(AppointmentError::InvalidTimes.into()) }
 }
 
 /// Runs `work` on what the user may see of an event, on a blocking thread unless that is cheap.
@@ -59,15 +56,25 @@ async fn read<T: Send + 'static>(
     item: &ObjectItem,
     work: impl FnOnce(&ObjectItem, &Event<'_>) -> Result<T> + Send + 'static,
 ) -> Result<T> {
+    read_and_keep(session, item, item.occurrence.is_some(), work).await
+}
+
+/// Like [`read`]. With `keep`, the event is converted only once for the whole request.
+async fn read_and_keep<T: Send + 'static>(
+    session: &Session,
+    item: &ObjectItem,
+    keep: bool,
+    work: impl FnOnce(&ObjectItem, &Event<'_>) -> Result<T> + Send + 'static,
+) -> Result<T> {
     let (context, item) = (OwnerContext::new(session, &item.folder), item.clone());
     let (is_cheap, series) = (are_cheap([&item.object]), session.series.clone());
     let work = move |service: &CalendarService| {
-        let context = context.for_object(service, item.folder.view.owner, &item.object);
-        if item.occurrence.is_some() && !is_cheap {
-            return with_event(&*series.get(&item)?, &context, |event| work(&item, event));
+        let context = || context.for_object(service, item.folder.view.owner, &item.object);
+        if keep && !is_cheap {
+            return series.with_event(&item, context, |event| work(&item, event));
         }
         let content = item.folder.view.visible_content(&item.object);
-        parsed(&content, &context, |event| work(&item, event))
+        parsed(&content, &context(), |event| work(&item, event))
     };
     session.service.calendar.compute(is_cheap, work).await
 }
@@ -80,17 +87,17 @@ pub(crate) async fn occurrence_at(
     index: usize,
 ) -> Result<i64> {
     let find = move |_: &_, event: &Event<'_>| {
-        let series = event.appointment();
+        let series = event.without_exceptions();
         if series.recurrence.is_none() {
             let code = "ErrorCalendarCannotUseIdForRecurringMasterId";
             return Err(Error::of(code, "The item is not a series."));
         }
-        index.checked_sub(1).and_then(|n| event.original_starts(&series).nth(n)).ok_or(Error::of(
+        index.checked_sub(1).and_then(|n| event.original_starts(series).nth(n)).ok_or(Error::of(
             "ErrorCalendarOccurrenceIndexIsOutOfRecurrenceRange",
             "The series has no occurrence with this index.",
         ))
     };
-    read(session, series, find).await
+    read_and_keep(session, series, true, find).await
 }
 
 /// An entry of a calendar view, with its start and its original start.

@@ -56,7 +56,7 @@ async fn get(
 ) -> Result<Vec<Xml>> {
     let item = match found {
         Some(item) => item,
-        None => &Box::pin(lookup::item(session, id)).await?,
+        None => &Box::pin(lookup::item_among(session, id, Some(&session.series))).await?,
     };
     Ok(vec![m("Items").with(Box::pin(render(session, item, shape)).await?)])
 }

@@ -8,4 +8,4 @@ pub(crate) use folder::{
     Folder, distinguished, folder, folder_by_ref, mailbox_address, parent_of, special_folders,
     special_use,
 };
-pub(crate) use item::{Item, MessageItem, ObjectItem, item, item_by_ref, items};
+pub(crate) use item::{Item, MessageItem, ObjectItem, item, item_among, item_by_ref, items};

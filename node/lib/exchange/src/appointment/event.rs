@@ -1,6 +1,6 @@
 //! Reads a stored event as an appointment.
 
-use std::sync::Arc;
+use std::{cell::OnceCell, sync::Arc};
 
 use posthouse_groupware::{
     Calendar, Instance, TimeZone,
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{
     Appointment, AppointmentError, Context, Details, Exception, MAX_EXCEPTIONS, Response, Role,
-    approximation, details,
+    approximation, details, export::StoredLines,
 };
 use crate::{
     merge::text,
@@ -31,6 +31,16 @@ pub struct Event<'c> {
     pub(super) context: Context<'c>,
     /// The zone of the start, or `None` for a date or a floating time.
     zone: Option<Arc<TimeZone>>,
+    pub(super) memo: Memo,
+}
+
+/// What each occurrence needs, and only a pass over the whole series yields.
+#[derive(Default)]
+pub(super) struct Memo {
+    role: OnceCell<Role>,
+    is_unsent: OnceCell<bool>,
+    without_exceptions: OnceCell<Appointment>,
+    pub(super) stored_lines: OnceCell<StoredLines>,
 }
 
 /// Returns the instant from which the time zone of an appointment is described. The future of a
@@ -47,7 +57,7 @@ impl<'c> Event<'c> {
         let record = entry.to_json();
         let zone =
             entry.stored_zone().or_else(|| context.zones.by_name(record["timeZone"].as_str()?));
-        Ok(Self { entry, calendar, record, context, zone })
+        Ok(Self { entry, calendar, record, context, zone, memo: Memo::default() })
     }
 
     pub fn has_start(&self) -> bool {
@@ -138,13 +148,19 @@ impl<'c> Event<'c> {
     pub fn is_unsent(&self) -> bool {
         let mut lines = self.calendar.items().flat_map(|item| item.properties_named("ATTENDEE"));
         let marks = ["SCHEDULE-STATUS", "SCHEDULE-AGENT"];
-        self.role() == Role::Organizer
-            && !lines.any(|line| marks.iter().any(|name| line.parameter(name).is_some()))
-            && details::attendees(&self.record)
-                .all(|(_, one)| one.response == Response::NotResponded)
+        *self.memo.is_unsent.get_or_init(|| {
+            self.role() == Role::Organizer
+                && !lines.any(|line| marks.iter().any(|name| line.parameter(name).is_some()))
+                && details::attendees(&self.record)
+                    .all(|(_, one)| one.response == Response::NotResponded)
+        })
     }
 
     pub fn role(&self) -> Role {
+        *self.memo.role.get_or_init(|| self.find_role())
+    }
+
+    fn find_role(&self) -> Role {
         let organizer = details::organizer(&self.record);
         match organizer.filter(|one| !self.context.is_owner(&one.address)) {
             _ if self.calendar.items().all(|item| item.property("ATTENDEE").is_none()) => {
@@ -165,6 +181,13 @@ impl<'c> Event<'c> {
             approximation::approximate(self, &mut appointment);
         }
         appointment
+    }
+
+    /// Returns the appointment without its exceptions, which can be far larger than the stored
+    /// event. Only the first call converts the series.
+    pub fn without_exceptions(&self) -> &Appointment {
+        let convert = || Appointment { exceptions: Vec::new(), ..self.appointment() };
+        self.memo.without_exceptions.get_or_init(convert)
     }
 
     /// Returns the appointment with these details and without a recurrence.

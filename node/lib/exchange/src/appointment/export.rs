@@ -38,7 +38,8 @@ impl Event<'_> {
         };
         let zone = Some(zone).filter(|name| name != UTC && name != "UTC");
         let definition = zone.as_ref().and_then(|name| context.zones.vtimezone(name, from));
-        let writer = Writer { event: self, zone, stored: stored_lines(self.calendar) };
+        let stored = self.memo.stored_lines.get_or_init(|| stored_lines(self.calendar));
+        let writer = Writer { event: self, zone, stored };
         let mut text =
             "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Posthouse//Calendar//EN\r\n".to_owned();
         text.extend(definition);
@@ -57,7 +58,7 @@ struct Writer<'a> {
     event: &'a Event<'a>,
     /// The IANA name of the zone of all times, or `None` for UTC.
     zone: Option<String>,
-    stored: HashMap<ComponentKey, Vec<String>>,
+    stored: &'a StoredLines,
 }
 
 impl Writer<'_> {
@@ -111,13 +112,14 @@ impl Writer<'_> {
 
 /// The RECURRENCE-ID and the SEQUENCE, which tell the components of one object apart.
 type ComponentKey = [Option<String>; 2];
+pub(super) type StoredLines = HashMap<ComponentKey, Vec<String>>;
 
 fn key_of(component: Component<'_>) -> ComponentKey {
     ["RECURRENCE-ID", "SEQUENCE"].map(|name| component.text(name).map(String::from))
 }
 
 /// Returns the unfolded lines that are copied from each event component.
-fn stored_lines(calendar: &Calendar<'_>) -> HashMap<ComponentKey, Vec<String>> {
+fn stored_lines(calendar: &Calendar<'_>) -> StoredLines {
     let text =
         String::from_utf8_lossy(&join_split_characters(&calendar.to_bytes())).replace('\r', "");
     let text = text.replace("\n ", "").replace("\n\t", "");

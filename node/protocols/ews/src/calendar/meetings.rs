@@ -103,12 +103,12 @@ async fn link(
         let item = ObjectItem { folder: folder.clone(), object, occurrence: message.occurrence };
         let organizer = message.appointment.organizer.address.clone();
         let read = move |item: &ObjectItem, event: &Event<'_>| {
-            let whole = event.appointment();
             // A user who is invited to one occurrence has it as a single event.
-            let occurrence = item.occurrence.filter(|_| whole.recurrence.is_some());
+            let occurrence =
+                item.occurrence.filter(|_| event.without_exceptions().recurrence.is_some());
             let own = match occurrence {
                 Some(start) => event.occurrence(start).map(|one| one.appointment),
-                None => Some(whole),
+                None => Some(event.appointment()),
             };
             // Anybody can send a message with the UID of another person's meeting.
             let own = own.filter(|own| own.organizer.address.eq_ignore_ascii_case(&organizer));

@@ -1,45 +1,80 @@
-//! Keeps large series parsed during a request, which asks for one occurrence after the other.
+//! Keeps series converted during a request, which asks for one occurrence after the other.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use posthouse_exchange::appointment::AppointmentError;
+use posthouse_exchange::appointment::{AppointmentError, Event};
 use posthouse_groupware::Calendar;
+use posthouse_items::objects::OwnerContext;
+use self_cell::self_cell;
 
-use crate::{error::Result, lookup::ObjectItem};
+use super::event_of;
+use crate::{error::Result, ids::ItemRef, lookup::ObjectItem};
 
-/// The total size of the texts that are kept. A parsed text takes about 15 times its size.
+/// The total size of the texts beyond which only the latest series is kept. Parsing alone makes a
+/// text about 15 times as large.
 const MAX_BYTES: usize = 2 << 20;
+
+self_cell!(
+    /// An event together with what it borrows.
+    struct Series {
+        owner: (Calendar<'static>, OwnerContext),
+        #[covariant]
+        dependent: Event,
+    }
+);
+
+/// Each series has its own lock, so that a lookup never waits for a conversion.
+type Entry = (ObjectItem, Arc<Mutex<Series>>);
 
 #[derive(Clone, Default)]
 pub(crate) struct SeriesCache(Arc<Mutex<Vec<Entry>>>);
 
-type Entry = (ObjectItem, Arc<Calendar<'static>>);
-
-fn size(item: &ObjectItem) -> usize {
+fn size((item, _): &Entry) -> usize {
     item.object.content.as_ref().map_or(0, |content| content.len())
 }
 
-fn is_same_series(a: &ObjectItem, b: &ObjectItem) -> bool {
-    let place = |item: &ObjectItem| (item.folder.view.owner, item.folder.view.folder.id);
-    place(a) == place(b)
-        && a.object.row.name == b.object.row.name
-        && a.object.content == b.object.content
-}
-
 impl SeriesCache {
-    /// Returns what the user may see of the item's series.
-    pub(super) fn get(&self, item: &ObjectItem) -> Result<Arc<Calendar<'static>>> {
-        let mut kept = self.0.lock();
-        if let Some((_, calendar)) = kept.iter().find(|(other, _)| is_same_series(other, item)) {
-            return Ok(calendar.clone());
-        }
+    /// Returns the item with this id in the version that was converted last, if it is kept.
+    pub(crate) fn item(&self, id: &ItemRef) -> Option<ObjectItem> {
+        let (item, _) = self.find(id)?;
+        let ItemRef::Object { occurrence, .. } = *id else { return None };
+        Some(ObjectItem { occurrence, ..item })
+    }
+
+    /// Passes what the user may see of the item's series to `work`.
+    pub(super) fn with_event<T>(
+        &self,
+        item: &ObjectItem,
+        context: impl FnOnce() -> OwnerContext,
+        work: impl FnOnce(&Event<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let series = match self.find(&ItemRef::object(&item.folder, &item.object.row.name, None)) {
+            Some((kept, series)) if kept.object.body == item.object.body => series,
+            _ => self.add(item, context())?,
+        };
+        work(series.lock().borrow_dependent())
+    }
+
+    fn find(&self, id: &ItemRef) -> Option<Entry> {
+        let ItemRef::Object { owner, folder, name, .. } = id else { return None };
+        let is_named = |(item, _): &&Entry| {
+            let view = &item.folder.view;
+            view.owner == *owner && view.folder.id == *folder && item.object.row.name == *name
+        };
+        self.0.lock().iter().rfind(is_named).cloned()
+    }
+
+    fn add(&self, item: &ObjectItem, context: OwnerContext) -> Result<Arc<Mutex<Series>>> {
         let content = item.folder.view.visible_content(&item.object);
-        let calendar = Calendar::parse(&content).map_err(AppointmentError::from)?;
-        let calendar = Arc::new(calendar.into_owned());
-        if kept.iter().map(|(other, _)| size(other)).sum::<usize>() < MAX_BYTES {
-            kept.push((item.clone(), calendar.clone()));
+        let calendar = Calendar::parse(&content).map_err(AppointmentError::from)?.into_owned();
+        let series = Series::try_new((calendar, context), |owner| event_of(&owner.0, &owner.1))?;
+        let series = Arc::new(Mutex::new(series));
+        let mut kept = self.0.lock();
+        if kept.iter().rev().skip(1).map(size).sum::<usize>() >= MAX_BYTES {
+            kept.pop();
         }
-        Ok(calendar)
+        kept.push((item.clone(), series.clone()));
+        Ok(series)
     }
 }

@@ -1,7 +1,12 @@
 //! FindItem: lists the candidates in a folder, examines those that the store cannot decide, and
 //! renders one page.
 
-use std::{cmp::Ordering, collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use posthouse_exchange::time_zone::TimeZoneRule;
 use posthouse_items::{
@@ -170,18 +175,18 @@ impl<'a> Search<'a> {
             Folder::Objects(one) if self.is_shallow => self.objects(&folder, one).await?,
             _ => self.criteria.query.page(Vec::new()),
         };
-        let (mut elements, mut size) = (Vec::new(), 0);
-        for chunk in page.chunks(CHUNK) {
-            for (_, item) in load(self.session, &folder, chunk).await? {
+        let (mut elements, mut size) = (BTreeMap::new(), 0);
+        for chunk in by_series(page).chunks(CHUNK) {
+            for (position, _, item) in load(self.session, &folder, chunk).await? {
                 let Some(element) = self.render(&item, &self.shape).await? else { continue };
                 size += element.size();
                 if size > MAX_PAGE_BYTES {
                     return Err(PAGE_TOO_LARGE);
                 }
-                elements.push(element);
+                elements.insert(position, element);
             }
         }
-        Ok(vec![root.with(t("Items").with_all(elements))])
+        Ok(vec![root.with(t("Items").with_all(elements.into_values()))])
     }
 
     async fn messages(&mut self, folder: &Folder, one: &MailFolder) -> Result<(Vec<Entry>, Xml)> {
@@ -244,9 +249,9 @@ impl<'a> Search<'a> {
         self.check_count(entries.len())?;
         self.examined += entries.len();
         let (env, is_mail) = (&self.session.service.env, matches!(folder, Folder::Mail(_)));
-        let (shape, mut matches) = (self.criteria.shape(words.as_deref()), Vec::new());
-        for chunk in entries.chunks(CHUNK) {
-            for (entry, item) in load(self.session, folder, chunk).await? {
+        let (shape, mut matches) = (self.criteria.shape(words.as_deref()), BTreeMap::new());
+        for chunk in by_series(entries).chunks(CHUNK) {
+            for (position, entry, item) in load(self.session, folder, chunk).await? {
                 if env.clock.monotonic() > self.deadline {
                     return Err(TOO_MANY);
                 }
@@ -255,9 +260,12 @@ impl<'a> Search<'a> {
                 let words = words.clone();
                 let evaluate = move || criteria.evaluate(entry, &element, words.as_deref());
                 let evaluated = env.blocking(evaluate).await;
-                matches.extend(evaluated.map_err(|_| Error::BUSY)?);
+                if let Some(found) = evaluated.map_err(|_| Error::BUSY)? {
+                    matches.insert(position, found);
+                }
             }
         }
+        let mut matches: Vec<Match> = matches.into_values().collect();
         if !(is_mail && mail::can_sort(&self.criteria.order)) {
             matches.sort_by(|one, other| self.criteria.compare(one, other));
         }
@@ -296,10 +304,25 @@ fn calendar_range(view: &Element) -> Result<(i64, i64)> {
     (start <= end).then_some((start, end)).ok_or(ENDS_BEFORE_START)
 }
 
+/// Returns the entries with their positions, and the occurrences of each series together. A series
+/// is then converted once even if not all of them fit in the [cache](calendar::SeriesCache).
+fn by_series(entries: Vec<Entry>) -> Vec<(usize, Entry)> {
+    let mut all: Vec<_> = entries.into_iter().enumerate().collect();
+    all.sort_by_key(|(_, entry)| match entry {
+        Entry::Occurrence(event) => Some(event.object.row.id),
+        Entry::Message(_) | Entry::Object(_) => None,
+    });
+    all
+}
+
 /// Returns the entries that still exist, in their order and each with its item.
-async fn load(session: &Session, folder: &Folder, entries: &[Entry]) -> Result<Vec<(Entry, Item)>> {
+async fn load(
+    session: &Session,
+    folder: &Folder,
+    entries: &[(usize, Entry)],
+) -> Result<Vec<(usize, Entry, Item)>> {
     let (mut uids, mut ids) = (Vec::new(), Vec::new());
-    for entry in entries {
+    for (_, entry) in entries {
         match entry {
             Entry::Message(uid) => uids.push(*uid),
             Entry::Object(id) => ids.push(*id),
@@ -327,13 +350,13 @@ async fn load(session: &Session, folder: &Folder, entries: &[Entry]) -> Result<V
         }
         _ => {}
     }
-    let with_item = |entry: &Entry| {
+    let with_item = |(position, entry): &(usize, Entry)| {
         let item = match entry {
             Entry::Message(uid) => found.remove(&u64::from(*uid))?,
             Entry::Object(id) => found.remove(&id.0)?,
             Entry::Occurrence(event) => Item::Object(ObjectItem::clone(event)),
         };
-        Some((entry.clone(), item))
+        Some((*position, entry.clone(), item))
     };
     Ok(entries.iter().filter_map(with_item).collect())
 }

@@ -7,7 +7,8 @@ use posthouse_store::{Object, ObjectKind, ObjectSelector, Uid, UidSet};
 
 use super::{Folder, folder_by_ref};
 use crate::{
-    calendar, client_data,
+    calendar::{self, SeriesCache},
+    client_data,
     error::{Error, Result},
     ids::{ChangeKey, FolderRef, ItemRef, Opaque},
     session::Session,
@@ -73,6 +74,16 @@ impl Item {
 
 /// Looks up an `ItemId`, `OccurrenceItemId`, `RecurringMasterItemId` or `ReferenceItemId`.
 pub(crate) async fn item(session: &Session, id: &Element) -> Result<Item> {
+    item_among(session, id, None).await
+}
+
+/// Like [`item`], but does not read the `known` series again. A request that changes items would
+/// get outdated ones.
+pub(crate) async fn item_among(
+    session: &Session,
+    id: &Element,
+    known: Option<&SeriesCache>,
+) -> Result<Item> {
     let in_attribute = |name| id.attribute_named(name).and_then(ItemRef::decode);
     let (reference, index) = match id.local_name() {
         "OccurrenceItemId" => {
@@ -80,10 +91,10 @@ pub(crate) async fn item(session: &Session, id: &Element) -> Result<Item> {
             (in_attribute("RecurringMasterId"), Some(index.ok_or(Error::MALFORMED_ID)?))
         }
         "RecurringMasterItemId" => (in_attribute("OccurrenceId"), None),
-        _ => return item_by_ref(session, &ItemRef::of(id)?).await,
+        _ => return known_or_stored(session, &ItemRef::of(id)?, known).await,
     };
-    let Item::Object(series) = item_by_ref(session, &reference.ok_or(Error::MALFORMED_ID)?).await?
-    else {
+    let reference = reference.ok_or(Error::MALFORMED_ID)?;
+    let Item::Object(series) = known_or_stored(session, &reference, known).await? else {
         return Err(Error::NO_SUCH_ITEM);
     };
     let occurrence = match index {
@@ -91,6 +102,17 @@ pub(crate) async fn item(session: &Session, id: &Element) -> Result<Item> {
         None => None,
     };
     Ok(Item::Object(ObjectItem { occurrence, ..series }))
+}
+
+async fn known_or_stored(
+    session: &Session,
+    id: &ItemRef,
+    known: Option<&SeriesCache>,
+) -> Result<Item> {
+    if let Some(item) = known.and_then(|known| known.item(id)) {
+        return Ok(Item::Object(item));
+    }
+    Box::pin(item_by_ref(session, id)).await
 }
 
 pub(crate) async fn item_by_ref(session: &Session, id: &ItemRef) -> Result<Item> {
