@@ -40,6 +40,8 @@ pub(crate) struct RestoreTest<'a> {
     pub(crate) scratch: &'a Path,
     /// See [`BATCH_BYTES`].
     pub(crate) batch_bytes: u64,
+    /// Whether the test, as an exception, marks damaged packs and repairs restore point files.
+    pub(crate) marks_damage: bool,
     pub(crate) progress: &'a Mutex<BackupProgress>,
     pub(crate) report: &'a mut RestoreTestReport,
     /// The result for each mailbox, in the order of the restore point.
@@ -65,6 +67,17 @@ pub(crate) async fn remove_dir(folder: &Path) -> Result<()> {
     }
 }
 
+/// Describes the first of the totals of messages, mailboxes and bytes that was not restored as it
+/// was saved.
+fn differing_total(saved: [u64; 3], restored: [u64; 3]) -> Option<String> {
+    let mut totals = saved.into_iter().zip(restored).zip(["messages", "mailboxes", "bytes"]);
+    let ((saved, restored), unit) = totals.find(|((saved, restored), _)| saved != restored)?;
+    Some(match saved.checked_sub(restored) {
+        Some(missing) => format!("{missing} of {saved} {unit}"),
+        None => format!("the total of {saved} {unit}, because {restored} were found"),
+    })
+}
+
 impl RestoreTest<'_> {
     pub(crate) async fn run(&mut self) -> Result<()> {
         remove_dir(self.scratch).await?;
@@ -72,14 +85,15 @@ impl RestoreTest<'_> {
         for pack in self.repository.damaged_packs() {
             add_report_line(&mut self.report.damaged, &pack.display_path());
         }
-        done.and(remove_dir(self.scratch).await)
+        let marked = if self.marks_damage { self.repository.report_damage().await } else { Ok(()) };
+        done.and(marked).and(remove_dir(self.scratch).await)
     }
 
     async fn restore_and_read(&mut self) -> Result<()> {
         let repository = self.repository.clone();
         repository.track_reads();
         for id in repository.point_files().await?.into_keys() {
-            for path in repository.check_point(id, false).await? {
+            for path in repository.check_point(id, self.marks_damage).await? {
                 add_report_line(&mut self.report.damaged, &path);
             }
         }
@@ -100,14 +114,10 @@ impl RestoreTest<'_> {
         self.count_recovery_time(began);
         self.test_mailboxes(&point).await?;
         let (saved, restored) = (&point.info, &*self.report);
-        if (saved.mailboxes, saved.messages, saved.bytes)
-            != (restored.mailboxes, restored.messages, restored.bytes)
-        {
-            let line = format!(
-                "{} of {} messages",
-                saved.messages.saturating_sub(restored.messages),
-                saved.messages
-            );
+        if let Some(line) = differing_total(
+            [saved.messages, saved.mailboxes, saved.bytes],
+            [restored.messages, restored.mailboxes, restored.bytes],
+        ) {
             self.report.differences.insert(0, line);
         }
         self.set_step("verifying the data of older restore points");
@@ -322,5 +332,23 @@ impl RestoreTest<'_> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_total_that_differs_is_named() {
+        for (restored, expected) in [
+            ([5, 2, 900], None),
+            ([4, 2, 800], Some("1 of 5 messages")),
+            ([5, 1, 900], Some("1 of 2 mailboxes")),
+            ([5, 2, 800], Some("100 of 900 bytes")),
+            ([5, 2, 950], Some("the total of 900 bytes, because 950 were found")),
+        ] {
+            assert_eq!(differing_total([5, 2, 900], restored).as_deref(), expected);
+        }
     }
 }

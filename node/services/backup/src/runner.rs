@@ -5,12 +5,12 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::key;
+use posthouse_directory::{Feature, key};
 use posthouse_jobs::{Job, Leadership};
 
 use crate::{
     BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState, ReportSender,
-    RestoreTestReport, Result, SuccessReport, TestedMailbox, blocking,
+    Repository, RestoreTestReport, Result, SuccessReport, TestedMailbox, blocking,
     compression::Compression,
     file::BackupHeader,
     plans::{BackupPlan, PlanState},
@@ -240,9 +240,7 @@ impl BackupRunner {
         };
         let repository = self.plans.repository(plan.id)?;
         repository.clear_pack_cache();
-        if state.has_damage {
-            self.plans.damaged_packs(plan.id).for_each(|pack| repository.record_damage(pack));
-        }
+        self.plans.damaged_packs(plan.id, state).for_each(|pack| repository.record_damage(pack));
         run::run(&repository, &options, report).await
     }
 
@@ -254,7 +252,7 @@ impl BackupRunner {
     ) -> bool {
         let mut report = RestoreTestReport { began: progress.lock().began, ..Default::default() };
         let mut mailboxes = Vec::new();
-        let done = self.test_newest_point(plan, progress, &mut report, &mut mailboxes).await;
+        let done = self.test_newest_point(plan, state, progress, &mut report, &mut mailboxes).await;
         let done = done.and(self.plans.save_tested(plan.id, &mailboxes).await);
         report.ended = self.parts.env.clock.now();
         // The newest restore point was unreadable, and an older one was tested instead.
@@ -294,9 +292,19 @@ impl BackupRunner {
         true
     }
 
+    /// Returns whether a restore test must record damage on the target. The previous release looks
+    /// for it only there, and drops [`PlanState::has_damage`] when it saves the state.
+    async fn must_mark_damage(&self, repository: &Repository) -> bool {
+        let directory = &self.parts.directory;
+        !directory.supports(Feature::Standby)
+            && !directory.is_on_standby()
+            && repository.check_owner(self.plans.cluster_id()).await.is_ok()
+    }
+
     async fn test_newest_point(
         &self,
         plan: &BackupPlan,
+        state: &PlanState,
         progress: &Mutex<BackupProgress>,
         report: &mut RestoreTestReport,
         mailboxes: &mut Vec<TestedMailbox>,
@@ -308,10 +316,22 @@ impl BackupRunner {
         report.damaged = repository.check_key_files(&wrapped).await?;
         let (env, scratch, batch_bytes) =
             (&self.parts.env, &self.folder.join(SCRATCH_FOLDER), self.sizes.1);
-        let mut test =
-            RestoreTest { env, repository, scratch, batch_bytes, progress, report, mailboxes };
+        let marks_damage = self.must_mark_damage(&repository).await;
+        let mut test = RestoreTest {
+            env,
+            repository,
+            scratch,
+            batch_bytes,
+            marks_damage,
+            progress,
+            report,
+            mailboxes,
+        };
         let done = test.run().await;
-        let packs = Vec::from_iter(test.repository.damaged_packs());
+        // A test that ends early does not find the unrepaired damage again.
+        let mut packs = test.repository.damaged_packs();
+        packs.extend(self.plans.damaged_packs(plan.id, state));
+        let packs = Vec::from_iter(packs);
         done.and(self.plans.save_damaged_packs(plan.id, &packs).await)
     }
 }

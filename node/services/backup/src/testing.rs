@@ -48,9 +48,19 @@ pub(crate) fn actor() -> Actor {
 
 /// Opens node `id` with one store in a directory.
 pub(crate) async fn open_node(folder: &Path, id: u64, store: u64) -> (Node, NodeState) {
+    open_node_at(posthouse_cluster::LEVEL, folder, id, store).await
+}
+
+/// Like [`open_node`], for a node that supports only `level`.
+pub(crate) async fn open_node_at(
+    level: u32,
+    folder: &Path,
+    id: u64,
+    store: u64,
+) -> (Node, NodeState) {
     let path = |name: &str| folder.join(name);
     let env = Environment::real();
-    let options = NodeOptions::standalone(NodeId(id), path("log"));
+    let options = NodeOptions { level, ..NodeOptions::standalone(NodeId(id), path("log")) };
     let node = Node::open(env.clone(), options).await.unwrap();
     let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await.unwrap();

@@ -148,9 +148,12 @@ impl TakeoverService<'_> {
         always.map(str::to_owned).into_iter().chain(tasks).map(|it| (it, Action::Resume)).collect()
     }
 
-    /// Counts the messages in the stores that respond.
+    /// Counts the messages in the stores that respond, including the scheduled ones that have become
+    /// due during the standby.
     async fn queued(&self) -> usize {
-        let mut count = 0;
+        let scheduled = self.parts.stores.scheduled_messages().await.messages;
+        let now = self.parts.env.clock.now();
+        let mut count = scheduled.iter().filter(|(_, held)| held.submission.send_at <= now).count();
         for store in self.parts.stores.all() {
             let (client, mut after) = (self.parts.stores.in_store(store), SpoolId(0));
             while let Ok(page) = client.spool(after, u32::MAX, None).await

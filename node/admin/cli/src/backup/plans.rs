@@ -400,9 +400,10 @@ fn print_restore_test_report(session: &CliSession, report: &RestoreTestReport) -
         bail!("the restore test did not complete: {error}");
     }
     ensure!(
-        report.passed,
-        "the restore test failed: unless this cluster is on standby, a backup now replaces the \
-         damaged data"
+        report.damaged.is_empty(),
+        "the restore test failed: this cluster's next backup replaces the damaged data that the \
+         server still has"
     );
+    ensure!(report.passed, "the restore test failed");
     Ok(())
 }

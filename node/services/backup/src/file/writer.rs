@@ -49,7 +49,9 @@ pub async fn write_backup(
     let mut writer = BackupWriter::new(passphrase, out).await?;
     writer.write_record(&BackupRecord::Header(start)).await?;
     writer.write_directory(parts, tracking, folder).await?;
-    let mut early = EarlyBodies::new(unnamed_file(folder.join("bodies.copy")).await?);
+    let folder = folder.to_owned();
+    let file = crate::blocking(move || Ok(tempfile::tempfile_in(folder)?)).await?;
+    let mut early = EarlyBodies::new(tokio::fs::File::from_std(file));
     for one in all {
         let source = MailboxReader::new(&parts.stores, &parts.env, one.id, one.store);
         writer.write_mailbox(&source, &mut early).await?;
@@ -117,12 +119,6 @@ impl Drop for TempFile {
         // The next backup replaces any file that a crash leaves behind.
         let _ = std::fs::remove_file(&self.0);
     }
-}
-
-/// Creates a file that is deleted when it is closed.
-async fn unnamed_file(path: PathBuf) -> std::io::Result<tokio::fs::File> {
-    let (name, mut options) = (TempFile(path), tokio::fs::File::options());
-    options.read(true).write(true).create(true).truncate(true).mode(0o600).open(&name.0).await
 }
 
 impl BackupWriter {

@@ -163,6 +163,9 @@ fn restore_test_alert(name: &str, state: &PlanState) -> Option<BackupAlert> {
             true => {
                 "A later backup has replaced the damaged data. Run another restore test to confirm."
             }
+            false if failed.damaged.is_empty() && !state.has_damage => {
+                "Remove the cause, and run another restore test."
+            }
             false => {
                 "The next backup replaces the damaged data. Run another restore test after it."
             }

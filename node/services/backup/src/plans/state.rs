@@ -24,7 +24,7 @@ const STATE_KEY: u8 = b's';
 const PROGRESS_KEY: u8 = b'p';
 /// The mailboxes of the last restore test. A page number follows.
 const TESTED_KEY: u8 = b't';
-/// The damaged packs of the last restore test. A page number follows.
+/// The damaged packs that restore tests have found. A page number follows.
 const DAMAGED_KEY: u8 = b'd';
 /// This many fit into one entry, even mailboxes with the longest addresses.
 const ITEMS_PER_PAGE: usize = 100;
@@ -76,9 +76,10 @@ impl PlanState {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
     }
 
-    /// Returns whether the last restore test found damage and no backup has run since.
+    /// Returns whether damage is known and no backup has run since the last restore test.
     pub(super) fn needs_repair(&self) -> bool {
-        let found = self.restore_test.as_ref().filter(|one| !one.damaged.is_empty());
+        let found =
+            self.restore_test.as_ref().filter(|one| self.has_damage || !one.damaged.is_empty());
         found.is_some_and(|found| self.last.as_ref().is_none_or(|last| last.began < found.ended))
     }
 }
@@ -156,8 +157,14 @@ impl BackupPlans {
         self.save_pages(plan, DAMAGED_KEY, all).await
     }
 
-    pub(crate) fn damaged_packs(&self, plan: Uuid) -> impl Iterator<Item = PackId> {
-        self.pages::<PackId>(plan, DAMAGED_KEY).flatten()
+    /// Returns the stored packs, unless a backup has repaired them since.
+    pub(crate) fn damaged_packs(
+        &self,
+        plan: Uuid,
+        state: &PlanState,
+    ) -> impl Iterator<Item = PackId> {
+        let pages = state.has_damage.then(|| self.pages::<PackId>(plan, DAMAGED_KEY).flatten());
+        pages.into_iter().flatten()
     }
 
     pub(crate) fn state(&self, plan: Uuid) -> PlanState {

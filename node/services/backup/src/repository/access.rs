@@ -46,8 +46,11 @@ impl FencingToken {
     }
 }
 
-/// Returns the paths of all key files, newest first, each with its wrapped key if that is intact.
-async fn wrapped_keys(target: &dyn RemoteStorage) -> Result<Vec<(String, Option<WrappedKey>)>> {
+/// The path of a key file, with its wrapped key if that is intact.
+type KeyFile = (String, Option<WrappedKey>);
+
+/// Returns all key files, newest first.
+async fn wrapped_keys(target: &dyn RemoteStorage) -> Result<Vec<KeyFile>> {
     let mut all = Vec::new();
     for entry in list(target, KEYS_FOLDER).await? {
         if !entry.name.ends_with(".key") || entry.name == MARKER_NAME {
@@ -131,21 +134,26 @@ impl Repository {
     /// Returns the paths of the copies of the wrapped key that are missing or damaged.
     pub(crate) async fn check_key_files(&self, wrapped: &WrappedKey) -> Result<Vec<String>> {
         let files = wrapped_keys(&*self.inner.target).await?;
+        Ok(self.bad_key_paths(&files, wrapped))
+    }
+
+    fn bad_key_paths(&self, files: &[KeyFile], wrapped: &WrappedKey) -> Vec<String> {
         let is_bad = |path: &String| {
             !files.iter().any(|stored| stored.0 == *path && stored.1.as_ref() == Some(wrapped))
         };
-        Ok(self.key_paths(wrapped).into_iter().filter(is_bad).collect())
+        self.key_paths(wrapped).into_iter().filter(is_bad).collect()
     }
 
     /// Ensures that the target has two copies of the wrapped key and none under an older
     /// passphrase. Returns the paths that had to be written.
     pub(crate) async fn ensure_key_files(&self, wrapped: &WrappedKey) -> Result<Vec<String>> {
-        let written = self.check_key_files(wrapped).await?;
+        let files = wrapped_keys(&*self.inner.target).await?;
+        let written = self.bad_key_paths(&files, wrapped);
         for path in &written {
             self.put(path, wrapped.bytes()).await?;
         }
         let (ours, paths) = (self.inner.key.name(), self.key_paths(wrapped));
-        for (path, _) in wrapped_keys(&*self.inner.target).await? {
+        for (path, _) in files {
             if path.contains(&ours) && !paths.contains(&path) {
                 self.remove(&path).await?;
             }

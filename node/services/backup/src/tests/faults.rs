@@ -247,6 +247,40 @@ async fn restore_test_writes_nothing_and_leaves_the_repair_to_the_next_backup() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damage_stays_known_after_a_restore_test_that_ends_early() {
+    let fixture = BackupFixture::new().await;
+    let anna = fixture.user("anna").await;
+    fill(&fixture.parts, anna, "anna", 1, 1000).await;
+    let (point, all) = (fixture.back_up().await, live_items(&fixture.parts).await);
+    flip_bit(&fixture, &paths(&fixture, "bodies/")[0], 20);
+    assert_eq!(fixture.run_restore_test().await.damaged.len(), 1);
+    fixture.target.0.lock().unlisted = Some("points/".into());
+    let report = fixture.run_restore_test().await;
+    assert!(report.error.is_some() && report.damaged.is_empty(), "{report:?}");
+    fixture.target.0.lock().unlisted = None;
+    assert_eq!(fixture.runner.run_due_jobs().await, 1, "a backup follows by itself");
+    assert_eq!(saved_items(&fixture.repository(), point).await, all);
+
+    // The repaired pack is not reported again with later damage.
+    flip_bit(&fixture, &paths(&fixture, "points/")[0], 20);
+    assert_eq!(fixture.run_restore_test().await.damaged.len(), 1);
+    assert_eq!(fixture.try_to_back_up().await.damaged.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restore_test_marks_damage_on_the_target_for_the_previous_release() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, parts) = open_node_at(posthouse_cluster::MIN_LEVEL, folder.path(), 1, 1).await;
+    let fixture = BackupFixture::on_node(folder, node, parts).await;
+    let anna = fixture.user("anna").await;
+    fill(&fixture.parts, anna, "anna", 1, 1000).await;
+    fixture.back_up().await;
+    flip_bit(&fixture, &paths(&fixture, "bodies/")[0], 20);
+    assert_eq!(fixture.run_restore_test().await.damaged.len(), 1);
+    assert_eq!(paths(&fixture, "damaged/").len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn run_writes_no_point_if_fenced_or_a_file_disappears() {
     let fixture = BackupFixture::new().await;
     let anna = fixture.user("anna").await;

@@ -101,16 +101,22 @@ async fn put_object(
 async fn object_that_changes_while_its_mailbox_is_read_is_saved() {
     let fixture = BackupFixture::new().await;
     let (parts, mailbox) = (&fixture.parts, fixture.user("anna").await);
-    for (round, title) in ["first backup", "incremental backup"].into_iter().enumerate() {
+    let rounds =
+        [("first backup", "tasks"), ("incremental backup", "tasks"), ("new folder", "to-do")];
+    for (round, (title, slug)) in rounds.into_iter().enumerate() {
+        if slug != "tasks" {
+            let client = parts.stores.mailbox(mailbox);
+            client.create_object_folder(FolderUse::Tasks, slug, Vec::new()).await.unwrap();
+        }
         // The backup waits for the upload of these events before it reads the tasks.
         for name in (0..4).map(|number| format!("{round}-{number}")) {
             put_event(parts, mailbox, &name, &name.repeat(25_000)).await;
         }
-        put_object(parts, (mailbox, "tasks"), "task", &format!("Open {round}")).await;
+        put_object(parts, (mailbox, slug), "task", &format!("Open {round}")).await;
         let mut colleague = Some(parts.clone());
         fixture.target.0.lock().hook = Some(Box::new(move |path, _| {
             let parts = colleague.take_if(|_| path.starts_with("bodies/"))?;
-            let edit = put_object(&parts, (mailbox, "tasks"), "task", title);
+            let edit = put_object(&parts, (mailbox, slug), "task", title);
             tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(edit));
             None
         }));

@@ -4,7 +4,7 @@
 //! field, so it is recognised by the log id at the start of its Message-ID. No sender can imitate
 //! that, because the field that marks such mail is stripped on arrival.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Directory, RemovedEvent, RemovedMessage};
@@ -107,14 +107,18 @@ pub struct RemovedMail {
     directory: Directory,
     /// The times of acceptance by log id.
     accepted: HashMap<String, u64>,
+    /// The subjects of the messages whose copies may have any arrival time, such as old collected mail.
+    undated: HashSet<String>,
 }
 
 impl RemovedMail {
     pub fn load(directory: &Directory) -> Self {
         let active = super::list(directory).into_iter().filter(|(_, removal)| !removal.is_undone);
-        let messages = active.flat_map(|(_, removal)| removal.messages);
-        let accepted = messages.map(|message| (message.log_id, message.accepted)).collect();
-        Self { directory: directory.clone(), accepted }
+        let messages: Vec<_> = active.flat_map(|(_, removal)| removal.messages).collect();
+        let undated = messages.iter().filter(|message| message.accepted == 0);
+        let undated = undated.map(|message| message.subject.trim().to_owned()).collect();
+        let accepted = messages.into_iter().map(|one| (one.log_id, one.accepted)).collect();
+        Self { directory: directory.clone(), accepted, undated }
     }
 
     /// Returns whether this is a copy of a removed message. Only its header is needed.
@@ -123,10 +127,11 @@ impl RemovedMail {
             && log_ids(message).iter().any(|id| self.accepted.contains_key(id))
     }
 
-    /// Returns whether a removed message was accepted at about this time. An estimate needs to read
-    /// only the messages that were received then.
-    pub fn has_message_near(&self, received: Timestamp) -> bool {
-        self.accepted.values().any(|accepted| accepted.abs_diff(received.0) <= USUAL_DELIVERY_MS)
+    /// Returns whether a removed message was accepted at about this time or, if it has no time, has
+    /// this subject. An estimate needs to read only such messages.
+    pub fn has_similar_message(&self, received: Timestamp, subject: &str) -> bool {
+        self.undated.contains(subject)
+            || self.accepted.values().any(|at| at.abs_diff(received.0) <= USUAL_DELIVERY_MS)
     }
 
     /// Returns whether a version of an event, which was stored at this time, has been removed from

@@ -13,7 +13,7 @@ pub(super) async fn fetch_suspects(
 ) -> Result<(), RestoreError> {
     let mut addresses = Vec::new();
     for one in pending.iter().filter(|one| one.current.is_none() && one.saved.object.is_none()) {
-        if context.removed.has_message_near(one.saved.item.received) {
+        if context.removed.has_similar_message(one.saved.item.received, &one.saved.subject) {
             addresses.push(one.saved.address());
         }
     }
