@@ -28,6 +28,8 @@ const MAX_OBJECT_FILE_SIZE: usize = 30 << 20;
 /// The number of messages that are fetched concurrently. Large messages are fetched one at a time.
 const FETCH_CONCURRENCY: usize = 8;
 const LARGE_MESSAGE_SIZE: u32 = 4 << 20;
+/// How often a folder is listed whose messages vanish before they have been written.
+const MAX_LISTINGS: usize = 10;
 
 /// The paths in use, in lower case, because `Work` and `work` are the same path on Windows and
 /// macOS.
@@ -133,11 +135,16 @@ async fn fetch_body(
     }
 }
 
-/// Returns the UID after the last message that a folder has now.
-async fn end_of_uids(stores: &Stores, mailbox: MailboxId, folder: &Folder) -> CallResult<u32> {
+/// Returns the UIDs above `after` that a folder has now, in ascending order.
+async fn uids_after(
+    stores: &Stores,
+    mailbox: MailboxId,
+    folder: &Folder,
+    after: u32,
+) -> CallResult<Vec<u32>> {
     match stores.mailbox(mailbox).uids(folder.id).await {
-        Err(CallError::Refused(Refusal::NoSuchFolder)) => Ok(1),
-        found => Ok(found?.uids.0.last().map_or(1, |range| range.1.saturating_add(1))),
+        Err(CallError::Refused(Refusal::NoSuchFolder)) => Ok(Vec::new()),
+        found => Ok(found?.uids.iter().filter(|uid| *uid > after).collect()),
     }
 }
 
@@ -180,35 +187,20 @@ impl MailboxWriter<'_> {
                 }
             }
         }
-        let (mut keywords, mut from) = (maildir::MaildirKeywords::default(), 1);
-        // The UID range is fixed in advance, so that arriving mail cannot keep the export from
-        // finishing.
-        let mut end = end_of_uids(stores, mailbox, folder).await?;
-        while from < end {
-            let (uids, parts) = (UidSet(vec![(from, end - 1)]), ItemParts::default());
-            let items = match stores.mailbox(mailbox).items_page(folder.id, uids, parts, 0).await {
-                Err(CallError::Refused(Refusal::NoSuchFolder)) => break,
-                result => result?.items,
-            };
-            from = items.last().map_or(end, |last| last.uid + 1);
-            for group in items.chunk_by(|one, next| one.size.max(next.size) < LARGE_MESSAGE_SIZE) {
-                let requests: Vec<_> =
-                    group.iter().map(|item| fetch_body(stores, mailbox, item.body)).collect();
-                let mut bodies = stream::iter(requests).buffered(FETCH_CONCURRENCY);
-                for item in group {
-                    match bodies.next().await.transpose()?.flatten() {
-                        Some(Ok(bytes)) => {
-                            self.write_message(folder, path, (item, &bytes), &mut keywords).await?
-                        }
-                        Some(Err(reason)) => self.report_missing(
-                            &format!("{}, message {}", folder.name, item.uid),
-                            &reason,
-                        ),
-                        // A draft that was saved again has a new UID.
-                        None => end = end_of_uids(stores, mailbox, folder).await?,
-                    }
-                }
+        let (mut keywords, mut after) = (maildir::MaildirKeywords::default(), 0);
+        // A draft that is saved again gets a new UID. The folder is listed again only if a message
+        // has vanished, so that arriving mail cannot keep the export from finishing.
+        for listing in 1..=MAX_LISTINGS {
+            let uids = uids_after(stores, mailbox, folder, after).await?;
+            let Some(&last) = uids.last() else { break };
+            let found = self.write_range(folder, path, (after, last), &mut keywords).await?;
+            if found >= uids.len() {
+                break;
             }
+            if listing == MAX_LISTINGS {
+                self.report_missing(&folder.name, "messages kept changing while they were read");
+            }
+            after = last;
         }
         let keywords = keywords.to_text();
         if !keywords.is_empty() {
@@ -217,6 +209,44 @@ impl MailboxWriter<'_> {
                 .await?;
         }
         Ok(())
+    }
+
+    /// Writes the messages with UIDs above `after` and up to `last`. Returns how many still existed.
+    async fn write_range(
+        &mut self,
+        folder: &Folder,
+        path: &str,
+        (mut after, last): (u32, u32),
+        keywords: &mut maildir::MaildirKeywords,
+    ) -> Result<usize, ExportError> {
+        let (stores, mailbox, mut found) = (&self.export.stores, self.mailbox, 0);
+        while after < last {
+            let (uids, parts) = (UidSet(vec![(after + 1, last)]), ItemParts::default());
+            let items = match stores.mailbox(mailbox).items_page(folder.id, uids, parts, 0).await {
+                Err(CallError::Refused(Refusal::NoSuchFolder)) => break,
+                result => result?.items,
+            };
+            after = items.last().map_or(last, |item| item.uid);
+            for group in items.chunk_by(|one, next| one.size.max(next.size) < LARGE_MESSAGE_SIZE) {
+                let requests: Vec<_> =
+                    group.iter().map(|item| fetch_body(stores, mailbox, item.body)).collect();
+                let mut bodies = stream::iter(requests).buffered(FETCH_CONCURRENCY);
+                for item in group {
+                    match bodies.next().await.transpose()?.flatten() {
+                        Some(Ok(bytes)) => {
+                            self.write_message(folder, path, (item, &bytes), keywords).await?
+                        }
+                        Some(Err(reason)) => self.report_missing(
+                            &format!("{}, message {}", folder.name, item.uid),
+                            &reason,
+                        ),
+                        None => continue,
+                    }
+                    found += 1;
+                }
+            }
+        }
+        Ok(found)
     }
 
     async fn write_message(

@@ -287,7 +287,11 @@ async fn draft_that_is_saved_again_during_an_export_is_included() {
         append("../../up", format!("Subject: {number}\r\n\r\n{}", "text\r\n".repeat(100_000)))
             .await;
     }
-    append("Drafts", "Subject: First version\r\n\r\n".into()).await;
+    // The draft is replaced before its folder is listed, or while that folder is written.
+    let drafts = [("Drafts", 1), ("../../up", 18)];
+    for (name, _) in drafts {
+        append(name, format!("Subject: First version in {name}\r\n\r\n")).await;
+    }
     let export = MailboxExport {
         stores: stores.clone(),
         mailboxes: vec![(ANNA, "anna@x.test".to_owned())],
@@ -298,11 +302,16 @@ async fn draft_that_is_saved_again_during_an_export_is_included() {
     };
     let (mut stream, mut bytes) = (export.start(), Vec::new());
     stream.recv().await.unwrap().unwrap();
-    let drafts = mailbox.folder("Drafts").await.unwrap().id;
-    append("Drafts", "Subject: Second version\r\n\r\n".into()).await;
-    mailbox.remove_items(drafts, UidSet(vec![(1, 1)])).await.unwrap();
+    for (name, uid) in drafts {
+        let id = mailbox.folder(name).await.unwrap().id;
+        append(name, format!("Subject: Second version in {name}\r\n\r\n")).await;
+        mailbox.remove_items(id, UidSet(vec![(uid, uid)])).await.unwrap();
+    }
     while let Some(chunk) = stream.recv().await {
         bytes.extend(chunk.unwrap());
     }
-    assert!(String::from_utf8_lossy(&bytes).contains("Subject: Second version"));
+    let text = String::from_utf8_lossy(&bytes);
+    for (name, _) in drafts {
+        assert!(text.contains(&format!("Subject: Second version in {name}")), "{name}");
+    }
 }
