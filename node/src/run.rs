@@ -116,20 +116,13 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         return close(Some(open), &stop).await;
     }
     catch_up(&open).await;
-    let upgraded = stop_serving.run_until_cancelled(upgrade::finish(&layout, &open.parts)).await;
+    let prepared = prepare_data(&layout, &open, &stop_serving).await;
     listeners::withdraw(&layout);
-    if upgraded.is_none() {
+    if prepared.is_none() {
         return close(Some(open), &stop).await;
     }
     // The site may have blocked a user while this node was down.
     cluster::exchange_blocks(&open.parts, &open.links).await;
-    if let Err(error) = open.downtimes.skip(&open.parts).await {
-        tracing::warn!(target: "warning", "cannot skip the UIDs of the downtime: {error:#}");
-    }
-    if let Err(error) = vm_generation::check(&layout, &open.parts).await {
-        tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
-    }
-    open.parts.stores.set_starting(false);
     vm_generation::require_quorum(&layout, &open.parts, &stop_serving).await;
     let mut certificate = CertificateSync::new(open.parts.clone(), layout.tls());
     if certificate.sync().await {
@@ -155,6 +148,27 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         Ok(services::ExitReason::Restart) => Err(restart_process()),
         outcome => outcome.map(drop).and(closed),
     }
+}
+
+/// Upgrades old data, and provides for a disk that has gone back in time. Returns `None` if the node
+/// is stopped first.
+async fn prepare_data(
+    layout: &DataDirectory,
+    open: &OpenNode,
+    stop: &CancellationToken,
+) -> Option<()> {
+    let parts = &open.parts;
+    let was_old = parts.directory.needs_upgrade();
+    stop.run_until_cancelled(upgrade::raise_level(layout, parts)).await?;
+    if let Err(error) = open.downtimes.skip(parts).await {
+        tracing::warn!(target: "warning", "cannot skip the UIDs of the downtime: {error:#}");
+    }
+    if let Err(error) = vm_generation::check(layout, parts).await {
+        tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
+    }
+    // Nodes that start together migrate into each other's stores, which must accept that by then.
+    parts.stores.set_starting(false);
+    stop.run_until_cancelled(upgrade::migrate_documents(parts, was_old)).await
 }
 
 /// Opens the node, and sets it up first if necessary, which updates `config`. Returns `None` if the

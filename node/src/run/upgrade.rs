@@ -11,9 +11,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns once the cluster has the level that all services rely on. That needs a quorum, and every
 /// member must support the level, so the wait has no limit.
-pub(super) async fn finish(layout: &DataDirectory, parts: &NodeState) {
-    let NodeState { directory, stores, .. } = parts;
-    let was_old = directory.needs_upgrade();
+pub(super) async fn raise_level(layout: &DataDirectory, parts: &NodeState) {
+    let directory = &parts.directory;
     let mut reported = String::new();
     while directory.needs_upgrade() {
         let Err(blocker) = directory.upgrade(parts.node).await else { continue };
@@ -24,16 +23,21 @@ pub(super) async fn finish(layout: &DataDirectory, parts: &NodeState) {
         }
         parts.env.clock.sleep(RETRY_DELAY).await;
     }
+    if !reported.is_empty() {
+        tracing::info!(target: "operation", "upgraded the data of an earlier release");
+        publish_not_ready(None);
+    }
+}
+
+/// Moves the documents of mailboxes from the directory to their stores.
+pub(super) async fn migrate_documents(parts: &NodeState, was_old: bool) {
+    let NodeState { directory, stores, .. } = parts;
     if (was_old || Leadership::WithQuorum.is_held(directory, parts.node))
         && let Err(error) = posthouse_documents::migrate(directory, stores).await
     {
         // A store that is down must not keep the other mailboxes out of service.
         tracing::warn!(target: "warning", %error,
             "the settings of some mailboxes will be moved to their stores later");
-    }
-    if !reported.is_empty() {
-        tracing::info!(target: "operation", "upgraded the data of an earlier release");
-        publish_not_ready(None);
     }
 }
 

@@ -5,14 +5,13 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
-    io::{self, Write},
+    fs, io,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
 
 use anyhow::{Context, Result};
-use posthouse_cluster::{Divergence, GroupId, Node};
+use posthouse_cluster::{GroupId, Node};
 use posthouse_datadir::DataDirectory;
 use posthouse_store::DetachedStore;
 
@@ -52,8 +51,6 @@ pub(crate) async fn finish_removal(node: &Node, layout: &DataDirectory, store: u
 
 /// The marker file that declares the state in its directory invalid.
 const RESET_MARKER: &str = "begin-anew";
-/// The content of `RESET_MARKER` for [`Divergence::Unchecked`]. The file is empty otherwise.
-const UNCHECKED: &[u8] = b"unchecked";
 /// The subdirectory in which the invalid state is collected before it becomes a [`DivergedCopy`].
 const PRE_RESET_DIR: &str = "before";
 /// The marker file that declares the database in its directory corrupt. The database is then kept
@@ -64,27 +61,19 @@ pub(crate) const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3
 
 /// Marks the state of the group in `folder` to be set aside before the group next starts on this
 /// node. Message bodies are kept, because other replicas may need them.
-pub async fn mark_for_reset(node: &Node, folder: PathBuf, divergence: Divergence) -> Result<()> {
-    let content: &[u8] = if divergence == Divergence::Unchecked { UNCHECKED } else { b"" };
-    write_marker(node, folder, RESET_MARKER, content).await
+pub async fn mark_for_reset(node: &Node, folder: PathBuf) -> Result<()> {
+    write_marker(node, folder, RESET_MARKER).await
 }
 
 /// Marks the database of the group in `folder` to be replaced before the group next starts on this
 /// node. The group's Raft log is kept, including this node's votes and acknowledged entries.
 pub(crate) async fn mark_corrupt(node: &Node, folder: PathBuf) -> Result<()> {
-    write_marker(node, folder, CORRUPT_MARKER, b"").await
+    write_marker(node, folder, CORRUPT_MARKER).await
 }
 
-async fn write_marker(
-    node: &Node,
-    folder: PathBuf,
-    name: &'static str,
-    content: &'static [u8],
-) -> Result<()> {
+async fn write_marker(node: &Node, folder: PathBuf, name: &'static str) -> Result<()> {
     let write = move || {
-        let mut file = fs::File::create(folder.join(name))?;
-        file.write_all(content)?;
-        file.sync_all()?;
+        fs::File::create(folder.join(name))?.sync_all()?;
         sync_directory(&folder)
     };
     run_blocking(node, write).await
@@ -113,8 +102,9 @@ pub(crate) async fn reset_if_marked(
         let files = folder.clone();
         run_blocking(node, move || sync_files(&files)).await?;
         node.forget_group(group).await?;
-        // A renewal makes all clients download their mail again, which takes proof of a loss.
-        if group != GroupId::DOMAIN && fs::read(folder.join(RESET_MARKER))? != UNCHECKED {
+        // A replica that was too old to be compared may be the only evidence of a loss. A needless
+        // renewal costs downloads, but without a needed one clients miss mail and never notice.
+        if group != GroupId::DOMAIN {
             sync_renewal::request(layout, group).await?;
         }
         if holds_earlier_state(&folder, PRE_RESET_DIR)? {
@@ -344,7 +334,7 @@ pub(crate) mod tests {
         drop(store);
         let (own, kept) = (layout.store(id.0), layout.store(id.0).join("bodies/kept"));
         fs::write(&kept, b"x").unwrap();
-        mark_for_reset(&node, own.clone(), Divergence::Proven).await.unwrap();
+        mark_for_reset(&node, own.clone()).await.unwrap();
         let store = open_store(&node, &layout, &info, &[]).await.unwrap();
         let folders = store.request(Request::Folders { mailbox }).await.unwrap();
         assert!(!matches!(folders, Response::Folders(_)), "{folders:?}");
@@ -366,7 +356,7 @@ pub(crate) mod tests {
         fs::write(folder.join("before/store.db"), "earlier release").unwrap();
         for content in ["first", "second"] {
             fs::write(folder.join("store.db"), content).unwrap();
-            mark_for_reset(&node, folder.clone(), Divergence::Proven).await.unwrap();
+            mark_for_reset(&node, folder.clone()).await.unwrap();
             reset_if_marked(&node, &layout, GroupId(7)).await.unwrap();
         }
         remove_replica(&node, &layout, 7).await.unwrap();
@@ -380,20 +370,20 @@ pub(crate) mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn only_a_proven_divergence_renews_the_sync_states() {
-        for (divergence, renewals) in [(Divergence::Unchecked, 0), (Divergence::Proven, 1)] {
-            let data = tempfile::tempdir().unwrap();
-            let layout = DataDirectory::create(data.path()).unwrap();
-            let node = node(&layout).await;
-            let folder = layout.store(7);
+    async fn every_reset_of_a_store_renews_the_sync_states() {
+        let data = tempfile::tempdir().unwrap();
+        let layout = DataDirectory::create(data.path()).unwrap();
+        let node = node(&layout).await;
+        for group in [GroupId::DOMAIN, GroupId(7)] {
+            let folder = replica_folder(&layout, group);
             fs::create_dir_all(folder.join("bodies")).unwrap();
             fs::write(folder.join("store.db"), "state").unwrap();
-            mark_for_reset(&node, folder, divergence).await.unwrap();
-            reset_if_marked(&node, &layout, GroupId(7)).await.unwrap();
-            assert!(DivergedCopy::list(&layout).unwrap()[0].folder.join("store.db").exists());
-            assert_eq!(sync_renewal::pending(&layout).unwrap().len(), renewals, "{divergence:?}");
-            node.shutdown().await.unwrap();
+            mark_for_reset(&node, folder).await.unwrap();
+            reset_if_marked(&node, &layout, group).await.unwrap();
         }
+        let pending = sync_renewal::pending(&layout).unwrap();
+        assert_eq!(Vec::from_iter(pending.iter().map(|renewal| renewal.store)), [GroupId(7)]);
+        node.shutdown().await.unwrap();
     }
 
     #[test]

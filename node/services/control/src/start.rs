@@ -82,8 +82,7 @@ pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNod
     let followed = directory.clone();
     let _gate = egress::install(move || followed.is_on_standby());
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
-    // The wait for an upgrade has no limit, and must not take the stores from the other nodes.
-    stores.set_starting(!directory.needs_upgrade());
+    stores.set_starting(true);
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
             Ok(store) => {

@@ -71,9 +71,8 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
             publish_not_ready(state.as_ref().err().map(String::as_str));
             last_reported = state;
         }
-        if let Some(divergence) = parts.directory.group().divergence() {
-            let folder = node.layout.domain();
-            match replica_removal::mark_for_reset(&node.open.node, folder, divergence).await {
+        if parts.directory.group().has_diverged() {
+            match replica_removal::mark_for_reset(&node.open.node, node.layout.domain()).await {
                 Ok(()) => return,
                 Err(error) => {
                     tracing::error!(target: "error",

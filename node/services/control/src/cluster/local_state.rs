@@ -115,8 +115,8 @@ impl Cluster {
     async fn close_invalid_replicas(&self) {
         for store in self.parts.stores.local() {
             let (id, folder) = (store.id(), self.layout.store(store.id().0));
-            let marked = if let Some(divergence) = store.group().divergence() {
-                replica_removal::mark_for_reset(&self.node, folder, divergence).await
+            let marked = if store.group().has_diverged() {
+                replica_removal::mark_for_reset(&self.node, folder).await
             } else if store.damage().is_some() && self.can_spare_replica(id) {
                 replica_removal::mark_corrupt(&self.node, folder).await
             } else {
