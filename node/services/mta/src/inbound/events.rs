@@ -120,7 +120,9 @@ impl Mta {
             let targets = transaction.recipients.iter().flat_map(|to| &to.targets);
             event.add_mailboxes(&self.directory, targets);
             if let Some(tracker) = &self.tracker {
-                tracker.track_groups(&self.directory, &mut event);
+                let groups =
+                    event.to.iter().flat_map(|to| self.directory.resolve(to).via).collect();
+                tracker.track_groups(&self.directory, groups, &mut event);
             }
         }
         self.record(event);

@@ -348,8 +348,9 @@ impl<'a> ActiveEntry<'a> {
                 // Mail that the server generates or redirects is expanded only by the queue.
                 if kind == EventKind::Delivered && !state.recipient.is_mailbox() {
                     let directory = &self.context.directory;
-                    event.add_mailboxes(directory, &directory.resolve(address).targets);
-                    tracker.track_groups(directory, &mut event);
+                    let resolution = directory.resolve(address);
+                    event.add_mailboxes(directory, &resolution.targets);
+                    tracker.track_groups(directory, resolution.via, &mut event);
                 }
                 tracker.record(match outcome {
                     DeliveryOutcome::Discarded(reason, _) => event.discarded(*reason),

@@ -49,8 +49,12 @@ impl MessageTracker {
 
     /// Records the use of the groups and aliases to which the recipients of `event` lead, and adds
     /// their addresses to it.
-    pub(crate) fn track_groups(&self, directory: &Directory, event: &mut TrackingEvent) {
-        let ids: BTreeSet<_> = event.to.iter().flat_map(|to| directory.resolve(to).via).collect();
+    pub(crate) fn track_groups(
+        &self,
+        directory: &Directory,
+        ids: BTreeSet<AccountId>,
+        event: &mut TrackingEvent,
+    ) {
         let addresses = ids.iter().filter_map(|id| {
             let group = directory.account(*id)?;
             Some(directory.address_of(&group).unwrap_or_else(|| group.name.clone()))
