@@ -89,3 +89,22 @@ impl<W: ResponseStream> ResponseOutput<W> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Only queued output is sent under the request's share of the memory budget.
+    #[tokio::test]
+    async fn many_small_literals_leave_the_buffer_and_keep_their_order() {
+        let (mut out, mut expected) = (ResponseOutput::new(Vec::<u8>::new()), String::new());
+        for number in 0..100 {
+            let section = format!("{number:10000}");
+            expected.push_str(&format!("{{10000}}\r\n{section}"));
+            out.literal(section.into(), false);
+            assert!(out.writer.len() < 2 * WRITE_CHUNK, "section {number}");
+        }
+        assert!(out.send_literals().await.is_ok() && out.flush().await.is_ok());
+        assert!(out.stream == expected.as_bytes());
+    }
+}
