@@ -122,6 +122,7 @@ pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let routes = operation::routes()
         .route_layer(middleware::from_fn_with_state(context.clone(), versions::check))
         .route_layer(middleware::from_fn(unknown_fields::refuse))
-        .route_layer(middleware::from_fn_with_state(repetitions, repetition::answer_once));
+        .route_layer(middleware::from_fn_with_state(repetitions, repetition::answer_once))
+        .route_layer(middleware::from_fn(operation::limit_body));
     Router::new().nest(API_PREFIX, routes.route_layer(guard)).with_state(context)
 }

@@ -7,7 +7,8 @@ use axum::{
     Router,
     extract::{DefaultBodyLimit, MatchedPath, Request},
     handler::Handler,
-    http::Method,
+    http::{Method, StatusCode},
+    middleware::Next,
     response::Response,
     routing::{MethodFilter, on},
 };
@@ -18,7 +19,7 @@ use utoipa::{
     openapi::OpenApi,
 };
 
-use crate::{HttpContext, Permission};
+use crate::{HttpContext, Permission, Problem};
 
 /// The paths at which a signed-in caller creates a credential.
 const CREDENTIAL_PATHS: &[&str] = &[
@@ -110,12 +111,22 @@ impl Operation {
 /// Returns the routes of all operations, without access checks.
 pub(crate) fn routes() -> Router<Arc<HttpContext>> {
     operations().iter().fold(Router::new(), |router, operation| {
-        let route = on(operation.filter, operation.handler);
-        match operation.max_body {
-            Some(bytes) => router.route(operation.path, route.layer(DefaultBodyLimit::max(bytes))),
-            None => router.route(operation.path, route),
-        }
+        router.route(operation.path, on(operation.filter, operation.handler))
     })
+}
+
+/// Applies the limit of an operation that has its own, and names it in a refusal. This layer must
+/// precede all that read the body.
+pub(crate) async fn limit_body(mut request: Request, next: Next) -> Result<Response, Problem> {
+    let Some(limit) = Operation::of(&request).and_then(|operation| operation.max_body) else {
+        return Ok(next.run(request).await);
+    };
+    DefaultBodyLimit::max(limit).apply(&mut request);
+    let response = next.run(request).await;
+    match response.status() {
+        StatusCode::PAYLOAD_TOO_LARGE => Err(Problem::too_large(limit)),
+        _ => Ok(response),
+    }
 }
 
 /// A type-erased handler. Without it, axum's service stack is compiled once for each of several

@@ -61,6 +61,14 @@ impl Problem {
         self
     }
 
+    /// Creates the error for a request body of more than `limit` bytes.
+    pub(crate) fn too_large(limit: usize) -> Self {
+        let remedy =
+            format!("The limit is {} MiB. Split the data into several requests.", limit >> 20);
+        Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", "the request is too large")
+            .remedy(remedy)
+    }
+
     /// Creates the error for an object that does not exist or is not visible to the caller.
     pub fn not_found(what: &str) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", format!("there is no such {what}"))
@@ -93,12 +101,19 @@ impl Problem {
     }
 }
 
+/// Marks an error response to a request that may have taken effect nevertheless.
+#[derive(Clone, Copy)]
+pub(crate) struct UnknownOutcome;
+
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut response = (status, Json(&self)).into_response();
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
+        if matches!(self.code.as_str(), "unavailable" | "storage" | "internal") {
+            response.extensions_mut().insert(UnknownOutcome);
+        }
         response
     }
 }
@@ -305,14 +320,16 @@ pub(crate) async fn wrap_errors(request: Request, next: Next) -> Response {
     let text = String::from_utf8_lossy(&text).trim().to_owned();
     let (code, default_message) = match status {
         StatusCode::METHOD_NOT_ALLOWED => ("no_such_operation", "there is no such operation"),
-        StatusCode::PAYLOAD_TOO_LARGE => ("too_large", "the request is too large"),
         StatusCode::REQUEST_TIMEOUT => ("too_slow", "the request was not received in time"),
         _ if status.is_server_error() => ("unavailable", "the request timed out"),
         _ => ("bad_request", "the request is malformed"),
     };
-    let is_usable = !text.is_empty() && status != StatusCode::PAYLOAD_TOO_LARGE;
-    let message = if is_usable { text } else { default_message.to_owned() };
-    let mut response = Problem::new(status, code, message).into_response();
+    let message = if text.is_empty() { default_message.to_owned() } else { text };
+    let problem = match status {
+        StatusCode::PAYLOAD_TOO_LARGE => Problem::too_large(MAX_BODY),
+        _ => Problem::new(status, code, message),
+    };
+    let mut response = problem.into_response();
     parts.headers.remove(header::CONTENT_TYPE);
     parts.headers.remove(header::CONTENT_LENGTH);
     response.headers_mut().extend(parts.headers);
@@ -334,11 +351,7 @@ impl From<BytesRejection> for Problem {
 impl From<JsonRejection> for Problem {
     fn from(rejection: JsonRejection) -> Self {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
-            return Self::new(rejection.status(), "bad_request", "the request is too large")
-                .remedy(format!(
-                    "The limit is {} MiB, except for imports. Split the data into several requests.",
-                    MAX_BODY >> 20
-                ));
+            return Self::too_large(MAX_BODY);
         }
         Self::new(rejection.status(), "bad_request", rejection.body_text())
     }

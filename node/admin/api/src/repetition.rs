@@ -19,9 +19,10 @@ use posthouse_cache::Cache;
 use posthouse_directory::{AccountId, Rights};
 use posthouse_store::Actor;
 
-use crate::{Caller, HttpContext, Problem};
+use crate::{Caller, HttpContext, Problem, problem::UnknownOutcome};
 
 const KEY_HEADER: &str = "idempotency-key";
+const HASH_PURPOSE: &str = "posthouse request receipt";
 const KEPT_FOR: Duration = Duration::from_mins(15);
 /// Each sender has a limit of its own, so that nobody can displace another's responses.
 const MAX_KEPT_PER_SENDER: usize = 256;
@@ -60,7 +61,7 @@ impl Repetitions {
             return Err(Problem::new(StatusCode::CONFLICT, "repeated", message));
         }
         let response = work.await;
-        if !response.status().is_success() {
+        if has_certainly_failed(&response) {
             // A receipt that stays only makes the sender check the result.
             let _ = documents.forget_request(hash.as_bytes()).await;
         }
@@ -68,14 +69,19 @@ impl Repetitions {
     }
 }
 
-/// Identifies the sender, the operation and the key, if an authenticated request has a key.
-fn identify(request: &request::Parts) -> Option<(Sender, blake3::Hasher)> {
+fn has_certainly_failed(response: &Response) -> bool {
+    !response.status().is_success() && response.extensions().get::<UnknownOutcome>().is_none()
+}
+
+/// Identifies the sender, the operation and the key, if an authenticated request has a key. The hash
+/// depends on `secret`, because it is stored and the body can contain a password.
+fn identify(request: &request::Parts, secret: &[u8]) -> Option<(Sender, blake3::Hasher)> {
     let key = request.headers.get(KEY_HEADER).filter(|_| request.method == Method::POST)?;
     let sender = match request.extensions.get::<Caller>() {
         Some(caller) => (caller.account.as_ref().map(|account| account.id), Some(caller.rights)),
         None => (Some(request.extensions.get::<Identity>()?.account.id), None),
     };
-    let mut hasher = blake3::Hasher::new();
+    let mut hasher = blake3::Hasher::new_keyed(&blake3::derive_key(HASH_PURPOSE, secret));
     hasher.update(format!("{sender:?} {} {key:?}\n", request.uri).as_bytes());
     Some((sender, hasher))
 }
@@ -122,7 +128,7 @@ pub(crate) async fn answer_once(
     next: Next,
 ) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
-    let Some(((account, _), mut hasher)) = identify(&parts) else {
+    let Some(((account, _), mut hasher)) = identify(&parts, &state.context.auth.vault_key()) else {
         return Ok(next.run(Request::from_parts(parts, body)).await);
     };
     let body = Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await?;
@@ -133,4 +139,29 @@ pub(crate) async fn answer_once(
     // The work goes on when the connection is lost, so that the repetition finds its result.
     let work = tokio::spawn(posthouse_memory::in_same_request(Actor::current().scope(work)));
     work.await.map_err(|error| Problem::internal(&error.to_string()))?
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::response::IntoResponse;
+    use posthouse_directory::{ChangeError, ChangeRefusedError};
+    use posthouse_store::StoreError;
+
+    use super::*;
+
+    #[test]
+    fn receipt_stays_after_an_error_that_leaves_the_outcome_unknown() {
+        let cases: [(Problem, bool); 6] = [
+            (ChangeError::Refused(ChangeRefusedError::Exists).into(), true),
+            (ChangeError::NoQuorum(String::new()).into(), true),
+            (ChangeError::Unavailable("timeout".into()).into(), false),
+            (ChangeError::Storage("the leader's disk".into()).into(), false),
+            (StoreError::Unavailable("timeout".into()).into(), false),
+            (Problem::internal("panic"), false),
+        ];
+        for (problem, has_failed) in cases {
+            let response = problem.clone().into_response();
+            assert_eq!(has_certainly_failed(&response), has_failed, "{problem:?}");
+        }
+    }
 }

@@ -45,7 +45,7 @@ fn unknown(shape: &Shape, name: &str, parent: &str) -> Problem {
 fn accepted_shape(request: &Request) -> Option<Shape> {
     let operation = Operation::of(request)?;
     let media_type = request.headers().get(header::CONTENT_TYPE)?.as_bytes();
-    // An upload has a limit of its own, which does not apply to this layer yet.
+    // An upload is too large to be parsed twice.
     let is_upload = operation.max_body.is_some() || !media_type.starts_with(b"application/json");
     if is_upload { None } else { Shape::accepted(operation) }
 }

@@ -27,6 +27,9 @@ static SAVES: [Mutex<()>; 256] = [const { Mutex::const_new(()) }; 256];
 /// Unrelated changes also overtake a save, and must not prevent a slow one forever.
 const GUARDED_ATTEMPTS: usize = 4;
 
+/// The reads that return a status, each with the field that holds all that can be saved.
+const SAVED_FIELDS: &[(&str, &str)] = &[("/services", "settings")];
+
 /// Returns the operation that reads the object at `path`, or else its list.
 fn reader(path: &str) -> Option<&'static Operation> {
     let list = || path.strip_suffix('}')?.rsplit_once("/{").map(|(list, _)| list);
@@ -54,8 +57,12 @@ fn keep_writable(shape: &Shape, value: &mut Value) {
     }
 }
 
-/// Adds the `ETag` header to a successful JSON response.
-async fn with_version(shape: Shape, response: Response) -> Result<Response, Problem> {
+/// Adds the `ETag` header to a successful JSON response of `read`.
+async fn with_version(
+    read: &Operation,
+    shape: Shape,
+    response: Response,
+) -> Result<Response, Problem> {
     let media_type = response.headers().get(header::CONTENT_TYPE);
     if response.status() != StatusCode::OK || media_type.is_none_or(|it| it != "application/json") {
         return Ok(response);
@@ -63,6 +70,9 @@ async fn with_version(shape: Shape, response: Response) -> Result<Response, Prob
     let (mut parts, body) = response.into_parts();
     let body = to_bytes(body, usize::MAX).await.map_err(|it| Problem::internal(&it.to_string()))?;
     let mut value: Value = serde_json::from_slice(&body).unwrap_or_default();
+    if let Some((_, field)) = SAVED_FIELDS.iter().find(|(path, _)| *path == read.path) {
+        value = value[*field].take();
+    }
     keep_writable(&shape, &mut value);
     value.sort_all_objects();
     let version = format!("\"{:.32}\"", blake3::hash(value.to_string().as_bytes()).to_hex());
@@ -90,7 +100,7 @@ async fn current_version(
     };
     parts.method = Method::GET;
     let response = read.handler.0(Request::from_parts(parts, Body::empty()), context).await;
-    Ok(with_version(shape, response).await?.headers_mut().remove(header::ETAG))
+    Ok(with_version(read, shape, response).await?.headers_mut().remove(header::ETAG))
 }
 
 /// Returns whether `If-Match` names the version. A proxy that compresses marks versions as weak.
@@ -108,7 +118,7 @@ pub(crate) async fn check(
     if operation.method == "GET" {
         let response = next.run(request).await;
         return match writable_after(operation) {
-            Some(shape) => with_version(shape, response).await,
+            Some(shape) => with_version(operation, shape, response).await,
             None => Ok(response),
         };
     }

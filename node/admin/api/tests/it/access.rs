@@ -311,4 +311,5 @@ async fn oversized_request_body_is_rejected() {
     let body = serde_json::json!({"name": "a".repeat(MAX_BODY), "password": ""});
     let response = node.client().send("POST", "/api/v1/session", Some(body)).await;
     assert_eq!(response.status.as_u16(), 413, "{}", response.text());
+    assert!(response.text().contains("The limit is 1 MiB."), "{}", response.text());
 }

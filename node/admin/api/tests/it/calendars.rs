@@ -341,3 +341,17 @@ async fn calendar_that_is_shared_again_is_subscribed() {
     let seen = send(&mut berta, "GET", "session/calendars", Value::Null, 200).await;
     assert_eq!(seen["others"][0]["subscribed"], true, "{seen}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn refusals_name_the_limit_or_the_setting() {
+    let (_node, mut anna, _) = started().await;
+    let path = format!("/api/v1/{}/import", own(&mut anna, "calendar").await);
+    let file = vec![0; (50 << 20) + 1];
+    let refused = anna.send_file("POST", &path, &file).await;
+    assert_eq!(refused.status.as_u16(), 413);
+    assert!(refused.text().contains("The limit is 50 MiB."), "{}", refused.text());
+
+    let feed = json!({"url": "https://10.0.0.1/team.ics", "name": "Team"});
+    let refused = send(&mut anna, "POST", "session/internet-calendars", feed, 422).await;
+    assert_eq!(refused["remedy"], "The setting is calendar.internet_calendar_networks.");
+}

@@ -1,6 +1,6 @@
 //! Tests saves that are based on an outdated read, and creations that are repeated.
 
-use posthouse_directory::Rights;
+use posthouse_directory::{Change, NodeInfo, Rights};
 use serde_json::{Value, json};
 
 use crate::{
@@ -50,6 +50,22 @@ async fn second_save_from_the_same_version_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn version_of_the_services_covers_their_settings_but_not_their_status() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    let first = admin.get("/api/v1/services").await;
+    send(&mut admin, "PUT", "services/pop3s", json!({"enabled": false}), 200).await;
+    let saved = admin.get("/api/v1/services").await;
+    assert_ne!(saved.header("etag"), first.header("etag"));
+
+    let (host, site) = ("n2.example.test".to_owned(), "main".to_owned());
+    node.change(Change::PutNode(NodeInfo { id: 2, host, site, ..NodeInfo::default() })).await;
+    let later = admin.get("/api/v1/services").await;
+    assert_ne!(later.json(), saved.json());
+    assert_eq!(later.header("etag"), saved.header("etag"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn repeated_creation_makes_one_item_and_belongs_to_its_sender() {
     let node = TestNode::start().await;
     node.user("root", Rights::Full, node.domain("other.test").await).await;
@@ -89,7 +105,7 @@ async fn creation_that_is_repeated_at_another_node_runs_only_if_it_had_failed() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn change_between_the_check_and_the_save_stops_the_save() {
-    use posthouse_directory::{Actor, Change, SettingChange, key};
+    use posthouse_directory::{Actor, SettingChange, key};
 
     let node = TestNode::start().await;
     let directory = &node.context.directory;
@@ -105,5 +121,18 @@ async fn change_between_the_check_and_the_save_stops_the_save() {
         let saved = guard.run(async { (set(6).await.is_ok(), set(7).await.is_ok()) }).await;
         assert_eq!(saved, (!is_overtaken).then_some((true, true)));
         assert_eq!(directory.integer(key::QUARANTINE_RETENTION_DAYS), days);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_change_of_a_block_list_from_the_same_version_is_refused() {
+    let node = TestNode::start().await;
+    let (mut admin, path) = (node.command_line(), "/api/v1/spam-filter");
+    let version = admin.get(path).await.header("etag").to_owned();
+    for (enabled, status) in [(false, 200), (true, 412)] {
+        let list = json!({"zone": "bl.example.test", "kind": "addresses", "enabled": enabled});
+        let body = json!({"rules": {}, "lists": [list]});
+        let saved = admin.send_with("PATCH", path, Some(body), &[("if-match", &version)]).await;
+        assert_eq!(saved.status, status, "{}", saved.text());
     }
 }

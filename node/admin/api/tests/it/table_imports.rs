@@ -114,7 +114,17 @@ async fn an_oversized_table_is_refused_with_the_limit_and_the_remedy() {
     let body = json!({"text": file.repeat(4)});
     let response = admin.send("POST", "/api/v1/users/import", Some(body)).await;
     assert_eq!(response.status.as_u16(), 413);
-    assert!(response.text().contains("Split the data"), "{}", response.text());
+    assert!(response.text().contains("is 4 MiB. Split the data"), "{}", response.text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn import_with_an_idempotency_key_keeps_its_larger_limit() {
+    let (_node, mut admin) = started().await;
+    let text = format!("Name;FullName\neva;\"{}\"\n", "\"".repeat(600_000));
+    let headers = [("idempotency-key", "1"), (posthouse_api_types::CSRF_HEADER, "1")];
+    let body = Some(json!({"text": text}));
+    let response = admin.send_with("POST", "/api/v1/users/import", body, &headers).await;
+    assert_eq!(response.status.as_u16(), 200);
 }
 
 async fn get(admin: &mut Client, path: &str) -> Value {

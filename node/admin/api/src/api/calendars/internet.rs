@@ -6,7 +6,10 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{InternetCalendarInput, InternetCalendarView};
 use posthouse_calendar::property;
-use posthouse_internet_calendars::{InternetCalendar, NewSubscription, SubscriptionError};
+use posthouse_directory::key;
+use posthouse_internet_calendars::{
+    FeedError, InternetCalendar, NewSubscription, SubscriptionError,
+};
 use posthouse_store::{FolderId, Property};
 use uuid::Uuid;
 
@@ -22,6 +25,8 @@ impl From<SubscriptionError> for Problem {
         let text = error.to_string();
         match error {
             SubscriptionError::Calendar(error) => error.into(),
+            SubscriptionError::Feed(FeedError::InternalAddress) => Self::invalid("url", text)
+                .remedy(format!("The setting is {}.", key::INTERNET_CALENDAR_NETWORKS)),
             SubscriptionError::Feed(_) | SubscriptionError::Duplicate => Self::invalid("url", text),
             SubscriptionError::Disabled
             | SubscriptionError::LimitReached(_)
