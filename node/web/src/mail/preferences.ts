@@ -3,7 +3,8 @@ import { useSyncExternalStore } from "react";
 import { start } from "../shared/start";
 import type { Favourite } from "./inbox/folders/favourites";
 import type { MarkReadPolicy } from "./inbox/pending-reads";
-import { call, type Got, set } from "./jmap/client";
+import { call, type Got, ownAccount, set } from "./jmap/client";
+import { updateStored } from "./jmap/stored";
 import { complain } from "./notices";
 
 export interface Label { keyword: string; name: string; colour: string }
@@ -78,13 +79,40 @@ function take(change: Partial<Preferences>) {
   listeners.forEach((listener) => listener());
 }
 
+/** The lists and maps. Writing this tab's copy of one would undo the changes of other tabs and devices. */
+type Collection = { [Name in keyof Preferences]: Preferences[Name] extends object ? Name : never }[keyof Preferences];
+
 /** Holds at once, and is taken back if the node refuses. Says whether it was stored. */
-export async function prefer(change: Partial<Preferences>): Promise<boolean> {
+export function prefer(change: Partial<Preferences> & { [Name in Collection]?: never }): Promise<boolean> {
+  return save(change, () => set("Preferences", { update: { singleton: change } }));
+}
+
+let lastEdit: Promise<unknown> = Promise.resolve();
+
+/** Like `prefer`, for a list or a map. `edit` is applied to this tab's copy, and then to the stored one. */
+export function editPreference<Name extends Collection>(name: Name, edit: (value: Preferences[Name]) => Preferences[Name]): Promise<boolean> {
+  const empty = (Array.isArray(preferences()[name]) ? [] : {}) as Preferences[Name];
+  const patchFor = (stored: Partial<Preferences>): Partial<Preferences> => ({ [name]: edit(stored[name] ?? empty) });
+  return save(patchFor(preferences()), async () => {
+    // Edits take turns, so that a removal cannot overtake the addition before it.
+    const done = lastEdit.then(() => updateStored("Preferences", ownAccount(), "singleton", patchFor));
+    lastEdit = done.catch(() => undefined);
+    const stored = await done;
+    if (saves.started === saves.finished + 1) take(stored);
+  });
+}
+
+/** Adds an item to a list, or removes it. */
+export function preferItem(name: "picturesFrom" | "pushMailboxes", item: string, isIncluded: boolean): Promise<boolean> {
+  return editPreference(name, (list) => (isIncluded ? [...new Set([...list, item])] : list.filter((other) => other !== item)));
+}
+
+async function save(change: Partial<Preferences>, store: () => Promise<unknown>): Promise<boolean> {
   const before = Object.fromEntries(Object.keys(change).map((name) => [name, preferences()[name as keyof Preferences]]));
   take(change);
   saves.started++;
   try {
-    await set("Preferences", { update: { singleton: change } });
+    await store();
     return true;
   } catch (error) {
     take(before);

@@ -51,16 +51,26 @@ pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResul
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
+    // The version is read before the state, so that a change after the comparison stops the write.
+    let required = match set.if_in_state {
+        Some(_) => Some(load(call.context.documents(call.account.owner.id)).await?.1),
+        None => None,
+    };
     let mut response = set.begin_response(&state_of(&records(call).await?))?;
     set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
-        response.updated(id, update(call, id, changes).await);
+        response.updated(id, update(call, id, changes, required).await);
     }
     set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
     Ok(response.finish(&state_of(&records(call).await?)))
 }
 
-async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, SetError> {
+async fn update(
+    call: &MethodCall,
+    id: &str,
+    changes: &Object,
+    required: Option<ModSeq>,
+) -> Result<Value, SetError> {
     if id != SINGLETON {
         return Err(SetError::not_found());
     }
@@ -68,7 +78,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         shared_labels::check_patch(call, changes).await?;
     }
     for _ in 0..MAX_ATTEMPTS {
-        if try_update(call, changes).await? {
+        if try_update(call, changes, required).await? {
             return Ok(Value::Null);
         }
     }
@@ -77,9 +87,19 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
 
 /// Returns false if another change came first. A delegate's labels and the owner's other
 /// preferences share one document, and neither must overwrite the other.
-async fn try_update(call: &MethodCall, changes: &Object) -> Result<bool, SetError> {
+async fn try_update(
+    call: &MethodCall,
+    changes: &Object,
+    required: Option<ModSeq>,
+) -> Result<bool, SetError> {
     let documents = call.context.documents(call.account.owner.id);
     let (before, version) = load(documents).await?;
+    if required.is_some_and(|required| required != version) {
+        return Err(SetError::new(
+            "stateMismatch",
+            "the preferences were changed by another request",
+        ));
+    }
     let mut record = before.clone();
     apply_patch(&mut record, changes)?;
     if record.remove("id").is_some_and(|id| id != SINGLETON) {

@@ -366,6 +366,23 @@ async fn preferences_quota_and_principals() {
 }
 
 #[tokio::test]
+async fn one_of_simultaneous_preference_saves_from_the_same_state_is_stored() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let state = anna.call("Preferences/get", json!({})).await["state"].take();
+    let save = |sender: &str| {
+        let update = json!({ "singleton": { "picturesFrom": [sender] } });
+        anna.call("Preferences/set", json!({ "ifInState": state, "update": update }))
+    };
+    let (first, second) = tokio::join!(save("first"), save("second"));
+    let (stored, refused) =
+        if first["updated"].is_null() { ("second", first) } else { ("first", second) };
+    let errors = [&refused["type"], &refused["notUpdated"]["singleton"]["type"]];
+    assert!(errors.contains(&&json!("stateMismatch")), "{refused}");
+    assert_eq!(list(anna, "Preferences").await[0]["picturesFrom"], json!([stored]));
+}
+
+#[tokio::test]
 async fn alias_of_one_mailbox_is_an_identity_with_its_signature() {
     let server = TestServer::new().await;
     let anna = &server.anna;

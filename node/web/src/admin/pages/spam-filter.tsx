@@ -4,7 +4,7 @@ import { Alert, Anchor, Button, Checkbox, Group, NumberInput, Switch, Table, Tex
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
-import { api, type Schemas, staleSave } from "../../shared/api/client";
+import { api, saveStored, type Schemas, staleSave } from "../../shared/api/client";
 import { locale, said, t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
@@ -23,18 +23,24 @@ interface SectionProps {
 
 const KEY = ["spam-filter"];
 
-/** The API replaces all options of a list, so those that were not edited are read again. */
-async function edited([{ zone, kind }, change]: ListEdit): Promise<List> {
-  const current = (await api("get", "/spam-filter")).lists.find((one) => one.zone === zone && one.kind === kind);
+/** The API replaces all options of a list, so those that were not edited come from the stored one. */
+function edited({ lists }: View, [{ zone, kind }, change]: ListEdit): List {
+  const current = lists.find((one) => one.zone === zone && one.kind === kind);
   if (!current) throw staleSave();
   return { ...current, ...change };
+}
+
+function savePatch({ edit, ...patch }: Patch): Promise<View> {
+  const body: Schemas["SpamFilterPatch"] = { rules: {}, lists: [], lists_declined: null, ...patch };
+  if (!edit) return api("patch", "/spam-filter", { body });
+  return saveStored("patch", "/spam-filter", (stored: View) => ({ ...body, lists: [edited(stored, edit)] }));
 }
 
 export function SpamFilterPage(): ReactElement {
   const queries = useQueryClient();
   const filter = useQuery({ queryKey: KEY, queryFn: () => api("get", "/spam-filter") });
   // Adding a list also changes a setting and the go-live checklist, so all queries are refreshed.
-  const change = useMutation({ mutationFn: async ({ edit, ...patch }: Patch) => api("patch", "/spam-filter", { body: { rules: {}, lists: edit ? [await edited(edit)] : [], lists_declined: null, ...patch } }), onSuccess: () => queries.invalidateQueries(), scope: { id: "spam-filter" } });
+  const change = useMutation({ mutationFn: savePatch, onSuccess: () => queries.invalidateQueries(), scope: { id: "spam-filter" } });
   return (
     <Page title={t("Spam scoring")} about={t("The spam score of a message is the sum of the scores of all matching rules and block lists. Changes take effect immediately.")}>
       <ProblemAlert error={change.error} />

@@ -4,7 +4,7 @@ import { Temporal } from "temporal-polyfill";
 import { Problem, staleSave } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
-import { rebased } from "../groupware/concurrent";
+import { rebased, rebasedOn, updateRebased } from "../groupware/concurrent";
 import { asNew, changing, destroy, difference, getOne, inverse, isSame, orNull, type Patch, recover, update } from "../groupware/records";
 import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
@@ -58,8 +58,9 @@ export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Sub
 }
 
 async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
-  const previous = await saveFiles(event.accountId, inverse(event, changes));
-  await patch(event, await rebased(EVENT, event.accountId, event.id, event, changes));
+  // Undoing restores the stored lists, which include what others have changed while the editor was open.
+  const previous = await saveFiles(event.accountId, await rebased(EVENT, event.accountId, event.id, event, inverse(event, changes)));
+  await updateRebased(EVENT, event.accountId, event.id, event, changes, TELL);
   return async () => patch(event, await previous());
 }
 
@@ -172,7 +173,7 @@ async function storeEdit(subject: Subject, changes: Patch): Promise<Undo> {
   if (!hasSameDates) throw staleSave();
   const recurrenceOverrides = overrides(series, (date) => date >= event.start);
   const rest = { ...series, uid: event.uid, start: event.start, recurrenceRule: event.recurrenceRule, recurrenceOverrides };
-  return store({ before: series, event: rest }, await rebased(EVENT, series.accountId, series.id, event, changes));
+  return store({ before: series, event: rest }, rebasedOn(series, event, changes));
 }
 
 export async function changeEvent(subject: Subject, changes: Patch) {
@@ -235,7 +236,7 @@ export async function answer(event: CalendarEvent, guest: string, status: Answer
   const isFirstResponse = (event.participants?.[guest]?.participationStatus ?? "needs-action") === "needs-action";
   const alerts = isFirstResponse && status !== "declined" && !event.alerts && (await defaultAlertsOf(event));
   const response = { [`participants/${guest}/participationStatus`]: status, [`participants/${guest}/participationComment`]: note.trim() || null };
-  await changing(EVENT, () => update(EVENT, event.accountId, id, { ...response, ...(alerts && { alerts }) }, TELL));
+  await changing(EVENT, () => updateRebased(EVENT, event.accountId, id, event, { ...response, ...(alerts && { alerts }) }, TELL));
   done(t("Response sent."));
 }
 

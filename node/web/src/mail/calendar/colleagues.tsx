@@ -7,7 +7,7 @@ import { colours, type Folder } from "../groupware/folders";
 import { tinted } from "../groupware/parts";
 import { FRESH } from "../groupware/records";
 import { WORKS_OFFLINE } from "../offline/fallback";
-import { prefer, usePreferences } from "../preferences";
+import { editPreference, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { type BusyPeriod, busyPeriods, EVENT, show, type Shown } from "./events";
 import { showAsOfPeriod } from "./show-as";
@@ -52,19 +52,19 @@ export function useFreeBusy(days: Day[], zone: string): FreeBusy {
 export function Colleagues(): ReactElement {
   const { colleagues } = usePreferences();
   const [isAdding, setAdding] = useState(false);
-  const without = (id: string): Colleague[] => colleagues.filter((colleague) => colleague.id !== id);
+  const without = (all: Colleague[], id: string): Colleague[] => all.filter((colleague) => colleague.id !== id);
   return (
     <>
       <div className="gw-heading">
         <h2>{t("Colleagues and rooms")}</h2>
         <Tool icon="plus" label={t("Show a colleague’s free/busy times")} aria-expanded={isAdding} onClick={() => setAdding(!isAdding)} />
       </div>
-      {isAdding && <Suspense><ColleagueFinder onChoose={(chosen) => void prefer({ colleagues: [...without(chosen.id), chosen] })} /></Suspense>}
+      {isAdding && <Suspense><ColleagueFinder onChoose={(chosen) => void editPreference("colleagues", (all) => [...without(all, chosen.id), chosen])} /></Suspense>}
       <ul className="gw-folders">
         {colleagues.map(({ id, name }, index) => (
           <li key={id} style={tinted(colourAt(index))}>
             <span className="gw-folder"><span className="gw-dot" /><bdi className="gw-cut">{name}</bdi></span>
-            <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => void prefer({ colleagues: without(id) })} />
+            <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => void editPreference("colleagues", (all) => without(all, id))} />
           </li>
         ))}
       </ul>

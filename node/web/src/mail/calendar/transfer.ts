@@ -1,6 +1,7 @@
 // Moves an event to another account. JMAP moves events only within an account, so the event is
 // created in the target before it is deleted from the source.
 import { t } from "../../shared/language";
+import { rebasedOn } from "../groupware/concurrent";
 import type { Folder } from "../groupware/folders";
 import { changing, create, destroy, type Patch } from "../groupware/records";
 import { isPassing } from "../jmap/client";
@@ -33,8 +34,9 @@ export function transferRefusal({ isOrigin }: CalendarEvent): string {
 async function transfer(original: CalendarEvent, changes: Patch, target: Folder): Promise<void> {
   const event = await seriesOf(original);
   if (!canTransfer({ event })) throw new Error(transferRefusal(event));
+  const merged = rebasedOn(event, original, changes);
   // As with the rest of a split series, the server cannot move the overrides of an event that it has not stored yet.
-  const changed = { ...event, ...withExceptions({ event, before: event }, changes) };
+  const changed = { ...event, ...withExceptions({ event, before: event }, merged) };
   const withFiles = await saveFiles(event.accountId, {
     ...changed,
     calendarIds: { [target.id]: true },

@@ -1,7 +1,8 @@
 // Reads and stores the working hours of an account.
 import { useQuery } from "@tanstack/react-query";
 
-import { changing, FRESH, getOne, update, useFresh } from "../groupware/records";
+import { changing, FRESH, getOne, useFresh } from "../groupware/records";
+import { saveForm } from "../jmap/stored";
 import type { WorkingHours } from "./working-hours";
 
 const TYPE = "WorkingHours";
@@ -32,8 +33,12 @@ export function useWorkingHours(accountId: string): Result {
   return { hours: data?.[0].hours, error };
 }
 
-export function setWorkingHours(accountId: string, hours: WorkingHours | null): Promise<unknown> {
+export function setWorkingHours(
+  accountId: string,
+  before: WorkingHours | null,
+  hours: WorkingHours | null,
+): Promise<unknown> {
   const shown = (list: Setting[]): Setting[] =>
     list.map((one) => (one.accountId === accountId ? { accountId, hours } : one));
-  return changing(TYPE, () => update(TYPE, accountId, ID, { hours }), shown);
+  return changing(TYPE, () => saveForm(TYPE, accountId, ID, { hours: before }, { hours }), shown);
 }

@@ -9,7 +9,8 @@ import type Squire from "squire-rte";
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
-import { set } from "../jmap/client";
+import { ownAccount, set } from "../jmap/client";
+import { saveForm } from "../jmap/stored";
 import { complain, notify } from "../notices";
 import { queries } from "../queries";
 import { TeamSignatures } from "../team/signature";
@@ -80,7 +81,8 @@ function Form({ identity: stored, done }: { identity: Identity; done: () => void
       const values = { name: form.get("name"), replyTo: people("replyTo"), bcc: people("bcc"), ...signature };
       // A field that was not edited may have been changed elsewhere.
       const edited = Object.fromEntries(Object.entries(values).filter(([name]) => !(name in texts) || form.get(name) !== (texts[name] ?? "")));
-      await set("Identity", identity.id ? { update: { [identity.id]: edited } } : { create: { it: { ...values, email: String(form.get("email")).trim() } } });
+      if (identity.id) await saveForm("Identity", ownAccount(), identity.id, identity, edited);
+      else await set("Identity", { create: { it: { ...values, email: String(form.get("email")).trim() } } });
       await reload();
     },
     onSuccess: () => [notify({ text: t("Saved") }), done()],

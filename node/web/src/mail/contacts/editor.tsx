@@ -3,14 +3,14 @@ import { Button, FileButton, Group, NativeSelect, Textarea, TextInput } from "@m
 import { type ReactNode, useState } from "react";
 
 import { t } from "../../shared/language";
-import { rebased } from "../groupware/concurrent";
+import { updateRebased } from "../groupware/concurrent";
 import { Finder } from "../groupware/finder";
 import { DateInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { PrivateBox } from "../groupware/privacy";
-import { changing, create, difference, findPage, isSame, type Keyed, newKey, orNull, update } from "../groupware/records";
+import { changing, create, difference, findPage, isSame, type Keyed, newKey, orNull } from "../groupware/records";
 import { Tool } from "../shell/icon";
 import { useMembers } from "./card";
 import {
@@ -184,8 +184,7 @@ export function CardEditor({ card, book: first, books, onSaved, onClose }: Props
     if (wrong) throw new Error(t("“{address}” is not a valid email address. Use the form name@example.com.", { address: wrong }));
     const id = await changing(CARD, async () => {
       if (!card.id) return create(CARD, book.accountId, { "@type": "Card", version: "1.0", ...record });
-      const patch = await rebased(CARD, book.accountId, card.id, card, difference({ ...tidy(card) }, record));
-      await update(CARD, book.accountId, card.id, patch);
+      await updateRebased(CARD, book.accountId, card.id, card, difference({ ...tidy(card) }, record));
       return card.id;
     });
     onSaved(book, id);

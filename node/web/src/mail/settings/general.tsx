@@ -7,7 +7,7 @@ import { LANGUAGES, locale, plural, t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
 import { ZoneSelect } from "../calendar/zone-select";
 import { call, type Got } from "../jmap/client";
-import { prefer, type Preferences, usePreferences } from "../preferences";
+import { prefer, type Preferences, preferItem, usePreferences } from "../preferences";
 import { MarkReadSelect } from "./mark-read-select";
 import { NotificationsSwitch } from "./notifications-switch";
 import { PushMailboxes } from "./push-mailboxes";
@@ -18,7 +18,7 @@ const UNDO = [0, 5, 15, 30];
 const EXAMPLE = Date.UTC(2030, 11, 24, 18, 30);
 
 /** Texts are chosen before the first one is drawn. */
-const preferAnew = async (change: Partial<Preferences>) => (await prefer(change)) && location.reload();
+const preferAnew = async (change: Partial<Pick<Preferences, "language" | "formats">>) => (await prefer(change)) && location.reload();
 
 export function GeneralPage() {
   const now = usePreferences();
@@ -68,7 +68,7 @@ export function GeneralPage() {
             <Group key={sender} justify="space-between" wrap="nowrap">
               <Text size="sm" className="wrap" dir="auto">{sender}</Text>
               <Button variant="default" size="xs" flex="none" aria-label={t("Ask again for {sender}", { sender })}
-                onClick={() => void prefer({ picturesFrom: now.picturesFrom.filter((one) => one !== sender) })}>{t("Ask again")}</Button>
+                onClick={() => void preferItem("picturesFrom", sender, false)}>{t("Ask again")}</Button>
             </Group>
           ))}
         </Part>

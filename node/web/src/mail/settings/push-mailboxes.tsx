@@ -8,7 +8,7 @@ import { useOwnerNames } from "../groupware/owners";
 import { call, type Queried } from "../jmap/client";
 import { accountsOffering, useJmapSession } from "../jmap/session";
 import { pushKey } from "../offline/push";
-import { prefer, usePreferences } from "../preferences";
+import { preferItem, usePreferences } from "../preferences";
 
 /** Omits the accounts that share only other folders. One that cannot be read now is kept. */
 async function withVisibleInbox(accountIds: string[]): Promise<string[]> {
@@ -34,12 +34,16 @@ export function PushMailboxes(): ReactNode {
   });
   const names = useOwnerNames(ids);
   if (ids.length === 0) return null;
+  const choose = (chosen: string[]): void => {
+    const toggled = ids.find((id) => chosen.includes(id) !== pushMailboxes.includes(id));
+    if (toggled) void preferItem("pushMailboxes", toggled, chosen.includes(toggled));
+  };
   return (
     <Checkbox.Group
       ms={50}
       label={t("Also notify me of new mail in")}
       value={pushMailboxes.filter((id) => ids.includes(id))}
-      onChange={(chosen) => void prefer({ pushMailboxes: chosen })}
+      onChange={choose}
     >
       <Stack gap="xs" mt="xs">
         {ids.map((id) => (

@@ -149,7 +149,8 @@ export function WorkingHoursSettings(): ReactElement {
   const editable = folders.filter(({ isOwn, mayWrite }) => mayWrite && !isOwn);
   const others = new Map(editable.map((folder) => [folder.accountId, folder.owner]));
   const owners = [[ownAccount(), t("My own")], ...others];
-  const save = (changed: WorkingHours | null): void => attempt(setWorkingHours(accountId, changed));
+  const save = (changed: WorkingHours | null): void =>
+    attempt(setWorkingHours(accountId, hours ?? null, changed));
   return (
     <Paper withBorder p="md">
       <Stack>

@@ -2,8 +2,9 @@ import { t } from "../../shared/language";
 import type { Alert } from "../calendar/events";
 import type { Rule } from "../calendar/rule";
 import { isBefore, knownZone, type Local, localText, timesIn } from "../calendar/time";
+import { updateRebased } from "../groupware/concurrent";
 import type { Privacy } from "../groupware/privacy";
-import { changing, create, destroy, inverse, type Keyed, type Patch, recover, update } from "../groupware/records";
+import { changing, create, destroy, inverse, type Keyed, type Patch, recover } from "../groupware/records";
 import { notify } from "../notices";
 import { advance } from "./recurrence";
 
@@ -67,8 +68,8 @@ export const addTask = (accountId: string, task: Patch) => changing(TASK, () => 
 
 export async function changeTask(task: Task, patch: Patch, text?: string) {
   const shown = (list: Task[]) => list.map((one) => (is(task)(one) ? { ...one, ...patch } : one));
-  await changing(TASK, () => update(TASK, task.accountId, task.id, patch), shown);
-  if (text) notify({ text, undo: () => changeTask(task, inverse(task, patch)) });
+  await changing(TASK, () => updateRebased(TASK, task.accountId, task.id, task, patch), shown);
+  if (text) notify({ text, undo: () => changeTask({ ...task, ...patch }, inverse(task, patch)) });
 }
 
 /** Returns the path of the message from which the task was created. */

@@ -4,7 +4,6 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { type ReactElement, type ReactNode, useRef, useState } from "react";
 import type Squire from "squire-rte";
 
-import { staleSave } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useUnsavedWarning } from "../../shared/parts/form";
 import { loadSanitiser, textOf } from "../compose/html";
@@ -12,6 +11,7 @@ import { readSignature, SignatureField } from "../compose/signature-field";
 import { IDENTITIES, type Signature, signatureHtml } from "../compose/writers";
 import { calls, type Got, set } from "../jmap/client";
 import { useJmapSession } from "../jmap/session";
+import { saveForm } from "../jmap/stored";
 import { complain, notify } from "../notices";
 import { queries } from "../queries";
 
@@ -59,13 +59,8 @@ function Form({ accountId, signature, done }: FormProps): ReactElement {
   useUnsavedWarning(isChanged);
   const save = useMutation({
     mutationFn: async () => {
-      const { textSignature, htmlSignature } = await load(accountId);
-      if (textSignature !== opened.textSignature || htmlSignature !== opened.htmlSignature)
-        throw staleSave();
-      await set("TeamInbox", {
-        accountId,
-        update: { singleton: await readSignature(editor.current!) },
-      });
+      const edited = await readSignature(editor.current!);
+      await saveForm("TeamInbox", accountId, "singleton", opened, edited);
       await reload();
       notify({ text: t("Saved") });
     },

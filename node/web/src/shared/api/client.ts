@@ -75,15 +75,23 @@ export const staleSave = (): Problem =>
 const MAX_MERGES = 3;
 
 async function saveMerged<T>(path: string, mine: Record<string, unknown>, base: Base): Promise<T> {
+  let sent = mine;
+  const saved = await saveStored<T>("put", path, (read: never) => {
+    const theirs = base.find(read);
+    if (!theirs) throw new Conflict();
+    return (sent = base.merge(mine, theirs));
+  }, base.readPath(path));
+  if (saved) base.saved(mine, sent, saved as Record<string, unknown>);
+  return saved;
+}
+
+/** Sends the body that `bodyFor` derives from the stored object, under that object's version. A [Conflict] refuses the save. */
+export async function saveStored<T>(method: Method, path: string, bodyFor: (stored: never) => unknown, readPath = path): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      const read = await raw("get", base.readPath(path));
-      const theirs = base.find(await read.json());
-      if (!theirs) throw new Conflict();
-      const [sent, version] = [base.merge(mine, theirs), read.headers.get("ETag")];
-      const saved = await contentOf<T>(await raw("put", path, sent, version ? { "If-Match": version } : {}));
-      if (saved) base.saved(mine, sent, saved as Record<string, unknown>);
-      return saved;
+      const read = await raw("get", readPath);
+      const [body, version] = [bodyFor((await read.json()) as never), read.headers.get("ETag")];
+      return await contentOf<T>(await raw(method, path, body, version ? { "If-Match": version } : {}));
     } catch (error) {
       const isOvertaken = error instanceof Problem && error.status === 412;
       if (isOvertaken && attempt < MAX_MERGES) continue;

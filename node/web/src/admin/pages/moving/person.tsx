@@ -49,13 +49,15 @@ export function PersonEditor({ plan, one, close }: { plan: Plan; one: Mover; clo
   const queries = useQueryClient();
   const at = { id: plan.id, user: one.account };
   const users = [one.account];
-  const [login, setLogin] = useState(one.login);
+  const [typed, setLogin] = useState<string>();
+  const login = typed ?? one.login;
   const [password, setPassword] = useState("");
   const { ended, failure, copied } = one.progress;
   // asked once for each run: asking is a line of the audit log
   const report = useQuery({ queryKey: ["move-report", at, ended], queryFn: () => api("get", "/migrations/{id}/people/{user}/report", { at }), enabled: Boolean(ended), staleTime: Infinity });
   const act = useMutation({
     mutationFn: async (then?: () => Promise<Schemas["MigrationUserList"]>) => {
+      if (then && typed === undefined && !password) return then();
       const saved = await api("post", "/migrations/{id}/people", { at, body: { people: [{ user: one.account, login, password: password || null }] } });
       return then ? then() : saved;
     },

@@ -27,8 +27,12 @@ const nextColour = (account: Account): string => colours()[definedLabels(account
 
 const without = (labels: Label[], label: Label): Label[] => labels.filter(({ keyword }) => keyword !== label.keyword);
 
-function saveLabel(account: Account, label: Label): Promise<boolean> {
-  return editLabels(account, (labels) => [...without(labels, label), label].sort((a, b) => a.name.localeCompare(b.name)));
+/** Defines a label unless it exists, and applies `changes` to it. */
+function saveLabel(account: Account, label: Label, changes: Partial<Label> = {}): Promise<boolean> {
+  return editLabels(account, (labels) => {
+    const saved = { ...(labelWithKeyword(label.keyword, labels) ?? label), ...changes };
+    return [...without(labels, label), saved].sort((a, b) => a.name.localeCompare(b.name));
+  });
 }
 
 /** Adds labels to messages and removes them. Each change takes effect immediately. */
@@ -81,9 +85,10 @@ export function EditLabel({ label }: { label: Label }) {
   const account = accountOf(place.get().accountId);
   const [name, setName] = useState(label.name);
   const [colour, setColour] = useState(label.colour);
+  const changes = { ...(name.trim() !== label.name && { name: name.trim() }), ...(colour !== label.colour && { colour }) };
   const isTaken = (labelNamed(name.trim(), definedLabels(account)) ?? label).keyword !== label.keyword;
   return (
-    <Form title={t("Edit label")} action={t("Save")} run={() => saveLabel(account, { ...label, name: name.trim(), colour })}>
+    <Form title={t("Edit label")} action={t("Save")} run={() => saveLabel(account, label, changes)}>
       <TextInput label={t("Name")} dir="auto" required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} data-autofocus value={name} onChange={(event) => setName(event.currentTarget.value)}
         error={isTaken && t("Another label has this name.")} ref={(input) => input?.setCustomValidity(isTaken ? t("Another label has this name.") : "")} />
       <NativeSelect label={t("Colour")} value={colour} data={colours().map(([value, text]) => ({ value, label: text }))} onChange={(event) => setColour(event.currentTarget.value)} />

@@ -2,7 +2,7 @@
 import type { MouseEvent, ReactElement, ReactNode } from "react";
 
 import { locale, plural } from "../../../shared/language";
-import { prefer, usePreferences } from "../../preferences";
+import { editPreference, usePreferences } from "../../preferences";
 
 interface Props {
   /** The key in the preferences. */
@@ -29,7 +29,7 @@ export function Section({
   // The toggle event is unsuitable, because it also fires when the default changes.
   const toggle = (event: MouseEvent): void => {
     event.preventDefault();
-    void prefer({ expandedSections: { ...expandedSections, [id]: !isExpanded } });
+    void editPreference("expandedSections", (sections) => ({ ...sections, [id]: !isExpanded }));
   };
   return (
     <details open={isExpanded}>

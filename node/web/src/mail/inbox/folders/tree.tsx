@@ -4,7 +4,7 @@ import { type DragEvent, memo, useEffect, useRef, useState } from "react";
 import { locale, plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { accountsWith, ownAccount, useJmapSession } from "../../jmap/session";
-import { type Label, prefer, usePreferences } from "../../preferences";
+import { editPreference, type Label, usePreferences } from "../../preferences";
 import { linkTo } from "../../shell/address";
 import { focusContent } from "../../shell/focus";
 import { Icon, Tool } from "../../shell/icon";
@@ -25,7 +25,8 @@ function FolderItems({ account, folder, isInFavourites }: { account: Account; fo
   const { favouriteFolders } = usePreferences();
   const favourite = { accountId: account.id, folderId: folder.id };
   const toggle = () => {
-    void prefer({ favouriteFolders: toggleFavourite(favouriteFolders, favourite) });
+    const was = isFavourite(favouriteFolders, favourite);
+    void editPreference("favouriteFolders", (all) => (isFavourite(all, favourite) === was ? toggleFavourite(all, favourite) : all));
     // The menu's button disappears with the favourite.
     if (isInFavourites) focusContent();
   };

@@ -5,7 +5,7 @@ import { t } from "../../../shared/language";
 import { createEventFromMessage } from "../../calendar/open";
 import { type Address, compose, editAsNew, forwardAsAttachment } from "../../compose/open";
 import { downloadAddress, ownAccount } from "../../jmap/client";
-import { prefer, usePreferences } from "../../preferences";
+import { preferItem, usePreferences } from "../../preferences";
 import { Avatar } from "../../shell/avatar";
 import { Icon, Tool } from "../../shell/icon";
 import { reachable } from "../../shell/state";
@@ -124,7 +124,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
               {isDark && (
                 <Menu.Item onClick={() => setWishes({ ...wishes, dark: dark !== 1 ? 1 : seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show original colours") : t("Show with dark background")}</Menu.Item>
               )}
-              {isTrusted && <Menu.Item onClick={() => void prefer({ picturesFrom: picturesFrom.filter((one) => one !== sender) })}>{t("Block images from this sender")}</Menu.Item>}
+              {isTrusted && <Menu.Item onClick={() => void preferItem("picturesFrom", sender, false)}>{t("Block images from this sender")}</Menu.Item>}
               <Menu.Divider />
               {!place.get().view && <Menu.Item onClick={() => openInWindow(account, email)}>{t("Open in new window")}</Menu.Item>}
               <Menu.Item onClick={() => forwardAsAttachment(account.id, email.id)}>{t("Forward as attachment")}</Menu.Item>
@@ -145,7 +145,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
       {details && folder?.role === "junk" && <WhyJunk rating={details.rating} />}
       {details && !remote && !(isTrusted && !isActive) && (
         <Pictures state={details.remotePictures} show={() => setWishes({ ...wishes, remote: true })}
-          always={isProven && !isTrusted ? () => void prefer({ picturesFrom: [...picturesFrom, sender] }) : undefined} />
+          always={isProven && !isTrusted ? () => void preferItem("picturesFrom", sender, true) : undefined} />
       )}
       {mayUnsubscribe && (details?.oneClickUnsubscribe
         ? <Optional><OneClickUnsubscribe account={account} email={email} url={details.oneClickUnsubscribe} fallback={unsubscribeLinks} /></Optional>

@@ -1,7 +1,7 @@
 import { Button, Checkbox, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 
-import { request, type Schemas } from "../../api/client";
+import { request, type Schemas, staleSave } from "../../api/client";
 import { t } from "../../language";
 import { ProblemAlert } from "../feedback";
 import { useSection } from "../form";
@@ -87,7 +87,12 @@ export function Deputies({ home, deputies, seePrivate, members }: { home: Home; 
   const name = useChange(add, () => setWho(""));
   const addOnSave = useChange(add, () => setWho(""));
   useSection(who.trim() !== "", addOnSave.mutateAsync);
-  const permit = useChange((body: Schemas["DelegateInput"]) => request("post", `${home}/delegates`, body));
+  const permit = useChange(async (body: Schemas["DelegateInput"]) => {
+    // The request would also appoint a delegate who has been removed elsewhere.
+    const current = await request<Schemas["MailFolderList"]>("get", `${home}/folders`);
+    if (!current.deputies.some(({ id }) => id === body.who)) throw staleSave();
+    return request("post", `${home}/delegates`, body);
+  });
   const dismiss = useChange((id: string) => request("delete", `${home}/delegates/${id}`));
   const title = members ? t("Members") : t("Delegates");
   return (
