@@ -108,22 +108,40 @@ fn ldapsearch_pages_and_sorts_results() {
 #[test]
 fn ldapsearch_scrolls_through_a_sorted_list() {
     let node = TestNode::start().unwrap();
-    let windows = ["0/1/1/0", "0/1:c", "1/0/4/4", "1/1/2/4", "0/3/99/4", "0/0:zzz"];
+    // ldapsearch 2.5.21 exits instead of scrolling when its last offset exceeds its last count.
+    let sessions: [&[(&str, &str, u32)]; 2] = [
+        &[
+            ("0/1/1/0", "admin anna", 1),
+            ("1/0/4/4", "bob chen", 4),
+            ("0/1:c", "chen", 4),
+            ("1/1/2/4", "admin anna bob", 2),
+            ("0/0:zzz", "", 5),
+        ],
+        &[("0/3/99/4", "", 5)],
+    ];
+    for session in sessions {
+        let windows: Vec<&str> = session.iter().map(|(window, ..)| *window).collect();
+        let want = session.iter().map(|(_, names, position)| {
+            ((*names).to_owned(), format!("{position} count=4 context= (0) Success"))
+        });
+        assert_eq!(scroll(&node, &windows), want.collect::<Vec<_>>());
+    }
+}
+
+/// Returns the users and the VLV result that one run of ldapsearch shows for each window.
+fn scroll(node: &TestNode, windows: &[&str]) -> Vec<(String, String)> {
     let (base, first) = ("dc=example,dc=test", format!("!vlv={}", windows[0]));
     let filter = "(&(objectClass=person)(mail=*))";
     let options = ["-b", base, "-E", "!sss=displayName", "-E", &first, filter, "uid"];
-    let mut child = command(&node, "ldaps", &options)
+    let mut child = command(node, "ldaps", &options)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // Input that is not a window makes ldapsearch exit.
-    let typed = format!("{}\nq\n", windows[1..].join("\n"));
+    let typed = [&windows[1..], &["q\n"]].concat().join("\n");
     child.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    let shown: Vec<(String, &str)> = text
+    String::from_utf8_lossy(&output.stdout)
         .split("Press [")
         .filter_map(|part| {
             // Versions of ldapsearch differ in what they print between these words.
@@ -132,21 +150,10 @@ fn ldapsearch_scrolls_through_a_sorted_list() {
         })
         .map(|(entries, result)| {
             let names = entries.lines().filter_map(|line| line.strip_prefix("uid: "));
-            (names.collect::<Vec<_>>().join(" "), result.lines().next().unwrap_or_default())
+            let result = result.lines().next().unwrap_or_default();
+            (names.collect::<Vec<_>>().join(" "), result.to_owned())
         })
-        .collect();
-    let want = [
-        ("admin anna", "1"),
-        ("chen", "4"),
-        ("bob chen", "4"),
-        ("admin anna bob", "2"),
-        ("", "5"),
-        ("", "5"),
-    ];
-    let want = want.map(|(names, at)| (names.into(), format!("{at} count=4 context= (0) Success")));
-    let shown: Vec<(String, String)> =
-        shown.into_iter().map(|(names, result)| (names, result.to_owned())).collect();
-    assert_eq!(shown, want, "{output:?}");
+        .collect()
 }
 
 /// Returns the DN and the first value of each attribute for every entry in the output.
