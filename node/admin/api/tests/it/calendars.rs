@@ -351,7 +351,9 @@ async fn refusals_name_the_limit_or_the_setting() {
     assert_eq!(refused.status.as_u16(), 413);
     assert!(refused.text().contains("The limit is 50 MiB."), "{}", refused.text());
 
-    let feed = json!({"url": "https://10.0.0.1/team.ics", "name": "Team"});
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}/team.ics", listener.local_addr().unwrap());
+    let feed = json!({"url": url, "name": "Team"});
     let refused = send(&mut anna, "POST", "session/internet-calendars", feed, 422).await;
     assert_eq!(refused["remedy"], "The setting is calendar.internet_calendar_networks.");
 }
