@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use futures_util::future::BoxFuture;
 use posthouse_auth::{Identity, LoginOrigin, Service};
+use posthouse_cluster::LEVEL;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountState, Actor, Change, Domain, DomainId, SettingChange,
     User, new_id,
@@ -37,6 +38,11 @@ impl TestNode {
                 None => self.directory.change(actor(), change).await.unwrap(),
             }
         })
+    }
+
+    /// Ends the effect of [`crate::NodeBuilder::previous_data`].
+    pub fn raise_level(&self) -> BoxFuture<'_, ()> {
+        self.change(Change::SetLevel(LEVEL))
     }
 
     /// Changes a setting.

@@ -5,17 +5,17 @@ use std::{path::Path, sync::Arc};
 use futures_util::future::BoxFuture;
 use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter};
 use posthouse_cluster::{
-    Environment, Node, NodeId, NodeOptions,
+    Environment, LEVEL, Node, NodeId, NodeOptions,
     network::{Network, NoNetwork},
     sim::SimRandom,
 };
-use posthouse_directory::{Directory, DirectoryOptions, DomainId, User, new_id};
+use posthouse_directory::{Change, Directory, DirectoryOptions, DomainId, User, new_id};
 use posthouse_store::{DeletedItemRetention, Store, StoreLocator, StoreOptions, Stores};
 use tempfile::TempDir;
 use tokio_util::task::TaskTracker;
 
 use crate::{
-    DOMAIN, HOST, STORE, TestCertificate, TestNode,
+    DOMAIN, HOST, STORE, TestCertificate, TestNode, actor,
     environment::{TestClock, TrackingSpawner},
 };
 
@@ -26,6 +26,7 @@ pub struct NodeBuilder {
     users: &'static [&'static str],
     domain_aliases: &'static [&'static str],
     has_fixed_clock: bool,
+    has_previous_data: bool,
     retention: DeletedItemRetention,
     network: Option<Arc<dyn Network>>,
     locator: Option<Arc<dyn StoreLocator>>,
@@ -45,6 +46,12 @@ impl NodeBuilder {
     /// Stops the wall clock, so that everything happens in the same millisecond.
     pub fn fixed_clock(self) -> Self {
         Self { has_fixed_clock: true, ..self }
+    }
+
+    /// Applies changes of the directory as the previous release did, until
+    /// [`TestNode::raise_level`] or the first change that needs the present level.
+    pub fn previous_data(self) -> Self {
+        Self { has_previous_data: true, ..self }
     }
 
     /// Keeps deleted items recoverable for this number of days.
@@ -111,6 +118,9 @@ impl Machine {
         let raft = Node::open(self.env.clone(), options).await.unwrap();
         let options = DirectoryOptions { folder: path.join("domain"), bootstrap: true };
         let directory = Directory::open(&raft, options).await.unwrap();
+        if self.config.has_previous_data && directory.needs_upgrade() {
+            directory.change(actor(), Change::SetLevel(LEVEL - 1)).await.unwrap();
+        }
         let stores = self.open_stores(&raft, path).await;
         let options = AuthOptions { folder: path.join("auth"), host: HOST.into() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();

@@ -189,7 +189,7 @@ fn each_client_profile_finds_its_entries_on_a_real_node() {
             "anna",
             &[
                 "display_name=Anna Müller",
-                "addresses=[\"a.mueller\"]",
+                "primary_address=a.mueller",
                 "person.given_name=Anna",
                 "person.surname=Müller",
                 "person.title=Head of Tests",

@@ -138,10 +138,9 @@ async fn bounce_reaches_a_sender_on_the_other_server_of_a_split_domain() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alias_with_a_success_dsn_does_not_displace_the_mailbox_of_the_same_name() {
-    let server = TestServer::new().await;
+    let server = TestServer::with_alias_of_user("ben", &["eve"]).await;
     // The script sends Ben's copy through the spool, where the alias has the same address.
     server.set_script("ben", "keep;").await;
-    server.add_alias("ben", &["eve"]).await;
     let mut client = server.authenticated("anna").await;
     client.expect("MAIL FROM:<anna@example.test>", 250).await;
     client.expect("RCPT TO:<ben@example.test> NOTIFY=SUCCESS", 250).await;

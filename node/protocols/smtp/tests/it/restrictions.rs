@@ -1,8 +1,8 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits, SendAs,
-    SenderRestrictions, User, key, new_id,
+    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, Forwarding,
+    MailLimits, SendAs, SenderRestrictions, User, key, new_id,
 };
 use posthouse_store::{Flags, Message, NewItem, Request};
 
@@ -40,7 +40,7 @@ async fn rcpt_reply(client: &mut Client, from: &str, to: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
-    let site = TestServer::new().await;
+    let site = TestServer::with_alias_of_user("anna", &["anna", "anna@partner.test"]).await;
     // Another local domain also counts as external.
     let branch = DomainId(new_id());
     let domain = Domain {
@@ -58,7 +58,6 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
         ..User::default()
     });
     site.change(Change::PutAccount(Box::new(zoe))).await;
-    alias(&site, "anna", &["anna", "anna@partner.test"]).await;
     alias(&site, "both", &["anna", "friend@partner.test"]).await;
     alias(&site, "self", &["ben"]).await;
 
@@ -128,7 +127,8 @@ async fn restriction_spares_other_alias_targets() {
     assert_eq!(reply, EXTERNAL_SENDER_DENIED, "anybody can leave the sender out");
 
     // The local recipient gets the message, but no copy is forwarded externally.
-    alias(&site, "anna", &["anna", "anna@partner.test"]).await;
+    let forwarding = Forwarding { to: vec!["anna@partner.test".into()], copy: true };
+    site.change(Change::put(id(&site, "anna"), &forwarding)).await;
     external.transaction("bob@sender.test", &["anna@example.test"], MESSAGE).await;
     hop.wait(1).await;
     let mut user = site.authenticated("ben").await;

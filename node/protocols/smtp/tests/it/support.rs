@@ -86,6 +86,16 @@ impl TestServer {
         Self::with_timeouts(Timeouts::default()).await
     }
 
+    /// Adds an alias with the address of a user, which only earlier releases have accepted.
+    pub async fn with_alias_of_user(name: &str, targets: &[&str]) -> Self {
+        let node = TestNode::builder().previous_data();
+        let options = TestOptions { node, ..TestOptions::default() };
+        let site = Self::with_options(Timeouts::default(), options).await;
+        site.add_alias(name, targets).await;
+        site.raise_level().await;
+        site
+    }
+
     pub async fn with_timeouts(timeouts: Timeouts) -> Self {
         Self::with_options(timeouts, TestOptions::default()).await
     }

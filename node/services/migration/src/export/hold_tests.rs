@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    AccountId, AccountKind, AccountState, AliasInfo, Change, Delegate, LeaverMail, User,
+    AccountId, AccountKind, AccountState, AliasInfo, Change, Delegate, Forwarding, LeaverMail, User,
 };
 use posthouse_filter::rules::StoredScript;
 use posthouse_mailbox::{MailboxView, team::TeamInbox};
@@ -40,6 +40,7 @@ const PRESERVED: &[&str] = &[
     "sent-without-copy",
     "schedule-cancelled",
     "alias-forwarded",
+    "administrator-forwarded",
     "leaver-forwarded",
     "forwarded-by-the-queue",
     "quarantined",
@@ -158,10 +159,13 @@ async fn send_and_receive(node: &TestNode, services: &Services) {
     let store = node.stores.in_store(STORE);
     store.change_submission(SubmissionChange::Cancel(scheduled.id)).await.unwrap();
 
-    let alias = AccountKind::Alias(AliasInfo { targets: vec!["ben".into()] });
-    node.put_account(account(node.domain, "carla", alias)).await;
     submit(site, ("ben", "carla"), "alias-forwarded", None).await;
     let dora = node.mailbox("dora");
+    let forwarding = Forwarding { to: vec![address("ben")], copy: false };
+    node.change(Change::put(AccountId(dora.0), &forwarding)).await;
+    submit(site, ("ben", "dora"), "administrator-forwarded", None).await;
+    node.settle().await;
+    node.change(Change::remove::<Forwarding>(AccountId(dora.0))).await;
     node.disable(dora).await;
     let forward = LeaverMail::Forward { to: "ben".into(), copy: false };
     node.change(Change::put(AccountId(dora.0), &forward)).await;
@@ -229,7 +233,12 @@ async fn export(node: &TestNode, includes_held_items: bool) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn export_has_everything_that_disappears_under_a_hold() {
-    let node = TestNode::builder().users(&["anna", "ben", "carla", "dora"]).on_hold().start().await;
+    let builder = TestNode::builder().users(&["anna", "ben", "carla", "dora"]).on_hold();
+    // Only earlier releases have accepted an alias with the address of a user.
+    let node = builder.previous_data().start().await;
+    let alias = AccountKind::Alias(AliasInfo { targets: vec!["ben".into()] });
+    node.put_account(account(node.domain, "carla", alias)).await;
+    node.raise_level().await;
     let services = node.start_services().await;
     delete_messages(node.stores.mailbox(node.mailbox("anna"))).await;
     change_objects(node.stores.mailbox(node.mailbox("anna"))).await;

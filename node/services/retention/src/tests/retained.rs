@@ -156,12 +156,13 @@ async fn removed_user_addresses_are_reported_until_reassigned() {
         assert_eq!(former_owner(address), None, "{address}");
     }
     fixture.account("*", alias(&["ben"])).await;
-    fixture.account("anna", alias(&["anna", "ben"])).await;
+    let copies = fixture.account("anna", alias(&["anna", "ben"])).await;
     assert_eq!(
         (former_owner("anna@example.test"), former_owner("nobody@example.test")),
         (Some(Some(anna.id)), None)
     );
 
+    fixture.change(Change::RemoveAccount(copies.id)).await;
     let again = Change::PutAccount(Box::new(anna.clone()));
     fixture
         .change(Change::All(

@@ -99,6 +99,7 @@ impl Api {
         let mut body = json!({"name": name, "display_name": who.word(), "addresses": addresses});
         if who == Role::Room {
             body["room"] = true.into();
+            body["primary_address"] = name.into();
         }
         // A rename always keeps the old address, so only a second request can remove it.
         let line = format!("PUT {}", self.account(who));
