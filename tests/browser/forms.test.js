@@ -218,7 +218,7 @@ scenario("the address of a group is derived from any name, and can be changed or
   await expect(email).toHaveValue("buero-cafe-2@example.test");
   await email.fill("anna@example.test");
   await dialog().getByRole("button", { name: "Save" }).click();
-  await dialog().getByRole("alert").getByText("already delivered to anna@example.test").waitFor();
+  await dialog().getByRole("alert").getByText("anna@example.test").first().waitFor();
   assert.equal((await api("GET", "/groups?search=caf")).total, 0);
   await email.fill("");
   await saveDialog();

@@ -5,7 +5,7 @@ import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, go, httpClient, launch, loaded, need, PHONE, shot } from "./browser.js";
 import { api, openConsole, overrideSetting, signedIn } from "./console.js";
-import { expect, scenario } from "./scenario.js";
+import { defer, expect, scenario } from "./scenario.js";
 import { deliver } from "./smtp.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
@@ -79,12 +79,58 @@ scenario("an additional address receives mail and does not become the primary ad
   await receives(user, 2);
 });
 
+scenario("a new user takes over the address of an alias, and keeps it after a move to another domain", async () => {
+  const [name, host, former] = [`otto-${RUN}`, `branch-${RUN}.test`, `former-${RUN}.test`];
+  const heir = await addUser("pia");
+  const alias = await api("POST", "/aliases", { name, targets: [heir.mail] });
+  const domain = await api("POST", "/domains", { name: host, aliases: [former] });
+  defer(() => api("DELETE", `/domains/${domain.id}?force=true`));
+  const named = async (kind) => (await api("GET", `/${kind}?search=${name}`)).items;
+  ({ page } = await openConsole(browser, { path: "/users", title: "Users" }));
+  await button("Add a user").click();
+  await page.getByRole("dialog").getByLabel("Username").fill(name);
+  await button("Save").click();
+  const takeOver = page.getByRole("dialog", { name: "Take over the address?" });
+  await takeOver.getByText(`The alias ${alias.mail} is deleted.`).waitFor();
+  await assertAccessible(page);
+  await shot(page, "users-take-over");
+  await takeOver.getByRole("button", { name: "Cancel" }).click();
+  await page.getByRole("alert").filter({ hasText: alias.mail }).first().waitFor();
+  assert.deepEqual([(await named("users")).length, (await named("aliases")).length], [0, 1]);
+  await button("Save").click();
+  await takeOver.getByRole("button", { name: "Take over" }).click();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  const [user] = await named("users");
+  defer(() => api("DELETE", `/users/${user.id}?remove_mailbox=true`));
+  assert.deepEqual(await named("aliases"), []);
+
+  await openUser(user, "account");
+  await page.getByRole("combobox", { name: "Domain", exact: true }).click();
+  await page.getByRole("option", { name: host }).click();
+  await save();
+  assert.equal((await api("GET", `/users/${user.id}`)).mail, `${name}@${host}`);
+  await deliver(alias.mail);
+  await receives(user, 1);
+
+  await page.getByLabel("Primary address").fill(`sales@${former}`);
+  await save();
+  await go(page, "Domains");
+  await button(host).click();
+  await page.getByRole("dialog").getByLabel("Domain aliases").fill("");
+  await button("Save").click();
+  const inUse = page.getByRole("dialog", { name: "Remove a name that is in use?" });
+  await expect(inUse).toContainText(former);
+  await inUse.getByRole("button", { name: "Remove anyway" }).click();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  assert.equal((await api("GET", `/users/${user.id}`)).mail, `sales@${host}`);
+});
+
 scenario("an administrator sets forwarding and out of office, and the user's rules stay", async () => {
   ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("emil"), await addUser("fay")];
   const rulesPath = `/users/${user.id}/rules`;
   await openUser(user, "forwarding");
-  await page.getByLabel("Forward a copy to").fill(colleague.mail);
+  await page.getByLabel("Forward all mail to").fill(colleague.mail);
   await page.getByRole("switch", { name: "Send automatic replies" }).click();
   await page.getByLabel("Reply text").fill("Back on Monday.");
   await api("PUT", rulesPath, { rules: [{ name: "Added meanwhile", actions: [{ do: "flag" }] }] });
@@ -92,16 +138,20 @@ scenario("an administrator sets forwarding and out of office, and the user's rul
   await assertAccessible(page);
   await shot(page, "user-forwarding");
   const { away, rules } = (await api("GET", rulesPath)).rules;
-  assert.deepEqual([away.enabled, away.text, rules.map((rule) => rule.name)], [true, "Back on Monday.", ["Forwarding", "Added meanwhile"]]);
+  assert.deepEqual([away.enabled, away.text, rules.map((rule) => rule.name)], [true, "Back on Monday.", ["Added meanwhile"]]);
   // The reply is turned off, because it would be addressed to an external domain.
   await page.getByRole("switch", { name: "Send automatic replies" }).click();
   await save();
   await deliver(user.mail);
   await Promise.all([receives(user, 1), receives(colleague, 1)]);
 
-  await page.getByLabel("Forward a copy to").fill("");
+  const forwarding = async () => (await api("GET", `/users/${user.id}`)).forwarding;
+  await page.getByLabel("Keep a copy in the mailbox").uncheck();
   await save();
-  await expect.poll(async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name)).toEqual(["Added meanwhile"]);
+  await expect.poll(forwarding).toEqual({ to: [colleague.mail], copy: false });
+  await page.getByLabel("Forward all mail to").fill("");
+  await save();
+  await expect.poll(forwarding).toBeNull();
 });
 
 /** Activates a forwarding script and schedules a message as the user, who then has it and the notice of the forward. */
@@ -157,7 +207,7 @@ scenario("a user deactivates their own custom script", async () => {
   await receives(user, 3);
 });
 
-scenario("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
+scenario("an administrator's save keeps the user's forwarding rule and a rule that the user has just added", async () => {
   ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("kai"), await addUser("lea")];
   const rulesPath = `/users/${user.id}/rules`;

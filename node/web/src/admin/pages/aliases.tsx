@@ -6,11 +6,13 @@ import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, useDomains } from "../parts/accounts";
+import { AddressConflicts } from "../parts/address-conflicts";
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
 import { RemoveButton } from "../../shared/parts/remove";
 import { DeadTargets } from "../parts/dead-targets";
 import { useFound } from "../parts/found";
+import { useTakeOver } from "../parts/override";
 import { useRights } from "../../shared/session";
 import { RuleTargetWarning } from "../parts/rule-target-warning";
 
@@ -22,6 +24,7 @@ export function AliasesPage() {
       title={t("Aliases")}
       about={t("An alias delivers mail to one or more other addresses. The wildcard * matches any characters and ? matches one. An exact name takes precedence over a pattern.")}
       kind="aliases"
+      notice={<AddressConflicts />}
       add={t("Add an alias")}
       load={(query) => api("get", "/aliases", { query })}
       columns={[
@@ -60,10 +63,11 @@ function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {
   const [account, setAccount] = useState(before ? accountForm(before) : { ...newAccount, published: false });
   const [targets, setTargets] = useState(before?.targets.join("\n") ?? "");
   const domains = useDomains().data ?? [];
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: () => {
       const body = { ...accountInput(account, before), targets: lines(targets) };
-      return before ? api("put", "/aliases/{id}", { at: { id: before.id }, body }) : api("post", "/aliases", { body });
+      return takeOver.send((take_over) => (before ? api("put", "/aliases/{id}", { at: { id: before.id }, body: { ...body, take_over } }) : api("post", "/aliases", { body: { ...body, take_over } })));
     },
     onSuccess: async () => {
       close();
@@ -99,6 +103,7 @@ function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {
         )}
         {before && <DeadTargets targets={before.dead_targets} />}
       </Stack>
+      {takeOver.dialog}
     </Editor>
   );
 }

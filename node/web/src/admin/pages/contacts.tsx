@@ -7,6 +7,7 @@ import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
 import { Editor } from "../../shared/parts/editor";
 import { useFound } from "../parts/found";
+import { useTakeOver } from "../parts/override";
 import { newPerson, PersonFields } from "../parts/person";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
@@ -43,10 +44,12 @@ function ContactEditor({ before, close }: { before?: Contact; close: () => void 
   const readOnly = !useRights().changeAccounts;
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
   const [person, setPerson] = useState<Schemas["PersonView"]>(before?.person ?? newPerson);
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: () => {
-      const body = { ...accountInput(account, before), person };
-      return before ? api("put", "/contacts/{id}", { at: { id: before.id }, body }) : api("post", "/contacts", { body });
+      const input = accountInput(account, before);
+      const body = { ...input, primary_address: before?.mapped ? undefined : input.addresses[0], person };
+      return takeOver.send((take_over) => (before ? api("put", "/contacts/{id}", { at: { id: before.id }, body: { ...body, take_over } }) : api("post", "/contacts", { body: { ...body, take_over } })));
     },
     onSuccess: async () => {
       close();
@@ -66,6 +69,7 @@ function ContactEditor({ before, close }: { before?: Contact; close: () => void 
         <PersonFields person={person} set={setPerson} readOnly={readOnly || Boolean(before?.mapped)} error={save.error} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>
+      {takeOver.dialog}
     </Editor>
   );
 }

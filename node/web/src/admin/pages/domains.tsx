@@ -1,4 +1,4 @@
-import { Badge, Button, Checkbox, Group, NumberInput, Stack, Textarea, TextInput } from "@mantine/core";
+import { Badge, Button, Checkbox, Group, NumberInput, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -11,6 +11,7 @@ import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { LeaverMail } from "../parts/leaver";
 import { MoveOut } from "../../shared/parts/move-out";
+import { useOverride } from "../parts/override";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { ScriptForm } from "../parts/script";
@@ -46,6 +47,14 @@ export function DomainsPage() {
   );
 }
 
+/** Shows what still uses the name of a domain or a domain alias. The confirmation is the request's `force`. */
+function useNameInUse() {
+  return useOverride(({ code, message }) => {
+    if (code !== "domain_name_in_use") return undefined;
+    return { title: t("Remove a name that is in use?"), action: t("Remove anyway"), consequence: <Text className="wrap">{message}</Text> };
+  });
+}
+
 function DomainEditor({ before, close }: { before?: Domain; close: () => void }) {
   const base = useBase(before);
   const queries = useQueryClient();
@@ -56,11 +65,12 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
   const [description, setDescription] = useState(before?.description ?? "");
   const [maxUsers, setMaxUsers] = useState<number | string>(before?.max_users ?? "");
   const [maxMessageMib, setMaxMessageMib] = useState<number | string>(before?.max_message_bytes ? before.max_message_bytes / MIB : "");
+  const inUse = useNameInUse();
   const save = useMutation({
     mutationFn: () => {
       const limits = { max_users: Number(maxUsers), max_message_bytes: Math.round(Number(maxMessageMib) * MIB) };
       const body = { name: name.trim(), aliases: lines(aliases), primary, description, ...limits };
-      return before ? api("put", "/domains/{id}", { at: { id: before.id }, body, base }) : api("post", "/domains", { body });
+      return before ? inUse.send((force) => api("put", "/domains/{id}", { at: { id: before.id }, body: { ...body, force }, base })) : api("post", "/domains", { body });
     },
     onSuccess: async () => {
       close();
@@ -72,7 +82,7 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.primary && (
         <RemoveButton label={t("Delete domain")} what={before.name} consequence={t("A domain can be deleted only if it has no accounts.")} onRemoved={close}
-          remove={() => api("delete", "/domains/{id}", { at: { id: before.id } })} />
+          remove={() => inUse.send((force) => api("delete", "/domains/{id}", { at: { id: before.id }, query: { force } }))} />
       )}>
       <Stack>
         <TextInput label={t("Domain")} description={before ? t("If you rename the domain, the old name still receives mail.") : t("For example, example.com")} value={name}
@@ -100,6 +110,7 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
         )}
         {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title={t("Export")} text={t("Download the mail, calendars and contacts of all mailboxes in this domain as one ZIP file. The export is recorded in the audit log.")} />}
       </Stack>
+      {inUse.dialog}
     </Editor>
   );
 }

@@ -20,7 +20,7 @@ export function ForwardingPage(): ReactElement {
   const query = { search, external, offset: (page - 1) * PAGE_SIZE, limit: PAGE_SIZE };
   const list = useQuery({ queryKey: ["forwards", query], queryFn: () => api("get", "/forwards", { query }), placeholderData: keepPreviousData });
   return (
-    <Page title={t("Forwarding")} about={t("These rules, scripts, aliases, directory entries and offboarding policies forward some or all of a mailbox’s mail.")}>
+    <Page title={t("Forwarding")} about={t("These forwards send some or all of a mailbox’s mail to other addresses.")}>
       <Group>
         <TextInput type="search" aria-label={t("Search")} placeholder={t("Search")} flex={1} miw={180} maw={420} value={filter.search}
           onChange={(event) => setFilter({ ...filter, search: event.currentTarget.value, page: 1 })} />

@@ -11,6 +11,7 @@ import { AddressFields, useAddresses } from "../parts/addresses";
 import { Editor } from "../../shared/parts/editor";
 import { ExportButton } from "../parts/export";
 import { useFound } from "../parts/found";
+import { useTakeOver } from "../parts/override";
 import { GroupFolderField } from "../parts/group-folder";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
@@ -86,7 +87,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const queries = useQueryClient();
   const readOnly = !useRights().changeAccounts;
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
-  const addresses = useAddresses(account, before?.addresses);
+  const addresses = useAddresses(account, before);
   const [members, setMembers] = useState((before?.members ?? []).map((member) => chosenAccount(member, member.kind)));
   const [rights, setRights] = useState<Schemas["AdminRole"]>(before?.rights ?? "none");
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
@@ -97,14 +98,15 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const [isDynamic, setDynamic] = useState(before?.kind === "dynamic");
   const [condition, setCondition] = useState<Condition>(before?.condition ?? {});
   const canBeDynamic = !before || before.kind === "static" || before.kind === "dynamic";
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: () => {
       const body = {
-        ...accountInput(account, before), addresses: addresses.addresses, members: isDynamic ? [] : members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
+        ...accountInput(account, before), ...addresses.input, members: isDynamic ? [] : members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
         named_senders: senders === "some" ? { accounts: senderAccounts.map((sender) => sender.id), external: lines(externalSenders) } : undefined,
         condition: isDynamic ? condition : null,
       };
-      return before ? api("put", "/groups/{id}", { at: { id: before.id }, body }) : api("post", "/groups", { body });
+      return takeOver.send((take_over) => (before ? api("put", "/groups/{id}", { at: { id: before.id }, body: { ...body, take_over } }) : api("post", "/groups", { body: { ...body, take_over } })));
     },
     onSuccess: async () => {
       close();
@@ -119,7 +121,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
           remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")}>
+        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")} movable={before?.kind !== "mailing_list"}>
           <AddressFields state={addresses} error={save.error} readOnly={readOnly} />
         </AccountFields>
         {canBeDynamic && (
@@ -151,6 +153,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
           onChange={(e) => setSendAs(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>
+      {takeOver.dialog}
     </Editor>
   );
 }

@@ -9,6 +9,7 @@ import { AddressFields, useAddresses } from "../parts/addresses";
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
 import { useFound } from "../parts/found";
+import { useTakeOver } from "../parts/override";
 import { People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
@@ -55,7 +56,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const readOnly = !useRights().changeAccounts;
   const fixed = readOnly || Boolean(before?.mapped);
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
-  const addresses = useAddresses(account, before?.addresses);
+  const addresses = useAddresses(account, before);
   const [room, setRoom] = useState(before?.room ?? true);
   const [capacity, setCapacity] = useState<number | string>(before?.capacity ?? "");
   const [place, setPlace] = useState(before?.place ?? "");
@@ -68,12 +69,13 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const [unavailable, setUnavailable] = useState(before?.unavailable ?? false);
   const [reason, setReason] = useState(before?.unavailable_reason ?? "");
   const [site, setSite] = useState(before?.site ?? "");
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: () => {
       const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, site, managers: managers.map((one) => one.id) };
       const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask, max_conflicts: Number(conflicts), unavailable, unavailable_reason: reason };
-      const body = { ...accountInput(account, before), addresses: addresses.addresses, ...about, ...terms };
-      return before ? api("put", "/resources/{id}", { at: { id: before.id }, body }) : api("post", "/resources", { body });
+      const body = { ...accountInput(account, before), ...addresses.input, ...about, ...terms };
+      return takeOver.send((take_over) => (before ? api("put", "/resources/{id}", { at: { id: before.id }, body: { ...body, take_over } }) : api("post", "/resources", { body: { ...body, take_over } })));
     },
     onSuccess: async () => {
       close();
@@ -88,7 +90,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
           remove={() => api("delete", "/resources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")}>
+        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")} movable>
           <AddressFields state={addresses} error={save.error} readOnly={readOnly} />
         </AccountFields>
         <SimpleGrid cols={{ base: 1, xs: 3 }}>
@@ -120,6 +122,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
           disabled={readOnly} onChange={(e) => setAsk(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>
+      {takeOver.dialog}
     </Editor>
   );
 }

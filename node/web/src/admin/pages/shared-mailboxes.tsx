@@ -6,6 +6,7 @@ import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
+import { useTakeOver } from "../parts/override";
 import { type Chosen, People } from "../parts/people";
 import { useChange } from "../../shared/parts/sharing/home";
 
@@ -34,7 +35,9 @@ export function SharedMailboxesPage() {
 function NewMailbox({ close }: { close: () => void }) {
   const [account, setAccount] = useState(newAccount);
   const [members, setMembers] = useState<Chosen[]>([]);
-  const save = useChange(() => api("post", "/shared-mailboxes", { body: { ...accountInput(account), members: members.map((one) => one.id) } }), close);
+  const takeOver = useTakeOver();
+  const body = { ...accountInput(account), members: members.map((one) => one.id) };
+  const save = useChange(() => takeOver.send((take_over) => api("post", "/shared-mailboxes", { body: { ...body, take_over } })), close);
   return (
     <Editor title={t("Add a shared mailbox")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
       <AccountFields form={account} set={setAccount} error={save.error} readOnly={false} nameLabel={t("Name")} nameHelp={t("This is the part of the email address before the @.")}
@@ -42,6 +45,7 @@ function NewMailbox({ close }: { close: () => void }) {
       <People title={t("Members")} add={t("Add a member")} description={t("These users and groups can read and answer the mail.")} none={t("No members")} kinds={["user", "group"]}
         people={members} set={setMembers} readOnly={false} error={fieldError(save.error, "members")} />
       <PublishedSwitch form={account} set={setAccount} readOnly={false} />
+      {takeOver.dialog}
     </Editor>
   );
 }

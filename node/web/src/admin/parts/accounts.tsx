@@ -73,6 +73,8 @@ export function AccountFields(props: {
   nameHelp?: string;
   withDisplayName?: boolean;
   withAddresses?: string;
+  /** Whether an existing account can move to another domain. */
+  movable?: boolean;
   readOnly: boolean;
   /** Fields that follow the names. */
   children?: ReactNode;
@@ -93,7 +95,8 @@ export function AccountFields(props: {
       {domains.length > 1 && (
         <Select label={t("Domain")} data={domains.map((domain) => ({ value: domain.id, label: domain.name }))}
           value={shown?.id ?? null} onChange={(id) => set({ ...form, domain: id ?? "" })} allowDeselect={false}
-          disabled={Boolean(before) || readOnly} error={fieldError(error, "domain")} />
+          description={before && form.domain !== before.domain ? t("The account moves to this domain. Its existing addresses keep working.") : undefined}
+          readOnly={readOnly || (before && !props.movable)} error={fieldError(error, "domain")} />
       )}
       {props.withDisplayName !== false && (
         <TextInput label={t("Full name")} value={form.display_name} readOnly={fixed}
@@ -143,6 +146,8 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   empty?: { title: string; about: string };
   /** Further actions for those who may change accounts. */
   more?: ReactNode;
+  /** Shown above the search. */
+  notice?: ReactNode;
   columns: SortColumn<T, ListQuery["sort"]>[];
   /** Controls beside the search. `load` receives their values. */
   filters?: (state: FilterState) => ReactNode;
@@ -212,6 +217,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   const add = rights.changeAccounts && <>{props.more}{props.add && <Button onClick={() => setOpened({})}>{props.add}</Button>}</>;
   return (
     <Page title={props.title} about={props.about} actions={add}>
+      {props.notice}
       <Group align="flex-end">
         <TextInput type="search" aria-label={t("Search")} placeholder={props.searchHint ?? t("Search name, address, phone")} flex={1} miw={180} maw={420} value={search}
           onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />

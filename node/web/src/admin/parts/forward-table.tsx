@@ -12,6 +12,7 @@ type Forward = Schemas["ForwardView"];
 
 function source(forward: Forward): string {
   return {
+    user_forwarding: t("Administrator"),
     mail_rule: t("Mail rule"),
     sieve_script: t("Sieve script"),
     administrator_script: t("Administrator’s Sieve script"),

@@ -15,7 +15,8 @@ import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useChange } from "../../../shared/parts/sharing/home";
 import { useRights } from "../../../shared/session";
-import { AccountFields, accountInput, newAccount } from "../../parts/accounts";
+import { AccountFields, accountInput, newAccount, useDomains } from "../../parts/accounts";
+import { useTakeOver } from "../../parts/override";
 import { type Chosen, People } from "../../parts/people";
 import { NewPassword } from "../users/sign-on";
 import { Reader } from "./reader";
@@ -109,12 +110,16 @@ function Give({ kept, done }: { kept: Kept; done: () => void }) {
 }
 
 function Revive({ kept, done }: { kept: Kept; done: () => void }) {
-  const [account, setAccount] = useState({ ...newAccount, name: kept.name, display_name: kept.display_name, domain: kept.domain ?? "" });
+  const [draft, setAccount] = useState({ ...newAccount, name: kept.name, display_name: kept.display_name, domain: kept.domain ?? "" });
+  const isDomainDeleted = useDomains().data?.every((domain) => domain.id !== draft.domain);
+  const account = isDomainDeleted ? { ...draft, domain: "" } : draft;
+  const takeOver = useTakeOver();
   const [password, setPassword] = useState("");
   const [samePerson, setSamePerson] = useState(true);
   const make = useChange(async () => {
     const body = { ...accountInput(account), password: password || null };
-    const { not_restored: omitted = [] } = await api("post", "/retained-mailboxes/{id}/user", { at: { id: kept.id }, query: { same_person: samePerson }, body });
+    const { not_restored: omitted = [] } = await takeOver.send((take_over) =>
+      api("post", "/retained-mailboxes/{id}/user", { at: { id: kept.id }, query: { same_person: samePerson }, body: { ...body, take_over } }));
     if (omitted.length === 0) done();
     return omitted;
   });
@@ -133,6 +138,7 @@ function Revive({ kept, done }: { kept: Kept; done: () => void }) {
       <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
       <Group><Button loading={make.isPending} onClick={() => make.mutate()}>{t("Restore user")}</Button></Group>
       <ProblemAlert error={make.error} />
+      {takeOver.dialog}
     </Stack>
   );
 }

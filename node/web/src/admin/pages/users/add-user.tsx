@@ -8,6 +8,7 @@ import { Editor } from "../../../shared/parts/editor";
 import { useUnsavedWarning } from "../../../shared/parts/form";
 import { PublishedSwitch } from "../../parts/accounts";
 import { type ChosenGroup, GroupChoice } from "../../parts/group-choice";
+import { useTakeOver } from "../../parts/override";
 import { PersonFields } from "../../parts/person";
 import { LimitFields, NameFields, newProfile, type ProfileForm, profileInput, SiteField } from "./profile";
 import { NewPassword } from "./sign-on";
@@ -23,10 +24,11 @@ export function AddUser({ close }: { close: () => void }) {
   const [groups, setGroups] = useState<ChosenGroup[]>([]);
   // If only the groups are rejected, the next attempt must not add the user again.
   const [added, setAdded] = useState<Schemas["UserView"]>();
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: async () => {
       const body = { ...profileInput(profile), password: password || null, template, must_change_password: mustChange && password !== "" };
-      const user = added ?? (await api("post", "/users", { body }));
+      const user = added ?? (await takeOver.send((take_over) => api("post", "/users", { body: { ...body, take_over } })));
       const join = groups.map((group) => group.id);
       try {
         if (join.length > 0) await api("patch", "/users/{id}", { at: { id: user.id }, body: { join } as Schemas["UserChange"] });
@@ -39,7 +41,7 @@ export function AddUser({ close }: { close: () => void }) {
     onSettled: () => queries.invalidateQueries(),
   });
   useUnsavedWarning(profile !== newProfile && !added);
-  const form: ProfileForm = { profile, change: (fields) => setProfile({ ...profile, ...fields }), error: save.error };
+  const form: ProfileForm = { profile, change: (fields) => setProfile({ ...profile, ...fields }), error: save.error, question: takeOver.dialog };
   const groupChoice = <GroupChoice label={t("Groups")} placeholder={t("none")} groups={groups} set={setGroups} localOnly />;
   return (
     <Editor title={t("Add a user")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>

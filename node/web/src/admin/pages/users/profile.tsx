@@ -2,7 +2,7 @@
 
 import { NumberInput, Select, Stack, Switch, Text, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes } from "../../../shared/format";
@@ -11,6 +11,8 @@ import { fieldError } from "../../../shared/parts/feedback";
 import { useSection } from "../../../shared/parts/form";
 import { RIGHTS, rightsLabel } from "../../../shared/session";
 import { AccountFields, type AccountForm, accountForm, accountInput, newAccount, useDomains } from "../../parts/accounts";
+import { directoryPrimaryHelp, splitAddresses } from "../../parts/addresses";
+import { useTakeOver } from "../../parts/override";
 import { newPerson } from "../../parts/person";
 import { AccountSiteSelect } from "../sites/site-select";
 
@@ -22,6 +24,8 @@ const MIB = 1048576;
 
 export interface Profile {
   account: AccountForm;
+  /** It is empty if the primary address follows the username or the directory. */
+  primaryAddress: string;
   person: Schemas["PersonView"];
   rights: Schemas["AdminRole"];
   quotaMib: Amount;
@@ -38,13 +42,16 @@ export interface ProfileForm {
   profile: Profile;
   change: (fields: Partial<Profile>) => void;
   error: unknown;
+  /** Asks whether an address is taken from its owner. */
+  question: ReactNode;
 }
 
-export const newProfile: Profile = { account: newAccount, person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false, site: "", protocols: {}, expires: 0 };
+export const newProfile: Profile = { account: newAccount, primaryAddress: "", person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false, site: "", protocols: {}, expires: 0 };
 
 function profileOf(user: User): Profile {
   return {
-    account: accountForm(user),
+    account: accountForm({ ...user, addresses: splitAddresses(user).additional }),
+    primaryAddress: user.primary_address ?? "",
     person: user.person,
     rights: user.rights,
     quotaMib: user.quota_bytes == null ? "" : user.quota_bytes / MIB,
@@ -57,17 +64,14 @@ function profileOf(user: User): Profile {
   };
 }
 
-/** The first address of the list is the primary one. If only additional addresses were entered, the username stays primary. */
-function withPrimaryAddress(account: AccountForm): AccountForm {
-  const [primary, ...additional] = account.addresses.split("\n").map((line) => line.trim());
-  if (primary !== "" || additional.every((line) => line === "")) return account;
-  return { ...account, addresses: [...new Set([account.name.trim().toLowerCase(), ...additional])].join("\n") };
-}
-
-export function profileInput(profile: Profile): Schemas["UserInput"] {
+export function profileInput(profile: Profile, before?: User): Schemas["UserInput"] {
+  const account = accountInput(profile.account);
   const scaled = (amount: Amount, unit: number) => (amount === "" ? null : Math.round(Number(amount) * unit));
   return {
-    ...accountInput(withPrimaryAddress(profile.account)),
+    ...account,
+    // A former primary address keeps working.
+    addresses: [...new Set([...(before ? splitAddresses(before).primary : []), ...account.addresses])],
+    primary_address: profile.primaryAddress.trim(),
     person: profile.person,
     rights: profile.rights,
     quota_bytes: scaled(profile.quotaMib, MIB),
@@ -88,13 +92,14 @@ export function useProfileSection(user: User): ProfileForm {
   // `base` is the version of the user on which the edit is based.
   const [edit, setEdit] = useState<{ base: User; profile: Profile }>();
   const { base, profile } = edit ?? { base: user, profile: profileOf(user) };
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: async () => {
       const at = { id: user.id };
       // A new photo or state also advances `changed`. Only a change to the fields of this form is a conflict.
       const current = await api("get", "/users/{id}", { at });
       const { changed } = isSame(profileOf(current), profileOf(base)) ? current : base;
-      return api("put", "/users/{id}", { at, body: { ...profileInput(profile), changed } });
+      return takeOver.send((take_over) => api("put", "/users/{id}", { at, body: { ...profileInput(profile, base), changed, take_over } }));
     },
     // If a later section fails, the next attempt must start from this version, which has the old address after a rename.
     onSuccess: (saved) => {
@@ -103,22 +108,23 @@ export function useProfileSection(user: User): ProfileForm {
     },
   });
   useSection(!isSame(profile, profileOf(base)), save.mutateAsync);
-  return { profile, change: (fields) => setEdit({ base, profile: { ...profile, ...fields } }), error: save.error };
+  return { profile, change: (fields) => setEdit({ base, profile: { ...profile, ...fields } }), error: save.error, question: takeOver.dialog };
 }
 
 export function NameFields({ form, user, readOnly }: { form: ProfileForm; user?: User; readOnly: boolean }) {
-  const { account } = form.profile;
+  const { account, primaryAddress } = form.profile;
   const domain = useDomains().data?.find((one) => (account.domain ? one.id === account.domain : one.primary));
-  const [primary, ...additional] = account.addresses.split("\n");
-  const shown = { ...account, addresses: additional.join("\n") };
-  const set = (next: AccountForm, first = primary) => form.change({ account: { ...next, addresses: next.addresses ? `${first}\n${next.addresses}` : first } });
+  const byName = domain && account.name ? `${account.name}@${domain.name}` : undefined;
+  const byDirectory = user?.primary_address ? undefined : user?.mail;
   return (
-    <AccountFields form={shown} set={set} before={user} error={form.error} readOnly={readOnly} nameLabel={t("Username")}
+    <AccountFields form={account} set={(next) => form.change({ account: next })} before={user} error={form.error} readOnly={readOnly} nameLabel={t("Username")} movable={user?.purpose !== "public"}
       nameHelp={user ? t("If you rename the user, the old address keeps working.") : t("This is also the part of the email address before the @.")}
       withAddresses={t("One per line: a name in the same domain, or a full address.")}>
-      <TextInput label={t("Primary address")} description={t("The user sends mail from this address. If it is empty, the username is used.")} value={primary} readOnly={readOnly}
-        placeholder={domain && account.name ? `${account.name}@${domain.name}` : undefined} onChange={(e) => set(shown, e.currentTarget.value)}
+      <TextInput label={t("Primary address")} value={primaryAddress} readOnly={readOnly} error={fieldError(form.error, "primary_address")}
+        description={user?.mapped ? directoryPrimaryHelp() : t("The user sends mail from this address. If it is empty, the username is used.")}
+        placeholder={user?.mapped ? byDirectory : byName} onChange={(e) => form.change({ primaryAddress: e.currentTarget.value })}
         inputMode="email" autoCapitalize="none" spellCheck={false} />
+      {form.question}
     </AccountFields>
   );
 }
