@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use posthouse_cluster::Timestamp;
-
 use super::Directory;
 use crate::{
-    Account, AccountId, AccountKind, AccountKindView, AccountState, AccountStateView,
-    AddressHistory, DeliveryTarget, DomainId, SenderIdentity, SenderResolution, UnreadableDocument,
-    claim::mail_key, name,
+    Account, AccountId, AccountKindView, AccountStateView, DeliveryTarget, SenderIdentity,
+    SenderResolution, UnreadableDocument,
 };
 
 impl Directory {
@@ -70,46 +67,5 @@ impl Directory {
             Some((alias.account()?, owner.and_then(|owner| self.account(owner))))
         });
         loaded.collect()
-    }
-
-    /// Returns an address that the account gains, and whose mail an alias would take.
-    pub fn address_taken_by_alias(
-        &self,
-        before: Option<&Account>,
-        account: &Account,
-    ) -> Option<String> {
-        if matches!(account.kind, AccountKind::Alias(_)) {
-            return None;
-        }
-        let former = before.map(|before| self.located_addresses(before)).unwrap_or_default();
-        let mut gained = self.located_addresses(account);
-        gained.retain(|one| !former.contains(one) && self.has_enabled_alias(one.0, &one.1));
-        let domains = self.domains();
-        let mut addresses = gained.into_iter().filter_map(|(id, local)| {
-            Some(format!("{local}@{}", domains.iter().find(|domain| domain.id == id)?.name))
-        });
-        addresses.find(|one| self.resolve(one).targets != [DeliveryTarget::Mailbox(account.id)])
-    }
-
-    fn has_enabled_alias(&self, domain: DomainId, local: &str) -> bool {
-        self.entries_by_name(domain, local).iter().filter_map(|entry| entry.account()).any(|one| {
-            matches!(one.kind, AccountKind::Alias(_)) && one.state == AccountState::Enabled
-        })
-    }
-
-    /// Returns the addresses of an account that are in the local domains.
-    fn located_addresses(&self, account: &Account) -> Vec<(DomainId, String)> {
-        let own_name = account.user().map(|_| &account.name);
-        let locate = |address: &String| match name::split(address) {
-            Some((local, host)) => Some((self.domain_by_name(&host)?.id, local)),
-            None => Some((account.domain, name::fold(address))),
-        };
-        account.addresses.iter().chain(own_name).filter_map(locate).collect()
-    }
-
-    /// Returns when an address that has had another owner went to its present one.
-    pub fn address_reused_at(&self, domain: DomainId, local: &str) -> Option<Timestamp> {
-        let history = self.get::<AddressHistory>(mail_key(domain, local)).ok().flatten()?;
-        history.owners.last()?.reused
     }
 }

@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_accounts::{AccountError, Conflict};
-use posthouse_api_types::{API_PREFIX, InvalidField, MAX_BODY};
+use posthouse_api_types::{API_PREFIX, AddressOwnerView, InvalidField, MAX_BODY};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_mailbox::{AccessError, MailboxError};
 use posthouse_store::{CallError, Refusal, StoreError};
@@ -35,6 +35,11 @@ pub struct Problem {
     /// The request field that caused the error, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
+    /// For the code `address_taken`, the accounts that have the addresses. If there are some and
+    /// none has an `obstacle`, the request can be repeated with `take_over`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<AddressOwnerView>>)]
+    pub owners: Option<Box<[AddressOwnerView]>>,
 }
 
 impl Problem {
@@ -46,6 +51,7 @@ impl Problem {
             message: message.into(),
             remedy: String::new(),
             field: None,
+            owners: None,
         }
     }
 
@@ -139,7 +145,12 @@ impl From<AccountError> for Problem {
                     Conflict::TransferTarget => conflict("is_successor"),
                     Conflict::OverQuota => conflict("over_quota").field("mail_to"),
                     Conflict::HasAccessRule => conflict("has_access_rule"),
+                    Conflict::DomainNameInUse => conflict("domain_name_in_use"),
                 }
+            }
+            AccountError::AddressTaken { field, message, remedy, owners } => {
+                let problem = Self::new(StatusCode::CONFLICT, "address_taken", message);
+                Self { owners: Some(owners.into()), ..problem.remedy(remedy).field(field) }
             }
             AccountError::Invalid(error) => error.into(),
             AccountError::Unreadable(error) => error.into(),

@@ -5,6 +5,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_net::percent;
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use super::{CliSession, lookup::to_writable, time::parse_expiry, units::parse_value};
 
@@ -18,6 +19,9 @@ pub struct SetArguments {
     /// durations accept units, such as 5GB or 30d; 1 GB is 1024 MB.
     #[arg(required = true, value_name = "FIELD=VALUE")]
     fields: Vec<String>,
+    /// Take a new name or address from the account that has it.
+    #[arg(long)]
+    take_over: bool,
 }
 
 impl SetArguments {
@@ -142,15 +146,33 @@ impl CliSession {
         if fields.is_empty() {
             bail!("no fields were given; specify them as name=value");
         }
-        self.for_each_name(&names, async |name: &str| self.set_one(kind, name, fields).await).await
+        let mut fields = fields.to_vec();
+        for field in &mut fields {
+            if let Some(domain) = field.strip_prefix("domain=")
+                && Uuid::parse_str(domain).is_err()
+            {
+                *field = format!("domain={}", self.id("domains", domain).await?);
+            }
+        }
+        let set = async |name: &str| self.set_one(kind, name, &fields, change.take_over).await;
+        self.for_each_name(&names, set).await
     }
 
-    async fn set_one(&self, kind: &str, name: &str, fields: &[String]) -> Result<String> {
+    async fn set_one(
+        &self,
+        kind: &str,
+        name: &str,
+        fields: &[String],
+        take_over: bool,
+    ) -> Result<String> {
         let (mut before, mut wanted) = (Value::Null, Value::Null);
         let after = self.edit(kind, name, |object| {
             before = object.clone();
             set_fields(object, fields)?;
             wanted = object.clone();
+            if take_over {
+                set(object, "take_over", json!(true))?;
+            }
             Ok(())
         });
         let after = to_writable(after.await?);
@@ -178,6 +200,10 @@ pub(super) fn verify_fields_changed(
     let mut unchanged = Vec::new();
     for field in fields {
         let (path, _) = parse_field(field)?;
+        // The server reports a user's own name as an empty primary address.
+        if kind == "users" && path == "primary_address" {
+            continue;
+        }
         let [before, wanted, after] = [before, wanted, after]
             .map(|state| state.pointer(&format!("/{}", path.replace('.', "/"))));
         if after.is_some() && after == before && !wanted.zip(before).is_some_and(is_equivalent) {
@@ -238,9 +264,9 @@ fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
         ("users", "login_names" | "principals") | (_, "dn" | "mapped") => {
             "This field is synchronised from the external directory; change it there.".to_owned()
         }
-        (_, "mail") => {
-            "This field is derived from `name`; set additional addresses in `addresses`.".to_owned()
-        }
+        ("users", "forwarding") => format!("Use `posthouse user forward {name}`."),
+        (_, "domain_name") => "Set `domain`.".to_owned(),
+        (_, "mail") => "Set `name` or `primary_address`.".to_owned(),
         _ => "This field is read-only.".to_owned(),
     }
 }
@@ -263,7 +289,7 @@ mod tests {
             ("a=b", &["a=1", "ben"], &["a=b"], &["a=1", "ben"]),
             ("anna", &["ben"], &["anna", "ben"], &[]),
         ] {
-            let arguments = SetArguments { name: name.to_owned(), fields: texts(rest) };
+            let arguments = SetArguments { name: name.to_owned(), fields: texts(rest), take_over: false };
             let (found, left) = arguments.names_and_fields();
             assert_eq!((found, left), (texts(names), &texts(fields)[..]));
         }

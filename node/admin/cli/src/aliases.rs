@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
+    address_conflicts::{self, ConvertArguments},
     output::TableColumn,
 };
 
@@ -35,6 +36,9 @@ pub enum AliasCommand {
         /// Addresses or names that receive the mail.
         #[arg(required = true)]
         targets: Vec<String>,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
     },
     /// Change fields of an alias: `'targets=["anna","ben"]' description=Sales`.
     Set(SetArguments),
@@ -43,6 +47,19 @@ pub enum AliasCommand {
         /// Name or pattern.
         name: String,
     },
+    /// List the addresses that several accounts have.
+    Conflicts,
+    /// Take an address from all its owners but one. An alias that loses it is removed.
+    #[command(after_help = "Example:\n  posthouse alias resolve sales@example.com group")]
+    Resolve {
+        /// The full address.
+        address: String,
+        /// The kind, name or ID of the account that keeps the address.
+        owner: String,
+    },
+    /// Replace the aliases that have addresses of a user with that user's forwarding.
+    #[command(after_help = "Example:\n  posthouse alias convert --all --dry-run")]
+    Convert(ConvertArguments),
 }
 
 pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result<()> {
@@ -51,10 +68,10 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
             let page = session.get_as::<AliasPage>(&list.list_path("aliases")).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), ALIASES)
         }
-        AliasCommand::Add { name, domain, targets } => {
+        AliasCommand::Add { name, domain, targets, take_over } => {
             let (local, host) = split_domain(&name, domain.as_deref())?;
             let domain = session.optional_uuid("domains", host).await?;
-            let account = AccountInput { domain, ..AccountInput::named(local) };
+            let account = AccountInput { domain, take_over, ..AccountInput::named(local) };
             let input = AliasInput { account, targets };
             let created = session.post("aliases", &input).await?;
             session.print_success(
@@ -64,6 +81,11 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
         }
         AliasCommand::Set(change) => session.set("aliases", &change).await,
         AliasCommand::Remove { name } => session.remove("aliases", &name).await,
+        AliasCommand::Conflicts => address_conflicts::list(session).await,
+        AliasCommand::Resolve { address, owner } => {
+            address_conflicts::resolve(session, &address, &owner).await
+        }
+        AliasCommand::Convert(arguments) => address_conflicts::convert(session, arguments).await,
     }
 }
 

@@ -44,6 +44,9 @@ Example:
         /// Domain of the contact. Defaults to the primary domain.
         #[arg(long)]
         domain: Option<String>,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
     },
     /// Change fields of a contact: `person.phone=+49-30-1234 published=false`.
     Set(SetArguments),
@@ -63,12 +66,13 @@ pub(super) async fn contact(session: &CliSession, command: ContactCommand) -> Re
         ContactCommand::Show { name } => {
             session.print_object(&session.find("contacts", &name).await?)
         }
-        ContactCommand::Add { name, address, display_name, domain } => {
+        ContactCommand::Add { name, address, display_name, domain, take_over } => {
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let account = AccountInput {
                 domain,
                 addresses: vec![address],
                 display_name,
+                take_over,
                 ..AccountInput::named(&name)
             };
             let body = ContactInput { account, person: PersonView::default() };

@@ -1,6 +1,6 @@
 //! `posthouse domain`: mail domains.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Subcommand;
 use posthouse_api_types::{DomainInput, DomainView};
 use serde_json::{Value, json};
@@ -45,6 +45,16 @@ pub enum DomainCommand {
         /// The alias.
         alias: String,
     },
+    /// Remove a domain alias. Stored addresses in it change to the domain's name.
+    RemoveAlias {
+        /// Domain name.
+        name: String,
+        /// The alias.
+        alias: String,
+        /// Remove the alias although it is in use.
+        #[arg(long)]
+        force: bool,
+    },
     /// Show or set how mail for a domain's disabled or expired users is handled.
     #[command(
         after_help = "Examples:\n  posthouse domain leaver-mail example.com\n  posthouse domain leaver-mail example.com reject\n  posthouse domain leaver-mail example.com --outside true"
@@ -67,6 +77,9 @@ pub enum DomainCommand {
     Remove {
         /// Domain name.
         name: String,
+        /// Remove the domain although aliases, contacts or forwards refer to addresses in it.
+        #[arg(long)]
+        force: bool,
     },
 }
 
@@ -95,10 +108,30 @@ pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Resu
             session.edit_as("domains", &name, add_alias).await?;
             session.print_success(&format!("{alias} is now an alias of {name}."), &Value::Null)
         }
+        DomainCommand::RemoveAlias { name, alias, force } => {
+            remove_alias(session, &name, &alias, force).await
+        }
         DomainCommand::LeaverMail { name, mail, outside } => {
             leavers::mail(session, "domains", &name, mail, outside).await
         }
         DomainCommand::Set(change) => session.set("domains", &change).await,
-        DomainCommand::Remove { name } => session.remove("domains", &name).await,
+        DomainCommand::Remove { name, force } => {
+            let id = session.id("domains", &name).await?;
+            session.delete(&format!("domains/{id}?force={force}")).await?;
+            session.print_success(&format!("{name} was removed."), &Value::Null)
+        }
     }
+}
+
+async fn remove_alias(session: &CliSession, name: &str, alias: &str, force: bool) -> Result<()> {
+    let remove = |object: &mut Value| {
+        let mut domain: DomainInput = serde_json::from_value(object.take())?;
+        let count = domain.aliases.len();
+        domain.aliases.retain(|one| !one.eq_ignore_ascii_case(alias));
+        ensure!(domain.aliases.len() < count, "{alias} is not an alias of {name}");
+        *object = serde_json::to_value(DomainInput { force, ..domain })?;
+        Ok(())
+    };
+    session.edit("domains", name, remove).await?;
+    session.print_success(&format!("{alias} is no longer an alias of {name}."), &Value::Null)
 }

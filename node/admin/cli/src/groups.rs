@@ -99,6 +99,9 @@ pub enum GroupCommand {
         domain: Option<String>,
         /// Members: names of users and groups.
         members: Vec<String>,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
     },
     /// Replace the members of a group, or add and remove individual members.
     #[command(
@@ -178,11 +181,11 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             crate::group_activity::show(session, idle_days).await
         }
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
-        GroupCommand::Add { name, address, domain, members } => {
+        GroupCommand::Add { name, address, domain, members, take_over } => {
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let members = session.group_member_ids(&members).await?;
-            let account = AccountInput { domain, addresses, ..AccountInput::named(&name) };
+            let account = AccountInput { domain, addresses, take_over, ..AccountInput::named(&name) };
             let body = GroupInput { account, members, ..GroupInput::default() };
             let created = session.post("groups", &body).await?;
             session.print_success(&format!("The group {name} was added."), &created)

@@ -64,6 +64,9 @@ Examples:
         /// The site in which the calendar is created and belongs.
         #[arg(long)]
         site: Option<String>,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
     },
     /// Change fields: `capacity=12 'place=3rd floor' room=true window_days=365 ask_managers=true`.
     ///
@@ -114,6 +117,7 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             place,
             site,
             domain,
+            take_over,
         } => {
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
@@ -122,6 +126,7 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
                     domain,
                     display_name,
                     addresses,
+                    take_over,
                     ..AccountInput::named(&name)
                 },
                 room: !equipment,

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_api_types::{
     AccountInput, AccountStateInput, AdminRole, MustChange, NewPassword, PendingAccessChange,
-    SearchIndexRebuild, UserInput, UserPage, UserView,
+    SearchIndexRebuild, UserForwarding, UserInput, UserPage, UserView,
 };
 use serde_json::{Value, json};
 
@@ -80,9 +80,25 @@ Examples:
     Export(ExportArguments),
     /// Change fields of one or more users: `person.phone=+49-30-1234 own_domain_only=true`.
     #[command(
-        after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=5GB person.department=Sales\n  posthouse user set anna protocols.pop3=false expires=2027-03-31"
+        after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=5GB person.department=Sales\n  posthouse user set anna protocols.pop3=false expires=2027-03-31\n  posthouse user set anna primary_address=anna.berg\n  posthouse user set anna domain=branch.example"
     )]
     Set(SetArguments),
+    /// Show or set the forwarding of all mail of a user, who cannot change it.
+    #[command(
+        after_help = "Examples:\n  posthouse user forward anna ben eva@partner.example --copy\n  posthouse user forward anna --off"
+    )]
+    Forward {
+        /// Login name or address.
+        name: String,
+        /// Names or addresses that receive the mail.
+        to: Vec<String>,
+        /// Also deliver the mail to the user's mailbox.
+        #[arg(long, requires = "to")]
+        copy: bool,
+        /// Turn the forwarding off.
+        #[arg(long, conflicts_with_all = ["to", "copy"])]
+        off: bool,
+    },
     /// Set a local user's password.
     #[command(
         after_help = "Example:\n  posthouse user password anna --generate-password --must-change"
@@ -190,6 +206,15 @@ pub struct AddUser {
     /// Domain. Defaults to the primary domain.
     #[arg(long)]
     domain: Option<String>,
+    /// Primary address. Defaults to the login name.
+    #[arg(long)]
+    primary_address: Option<String>,
+    /// Additional address. Can be repeated.
+    #[arg(long = "address", value_name = "ADDRESS")]
+    addresses: Vec<String>,
+    /// Take the name and the addresses from the accounts that have them.
+    #[arg(long)]
+    take_over: bool,
     /// Administrative rights: none, own_domain, help_desk, read_only or full.
     #[arg(long, default_value = "none")]
     rights: String,
@@ -214,6 +239,10 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
         UserCommand::Import(arguments) => user_import::import(session, arguments).await,
         UserCommand::Export(arguments) => user_import::export(session, arguments).await,
         UserCommand::Set(change) => session.set("users", &change).await,
+        UserCommand::Forward { name, to, copy, off } => {
+            let wanted = (off || !to.is_empty()).then_some(UserForwarding { to, copy });
+            forward(session, &name, wanted).await
+        }
         UserCommand::Password { name, password, must_change } => {
             let (password, generated) = read_password(&password)?;
             let id = session.id("users", &name).await?;
@@ -261,6 +290,25 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
         UserCommand::Offboard(arguments) => procedures::offboard(session, arguments).await,
         UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
     }
+}
+
+/// Sets the forwarding if one is given, and shows it.
+async fn forward(session: &CliSession, name: &str, wanted: Option<UserForwarding>) -> Result<()> {
+    let path = format!("users/{}", session.id("users", name).await?);
+    let response = match wanted {
+        Some(wanted) => session.put(&format!("{path}/forwarding"), &wanted).await?,
+        None => session.get(&path).await?,
+    };
+    let forwarding = serde_json::from_value::<UserView>(response)?.forwarding;
+    let text = match &forwarding {
+        Some(UserForwarding { to, copy }) => {
+            let kept = if *copy { "a" } else { "no" };
+            let to = to.join(", ");
+            format!("Mail for {name} is forwarded to {to}; the mailbox keeps {kept} copy.")
+        }
+        None => format!("No administrator's forwarding is set for {name}."),
+    };
+    session.print_success(&text, &json!(forwarding))
 }
 
 async fn set_state(
@@ -349,6 +397,9 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
         account: AccountInput {
             domain,
             display_name: add.display_name,
+            primary_address: add.primary_address,
+            addresses: add.addresses,
+            take_over: add.take_over,
             ..AccountInput::named(&add.name)
         },
         rights: serde_json::from_value::<AdminRole>(json!(add.rights))

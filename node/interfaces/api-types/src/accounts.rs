@@ -61,7 +61,11 @@ pub struct AccountView {
     pub display_name: String,
     /// The primary address; empty if the account has none.
     pub mail: String,
-    /// Additional addresses: local parts in the account's domain, or full addresses.
+    /// The address that was chosen as the primary one. It is empty if `mail` follows the username
+    /// or the external directory.
+    #[serde(default)]
+    pub primary_address: String,
+    /// The addresses besides the username: local parts in the account's domain, or full addresses.
     pub addresses: Vec<String>,
     /// Whether the account comes from an external directory and is managed there.
     pub mapped: bool,
@@ -84,7 +88,8 @@ pub struct AccountView {
 /// The fields that can be set on every account.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct AccountInput {
-    /// The domain ID. The default is the primary domain. It cannot be changed later.
+    /// The domain ID. The default is the primary domain. Changing it moves a user, group or
+    /// resource, whose addresses keep working.
     #[serde(default)]
     pub domain: Option<Uuid>,
     /// The name within the domain.
@@ -92,10 +97,19 @@ pub struct AccountInput {
     /// The display name.
     #[serde(default)]
     pub display_name: String,
-    /// Additional addresses: local parts in the account's domain, or full addresses in local
-    /// domains.
+    /// The primary address, which is added to the addresses. If it is empty, the external directory
+    /// decides, or else the username is used, or else the first address. If it is omitted, the
+    /// primary address stays as long as the account has it. In a request with `changed`, the
+    /// present value counts as omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary_address: Option<String>,
+    /// The addresses besides the username: local parts in the account's domain, or full addresses
+    /// in local domains.
     #[serde(default)]
     pub addresses: Vec<String>,
+    /// Whether the name and the addresses are taken from the accounts that have them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub take_over: bool,
     /// Whether the account appears in the address book. The default is true.
     #[serde(default = "yes")]
     pub published: bool,

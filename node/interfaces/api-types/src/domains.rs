@@ -47,4 +47,7 @@ pub struct DomainInput {
     /// The size limit in bytes for messages from users who have no limit of their own. 0 removes
     /// the limit. If this is omitted, the limit is kept.
     pub max_message_bytes: Option<u64>,
+    /// Confirms the removal of domain aliases that are in use.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }

@@ -22,6 +22,19 @@ pub enum ForwardSource {
     Alias,
     /// The user's entry in the external directory.
     Directory,
+    /// The forwarding that an administrator has set for the user.
+    UserForwarding,
+}
+
+/// The forwarding of the mail for all addresses of a user, who cannot change it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UserForwarding {
+    /// The recipients: full addresses, or names in the user's domain. An empty list turns the
+    /// forwarding off.
+    pub to: Vec<String>,
+    /// Whether the user's mailbox also receives a copy.
+    #[serde(default)]
+    pub copy: bool,
 }
 
 /// An address to which some or all of a mailbox's mail is forwarded.

@@ -37,6 +37,9 @@ pub struct UserView {
     /// none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<crate::SyncConflictView>,
+    /// The forwarding that an administrator has set; null if there is none.
+    #[serde(default)]
+    pub forwarding: Option<crate::UserForwarding>,
     /// What the external directory says about the user; null for a local user.
     #[serde(default)]
     pub directory_state: Option<DirectoryState>,

@@ -6,13 +6,16 @@ use posthouse_api_types::{AccountInput, PersonView, validate};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change,
-    ChangeRefusedError, Directory, DomainId, MailLimits, Person, Rights, SendAs, User, key, name,
-    new_id,
+    ChangeRefusedError, Directory, DomainId, GroupInfo, HostedAddress, ListFunction, MailLimits,
+    Person, Rights, SendAs, User, key, name, new_id,
 };
 use posthouse_smtp_proto::Address;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Conflict, aliases, escalation, rights::effective_rights};
+use crate::{
+    AccountError, AdminContext, Conflict, Draft, address_claims, address_edits, domain_moves,
+    escalation, rights::effective_rights,
+};
 
 /// Returns the name of a domain, or an empty string if the domain was removed.
 pub fn domain_name(directory: &Directory, id: DomainId) -> String {
@@ -78,11 +81,48 @@ pub fn build(
     before: Option<&Account>,
     input: &AccountInput,
     kind: AccountKind,
-) -> Result<Account, AccountError> {
+) -> Result<Draft, AccountError> {
+    let domain = domain_for(context, before, input)?;
+    let mut draft = build_unclaimed(context, before, (input, domain), kind)?;
+    let account = &draft.account;
+    // A mapped user moves, and so gains this address, only after the account has been stored.
+    let moved_name = (account.user().is_some() && account.domain != domain)
+        .then(|| HostedAddress { domain, local: account.name.clone() });
+    draft.releases =
+        address_claims::claim(context, account, moved_name.as_slice(), input.take_over)?;
+    Ok(draft)
+}
+
+/// Builds the group of a new mailing list, which also needs addresses such as `news-subscribe`.
+pub fn build_mailing_list(
+    context: &AdminContext,
+    input: &AccountInput,
+) -> Result<Draft, AccountError> {
+    let domain = domain_for(context, None, input)?;
+    let primary_address = Some(input.name.to_lowercase());
+    let input = AccountInput { primary_address, ..input.clone() };
+    let kind = AccountKind::Group(GroupInfo::default());
+    let mut draft = build_unclaimed(context, None, (&input, domain), kind)?;
+    let name = &draft.account.name;
+    let functions = ListFunction::SUFFIXES.iter().map(|(suffix, _)| format!("{name}-{suffix}"));
+    let locals = std::iter::once(name.clone()).chain(functions);
+    let implied: Vec<_> = locals.map(|local| HostedAddress { domain, local }).collect();
+    draft.releases = address_claims::claim(context, &draft.account, &implied, input.take_over)?;
+    Ok(draft)
+}
+
+/// `domain` is the one that the account will be in.
+fn build_unclaimed(
+    context: &AdminContext,
+    before: Option<&Account>,
+    (input, domain): (&AccountInput, DomainId),
+    kind: AccountKind,
+) -> Result<Draft, AccountError> {
     let now = context.env.clock.now();
+    let mapped = before.filter(|before| before.origin != AccountOrigin::Local);
     let mut account = Account {
         id: before.map_or_else(|| AccountId(new_id()), |before| before.id),
-        domain: domain_for(context, before, input)?,
+        domain: mapped.map_or(domain, |before| before.domain),
         name: validate::line("name", &input.name)?.to_lowercase(),
         display_name: validate::line("display_name", &input.display_name)?,
         addresses: Vec::new(),
@@ -97,22 +137,45 @@ pub fn build(
     if account.name.is_empty() {
         return Err(AccountError::invalid("name", "a name is required"));
     }
-    account.addresses =
-        normalise_addresses(&context.directory, account.domain, "addresses", &input.addresses)?;
-    if let Some(own) = context.caller.domain_scope {
-        check_addresses_in_domain(context, own, &account.addresses)?;
-    }
-    escalation::check_no_mail_interception(context, &account)?;
-    aliases::check_addresses_not_taken(&context.directory, before, &account)?;
-    if matches!(account.kind, AccountKind::Group(_)) {
-        escalation::check_no_cross_domain_grant(context, before, &account)?;
-    }
     if let Some(before) = before {
         keep_details(before, &mut account);
         check_unchanged_since(before, input.changed)?;
         check_mapped_fields_unchanged(before, &account)?;
     }
-    Ok(account)
+    let mut draft = Draft::from(account);
+    address_edits::apply(&context.directory, before, (input, domain), &mut draft)?;
+    if let Some(before) = before.filter(|before| before.domain != domain) {
+        draft.follow_ups.extend(domain_moves::plan(context, before, domain)?);
+    }
+    check_scope(context, before, &draft.account)?;
+    Ok(draft)
+}
+
+/// Fails if a domain administrator would gain something beyond the own domain and rights.
+fn check_scope(
+    context: &AdminContext,
+    before: Option<&Account>,
+    account: &Account,
+) -> Result<(), AccountError> {
+    if let Some(own) = context.caller.domain_scope {
+        // An account that has moved keeps addresses in its former domain.
+        let mut added = account.addresses.clone();
+        added.retain(|address| before.is_none_or(|before| !before.addresses.contains(address)));
+        check_addresses_in_domain(context, own, &added)?;
+    }
+    escalation::check_no_mail_interception(context, account)?;
+    if matches!(account.kind, AccountKind::Group(_)) {
+        escalation::check_no_cross_domain_grant(context, before, account)?;
+    }
+    Ok(())
+}
+
+/// Appends the name of `domain` to an address that is only a local part.
+pub(crate) fn qualified(directory: &Directory, domain: DomainId, address: &str) -> String {
+    match address.contains('@') {
+        true => address.to_owned(),
+        false => format!("{address}@{}", domain_name(directory, domain)),
+    }
 }
 
 /// Restores the details of a person that no request contains.
@@ -158,14 +221,8 @@ fn domain_for(
 ) -> Result<DomainId, AccountError> {
     let domains = context.directory.domains();
     let domain = match (input.domain.map(DomainId), before) {
-        (Some(id), Some(before)) if id != before.domain => {
-            return Err(AccountError::invalid(
-                "domain",
-                "an account cannot be moved to another domain",
-            ));
-        }
-        (_, Some(before)) => before.domain,
-        (Some(id), None) => id,
+        (Some(id), _) => id,
+        (None, Some(before)) => before.domain,
         (None, None) => context
             .caller
             .domain_scope
@@ -305,7 +362,7 @@ pub(crate) fn quota_bytes(context: &AdminContext, given: u64) -> Option<u64> {
 pub async fn replace(
     context: &AdminContext,
     before: &Account,
-    account: Account,
+    account: impl Into<Draft>,
 ) -> Result<Arc<Account>, AccountError> {
     replace_with(context, before, account, Vec::new()).await
 }
@@ -314,7 +371,7 @@ pub async fn replace(
 pub async fn replace_with(
     context: &AdminContext,
     before: &Account,
-    account: Account,
+    account: impl Into<Draft>,
     extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, AccountError> {
     let changes = [guarded_changes(context, before, account), extra_changes].concat();
@@ -326,16 +383,17 @@ pub async fn replace_with(
 pub(crate) fn guarded_changes(
     context: &AdminContext,
     before: &Account,
-    mut account: Account,
+    account: impl Into<Draft>,
 ) -> Vec<Change> {
+    let mut draft: Draft = account.into();
     // The state of `before` may come from a pending block, which an edit must not make permanent.
-    if account.state == before.state
+    if draft.account.state == before.state
         && let Some(replicated) = context.directory.replicated_account(before.id)
     {
-        account.state = replicated.state;
+        draft.account.state = replicated.state;
     }
     let same = Change::IfUnchanged { account: before.id, changed: before.changed };
-    vec![same, Change::PutAccount(Box::new(account))]
+    [vec![same], draft.into_changes()].concat()
 }
 
 /// Returns a copy of the group with the membership changes applied.
@@ -348,19 +406,19 @@ pub(crate) fn with_members(group: &Account, add: &[AccountId], remove: &[Account
 }
 
 /// Stores a new account.
-pub async fn put(context: &AdminContext, account: Account) -> Result<Arc<Account>, AccountError> {
+pub async fn put(context: &AdminContext, account: impl Into<Draft>) -> Result<Arc<Account>, AccountError> {
     put_with(context, account, Vec::new()).await
 }
 
 /// Stores an account and applies `extra_changes` atomically with it.
 pub async fn put_with(
     context: &AdminContext,
-    account: Account,
+    account: impl Into<Draft>,
     extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, AccountError> {
-    let id = account.id;
-    let put = Change::PutAccount(Box::new(account));
-    store(context, id, [vec![put], extra_changes].concat()).await
+    let draft: Draft = account.into();
+    let id = draft.account.id;
+    store(context, id, [draft.into_changes(), extra_changes].concat()).await
 }
 
 async fn store(

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use posthouse_api_types::{AccountInput, AliasInput, InvalidField};
+use posthouse_api_types::{AliasInput, InvalidField};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AliasInfo, Change, Directory, DomainId, name,
+    Account, AccountId, AccountKind, AliasInfo, Change, Directory, DomainId, HostedAddress, name,
+    new_id,
 };
 use posthouse_filter::rules::reaches_external;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, users};
+use crate::{AccountError, AdminContext, account, escalation, users};
 
 /// Creates an alias.
 pub async fn create(
@@ -55,14 +56,24 @@ pub fn validate_targets(
     if targets.is_empty() {
         return Err(AccountError::invalid("targets", "an alias needs at least one target"));
     }
-    let old_targets = before.map(targets_of).unwrap_or_default();
-    let mut new = targets.iter().filter(|target| !old_targets.contains(target));
-    new.clone().try_for_each(|target| account::check_target_syntax("targets", target))?;
+    check_new_targets(context, "targets", &targets, before.map(targets_of).unwrap_or_default())?;
+    Ok(targets)
+}
+
+/// Checks the targets of an alias or a forwarding that are not among the `known` ones.
+pub(crate) fn check_new_targets(
+    context: &AdminContext,
+    field: &'static str,
+    targets: &[String],
+    known: &[String],
+) -> Result<(), AccountError> {
+    let mut new = targets.iter().filter(|target| !known.contains(target));
+    new.clone().try_for_each(|target| account::check_target_syntax(field, target))?;
     if new.any(|target| is_restricted_list_in_other_domain(context, target)) {
         let text = "a target in another domain does not accept mail from all senders";
         return Err(AccountError::forbidden(text));
     }
-    Ok(targets)
+    Ok(())
 }
 
 /// Returns whether `address` is a list with sender restrictions in a domain that the caller does
@@ -77,22 +88,7 @@ pub fn is_restricted_list_in_other_domain(context: &AdminContext, address: &str)
     list.is_some_and(|list| !context.caller.can_see(list.domain))
 }
 
-/// Fails if an alias would take the mail of an address that the account gains.
-pub(crate) fn check_addresses_not_taken(
-    directory: &Directory,
-    before: Option<&Account>,
-    account: &Account,
-) -> Result<(), AccountError> {
-    let Some(address) = directory.address_taken_by_alias(before, account) else { return Ok(()) };
-    let is_name = account.user().is_some()
-        && name::split(&address).is_some_and(|(local, _)| local == name::fold(&account.name));
-    let text = format!("the alias {address} receives the mail for this address");
-    Err(InvalidField::new(if is_name { "name" } else { "addresses" }, text)
-        .remedy("Remove or rename the alias under Accounts › Aliases first.")
-        .into())
-}
-
-fn targets_of(alias: &Account) -> &[String] {
+pub(crate) fn targets_of(alias: &Account) -> &[String] {
     match &alias.kind {
         AccountKind::Alias(info) => &info.targets,
         _ => &[],
@@ -100,10 +96,7 @@ fn targets_of(alias: &Account) -> &[String] {
 }
 
 fn qualified_target(directory: &Directory, alias: &Account, target: &str) -> String {
-    match target.contains('@') {
-        true => target.to_owned(),
-        false => format!("{target}@{}", account::domain_name(directory, alias.domain)),
-    }
+    account::qualified(directory, alias.domain, target)
 }
 
 /// Returns the targets of an alias as full addresses, except those of `user`.
@@ -116,7 +109,8 @@ pub(crate) fn forwarding_targets(
     all.filter(|to| user.is_none_or(|user| !directory.is_address_of(user.id, to))).collect()
 }
 
-/// Returns the aliases that have one of the user's addresses, and thereby forward that user's mail.
+/// Returns the aliases of an earlier release that have one of the user's addresses, and thereby
+/// forward that user's mail.
 pub(crate) fn forwarding(context: &AdminContext, user: AccountId) -> Vec<Account> {
     let all = context.directory.aliases_with_owners().into_iter();
     let own = all.filter(|(_, owner)| owner.as_ref().is_some_and(|owner| owner.id == user));
@@ -165,44 +159,40 @@ pub(crate) fn plan_redirection(
             "the recipient has no address to which an alias could deliver",
         )
     })?;
-    let mut planned: Vec<Account> = Vec::new();
-    for address in context.directory.addresses_of(user.id) {
-        let Some((local, host)) = name::split(&address) else { continue };
-        let Some(domain) = context.directory.domain_by_name(&host) else { continue };
-        let is_planned =
-            planned.iter().any(|alias| alias.domain == domain.id && alias.name == local);
-        if is_planned || has_alias_or_group(context, domain.id, &local, &address) {
+    let directory = &context.directory;
+    // A user who has already given up the name has one that ends with a part of the id.
+    let id_tail = user.id.0.simple().to_string().split_off(24);
+    let mut planned = Vec::new();
+    for address in hosted_addresses(directory, user) {
+        let is_shared = directory.address_owners(&address).iter().any(|one| one.account != user.id);
+        if is_shared || address.local.ends_with(&id_tail) {
             continue;
         }
-        if name::pattern(&local).is_none()
-            || name::is_wildcard(&local)
-            || !context.caller.can_see(domain.id)
+        if name::pattern(&address.local).is_none()
+            || name::is_wildcard(&address.local)
+            || !context.caller.can_see(address.domain)
         {
+            let address = directory.full_address(&address);
             let text = format!("you cannot create an alias for the address {address}");
             return Err(InvalidField::new("keep_addresses", text)
                 .remedy("Remove this address from the user, or do not keep the addresses.")
                 .into());
         }
-        let input = AccountInput { domain: Some(domain.id.0), ..AccountInput::named(local) };
         let kind = AccountKind::Alias(AliasInfo { targets: vec![target.clone()] });
-        planned.push(account::build(context, None, &input, kind)?);
+        let alias = Account::new(AccountId(new_id()), address.domain, address.local, kind);
+        escalation::check_no_mail_interception(context, &alias)?;
+        planned.push(alias);
     }
     Ok(planned)
 }
 
-/// Returns whether an address already reaches other recipients. A new alias would add a target to
-/// an existing alias, and would take the mail away from a group.
-fn has_alias_or_group(
-    context: &AdminContext,
-    domain: DomainId,
-    local: &str,
-    address: &str,
-) -> bool {
-    let named = context.directory.entries_by_name(domain, local);
-    let owners = context.directory.accounts_by_address(address);
-    named
-        .iter()
-        .filter_map(|entry| entry.account())
-        .any(|account| matches!(account.kind, AccountKind::Alias(_)))
-        || owners.iter().any(|account| matches!(account.kind, AccountKind::Group(_)))
+/// Returns the distinct addresses of an account in hosted domains, with the primary one first.
+pub(crate) fn hosted_addresses(directory: &Directory, account: &Account) -> Vec<HostedAddress> {
+    let mut all: Vec<HostedAddress> = Vec::new();
+    for address in directory.addresses_of(account.id) {
+        let hosted = directory.hosted_address(&address, account.domain);
+        let new = hosted.filter(|one| !all.contains(one));
+        all.extend(new);
+    }
+    all
 }

@@ -1,6 +1,6 @@
 //! Errors of account administration.
 
-use posthouse_api_types::InvalidField;
+use posthouse_api_types::{AddressOwnerView, InvalidField};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_retention::RetentionError;
 use posthouse_store::CallError;
@@ -21,6 +21,14 @@ pub enum AccountError {
     /// The state of an account does not allow the operation.
     #[error("{message}")]
     Conflict { kind: Conflict, message: String, remedy: String },
+    /// Other accounts have addresses that the account would gain.
+    #[error("{message}")]
+    AddressTaken {
+        field: &'static str,
+        message: String,
+        remedy: String,
+        owners: Vec<AddressOwnerView>,
+    },
     #[error(transparent)]
     Invalid(#[from] InvalidField),
     #[error(transparent)]
@@ -46,6 +54,8 @@ pub enum Conflict {
     OverQuota,
     /// An access rule applies to the group.
     HasAccessRule,
+    /// A name of a domain is still in use.
+    DomainNameInUse,
 }
 
 impl AccountError {

@@ -15,8 +15,8 @@ use crate::{
 };
 
 /// Fails if the account's name or one of its addresses already belongs to an administrator with
-/// higher rights than the caller. The account could otherwise intercept that administrator's mail:
-/// an alias takes precedence over a user with the same address, and a group receives a copy.
+/// higher rights than the caller. The account could otherwise intercept that administrator's mail,
+/// with a subaddress or with an address that an earlier release has given to both.
 pub(crate) fn check_no_mail_interception(
     context: &AdminContext,
     account: &Account,

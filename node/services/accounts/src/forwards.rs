@@ -16,7 +16,7 @@ use posthouse_mailbox::MailboxRules;
 use posthouse_store::{CallResult, Stores};
 use uuid::Uuid;
 
-use crate::{AdminContext, account, aliases, removal::address_or_name};
+use crate::{AdminContext, account, aliases, removal::address_or_name, user_forwarding};
 
 /// How long a store is waited for. It may be in a site that is cut off.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -84,6 +84,7 @@ pub async fn all(context: &AdminContext) -> Forwards {
         items.extend(computed(context, user, &scripts));
         items.extend(of_leaver(context, user));
         items.extend(of_source(context, user));
+        items.extend(of_user(context, user));
     }
     items.extend(of_aliases(context));
     items.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
@@ -198,11 +199,33 @@ pub(crate) fn of_source(context: &AdminContext, user: &Account) -> Option<Forwar
         ForwardTo::Account(id) => address_or_name(directory, &*directory.account(id)?),
     };
     let view = view(directory, &address_or_name(directory, user), to, ForwardSource::Directory);
-    let is_in_effect = !user.has_left(context.env.clock.now())
+    let forward = as_forward_of(context, user, view);
+    let is_replaced = user_forwarding::view(directory, user.id).is_some();
+    Some(ForwardView { suspended: forward.suspended || is_replaced, ..forward })
+}
+
+/// Returns the forwarding that an administrator has set for a user.
+fn of_user(context: &AdminContext, user: &Account) -> Vec<ForwardView> {
+    let directory = &context.directory;
+    let forward = |to| {
+        let from = address_or_name(directory, user);
+        as_forward_of(context, user, view(directory, &from, to, ForwardSource::UserForwarding))
+    };
+    let recipients = user_forwarding::view(directory, user.id).unwrap_or_default().to;
+    recipients.into_iter().map(forward).collect()
+}
+
+fn as_forward_of(context: &AdminContext, user: &Account, view: ForwardView) -> ForwardView {
+    let suspended = !is_in_effect(context, user) || (view.external && is_confined(context, user));
+    ForwardView { user: Some(user.id.0), suspended, ..view }
+}
+
+/// Returns whether a user's forwarding applies, which a policy for leavers can replace.
+pub(crate) fn is_in_effect(context: &AdminContext, user: &Account) -> bool {
+    let directory = &context.directory;
+    !user.has_left(context.env.clock.now())
         || directory.leaver_mail(user.id) == Ok(None)
-            && directory.leaver_policy(user.domain).is_ok_and(|one| one.mail == LeaverMail::Keep);
-    let suspended = !is_in_effect || (view.external && is_confined(context, user));
-    Some(ForwardView { user: Some(user.id.0), suspended, ..view })
+            && directory.leaver_policy(user.domain).is_ok_and(|one| one.mail == LeaverMail::Keep)
 }
 
 /// Returns the targets of the aliases that have a user's address, and the external targets of all

@@ -11,7 +11,7 @@ use posthouse_directory::{
 use uuid::Uuid;
 
 use crate::{
-    AccountError, AdminContext, Conflict, account, dynamic_groups, escalation, group_senders,
+    AccountError, AdminContext, Conflict, Draft, account, dynamic_groups, escalation, group_senders,
 };
 
 /// Creates a group.
@@ -41,7 +41,7 @@ fn plan(
     context: &AdminContext,
     before: Option<&Account>,
     input: &GroupInput,
-) -> Result<(Account, Vec<Change>), AccountError> {
+) -> Result<(Draft, Vec<Change>), AccountError> {
     let condition = dynamic_groups::wanted(context, before, input)?;
     let members = match condition {
         Some(_) => Vec::new(),
@@ -53,10 +53,11 @@ fn plan(
         dynamic_groups::check_none_among(&context.directory, "members", &members)?;
     }
     let kind = AccountKind::Group(GroupInfo { members, rights });
-    let account = account::build(context, before, &input.account, kind)?;
-    let mut changes = mail_policy_changes(context, &account, input)?;
-    changes.extend(dynamic_groups::change(&context.directory, account.id, condition.as_ref()));
-    Ok((account, changes))
+    let draft = account::build(context, before, &input.account, kind)?;
+    let mut changes = mail_policy_changes(context, &draft.account, input)?;
+    let id = draft.account.id;
+    changes.extend(dynamic_groups::change(&context.directory, id, condition.as_ref()));
+    Ok((draft, changes))
 }
 
 /// Returns whether the members have privileges other than the group's own role.

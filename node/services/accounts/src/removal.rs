@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_api_types::{MailboxTransferView, RemovalView};
 use posthouse_calendar::{CalendarError, CalendarService};
 use posthouse_directory::{
-    Account, AccountId, AccountOrigin, AccountState, Change, Directory, MailboxTransfer,
+    Account, AccountId, AccountOrigin, AccountState, Change, Directory, Feature, MailboxTransfer,
     SourceState,
 };
 use posthouse_retention::retained;
@@ -329,8 +329,14 @@ async fn start_transfer(
         transfer.set(account.id),
         Change::Audit(text),
     ];
-    // An alias takes precedence over a user, so the addresses work throughout the transfer.
-    changes.extend(new_aliases.into_iter().map(|alias| Change::PutAccount(Box::new(alias))));
+    for alias in new_aliases {
+        // Below that level, the alias takes precedence over the user who still has the address.
+        if context.directory.supports(Feature::AddressOwners) {
+            let address = (alias.domain, alias.name.clone()).into();
+            changes.push(Change::ReleaseAddress { account: account.id, address });
+        }
+        changes.push(Change::PutAccount(Box::new(alias)));
+    }
     context.directory.change(context.caller.actor.clone(), Change::All(changes)).await?;
     Ok(())
 }

@@ -9,7 +9,7 @@ use posthouse_directory::{
 use posthouse_groupware::booking::{DEFAULT_WINDOW_DAYS, MAX_ALLOWED_CONFLICTS, MAX_WINDOW_DAYS};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, sites};
+use crate::{AccountError, AdminContext, Draft, account, sites};
 
 /// The maximum number of managers of a resource, and of listed bookers.
 const MAX_MANAGERS: usize = 100;
@@ -78,9 +78,10 @@ fn booking_changes(
 pub fn plan(
     context: &AdminContext,
     input: &ResourceInput,
-) -> Result<(Account, Vec<Change>), AccountError> {
+) -> Result<(Draft, Vec<Change>), AccountError> {
     let kind = account_kind(input, context, &[])?;
-    let mut account = account::build(context, None, &input.account, kind)?;
+    let mut draft = account::build(context, None, &input.account, kind)?;
+    let account = &mut draft.account;
     // Names are stored in lower case, so the display name preserves the spelling that was entered.
     let entered = validate::line("name", &input.account.name)?;
     if account.display_name.is_empty() && entered != account.name {
@@ -88,9 +89,9 @@ pub fn plan(
     }
     let store = sites::new_store(context, input.site.as_deref())?;
     let mut changes = vec![Change::SetStore { account: account.id, store }];
-    changes.extend(sites::changes(context, &account, input.site.as_deref())?);
+    changes.extend(sites::changes(context, account, input.site.as_deref())?);
     changes.extend(booking_changes(input, context, account.id)?);
-    Ok((account, changes))
+    Ok((draft, changes))
 }
 
 pub async fn update(
@@ -100,10 +101,10 @@ pub async fn update(
 ) -> Result<Arc<Account>, AccountError> {
     let before = account::find_modifiable(context, "resource", id)?;
     let kind = account_kind(input, context, managers_of(&before))?;
-    let account = account::build(context, Some(&before), &input.account, kind)?;
-    let mut changes = booking_changes(input, context, account.id)?;
-    changes.extend(sites::changes(context, &account, input.site.as_deref())?);
-    account::replace_with(context, &before, account, changes).await
+    let draft = account::build(context, Some(&before), &input.account, kind)?;
+    let mut changes = booking_changes(input, context, before.id)?;
+    changes.extend(sites::changes(context, &draft.account, input.site.as_deref())?);
+    account::replace_with(context, &before, draft, changes).await
 }
 
 pub async fn set_managers(

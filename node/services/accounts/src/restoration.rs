@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use posthouse_api_types::{AccountInput, PersonView, UserInput};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Person, RetainedMailbox, Rights, User,
+    Account, AccountId, AccountKind, Change, DomainId, Person, RetainedMailbox, Rights, User,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_retention::retained;
 
-use crate::{AccountError, AdminContext, account, rights::effective_rights, users};
+use crate::{
+    AccountError, AdminContext, account, address_claims, rights::effective_rights, users,
+};
 
 /// Creates the user, and returns the former addresses and groups that were not restored.
 ///
@@ -23,12 +25,13 @@ pub async fn restore(
 ) -> Result<(Arc<Account>, Vec<String>), AccountError> {
     let label = former.label(id);
     retained::check_no_transfer(&context.directory, id, &label)?;
-    let has_same_name = input.account.name.trim().to_lowercase() == former.name
-        && users::domain_of(context, input.account.domain).ok() == former.domain;
+    let domain = users::domain_of(context, input.account.domain)?;
+    let has_same_name =
+        input.account.name.trim().to_lowercase() == former.name && Some(domain) == former.domain;
     let mut changes = retained::reattach_changes(&context.directory, id, &label);
     let mut omitted = Vec::new();
     if is_same_person.unwrap_or(has_same_name) {
-        omitted.extend(restore_addresses(context, former, &mut input.account));
+        omitted.extend(restore_addresses(context, former, domain, &mut input.account));
         if account::validate_person(&input.person)? == Person::default() {
             input.person = PersonView::from(&former.person);
         }
@@ -52,6 +55,7 @@ pub async fn restore(
 fn restore_addresses(
     context: &AdminContext,
     former: &RetainedMailbox,
+    domain: DomainId,
     input: &mut AccountInput,
 ) -> Vec<String> {
     // An earlier release recorded only the addresses at which the user received mail.
@@ -59,31 +63,44 @@ fn restore_addresses(
     let received = former.addresses.iter().filter(|address| !address.starts_with(&own_prefix));
     let addresses: Vec<&String> = match former.assigned_addresses.is_empty() {
         true => received.collect(),
-        false => former.assigned_addresses.iter().collect(),
+        false => former.assigned_addresses.iter().filter(|one| **one != former.name).collect(),
     };
     let mut omitted = Vec::new();
     for address in addresses {
         if input.addresses.iter().any(|given| given.eq_ignore_ascii_case(address)) {
             continue;
         }
-        match check_address(context, input, address) {
+        match check_address(context, input, domain, address) {
             Ok(()) => input.addresses.push(address.clone()),
             Err(error) => omitted.push(format!("the address {address}: {error}")),
         }
     }
+    let hosted = |address: &String| context.directory.hosted_address(address, domain);
+    if let Some(primary) = former.addresses.first().and_then(hosted)
+        && input.primary_address.as_ref().is_none_or(String::is_empty)
+    {
+        let restored = input.addresses.iter().find(|one| hosted(one).as_ref() == Some(&primary));
+        input.primary_address = restored.cloned();
+    }
     omitted
 }
 
+/// A former address is never taken over, because the request does not name it.
 fn check_address(
     context: &AdminContext,
     input: &AccountInput,
+    domain: DomainId,
     address: &str,
 ) -> Result<(), AccountError> {
+    let hosted = context.directory.hosted_address(address, domain);
+    let hosted =
+        hosted.ok_or_else(|| AccountError::invalid("addresses", "its domain is not hosted"))?;
     let input = AccountInput { addresses: vec![address.to_owned()], ..input.clone() };
-    let user = User { store: Some(users::new_store(context)), ..User::default() };
-    let candidate = account::build(context, None, &input, AccountKind::User(user))?;
-    context.directory.validate_new_account(&candidate)?;
-    Ok(())
+    account::build(context, None, &input, AccountKind::User(User::default()))?;
+    match (hosted.domain, &hosted.local) == (domain, &input.name.trim().to_lowercase()) {
+        true => Ok(()),
+        false => address_claims::check_free(context, &hosted),
+    }
 }
 
 fn rejoin(

@@ -10,7 +10,7 @@ use crate::{
     user_state, users,
 };
 
-fn context(node: &TestNode, domain_scope: Option<DomainId>) -> AdminContext {
+pub(crate) fn context(node: &TestNode, domain_scope: Option<DomainId>) -> AdminContext {
     let rights = if domain_scope.is_some() { Rights::OwnDomain } else { Rights::Full };
     AdminContext {
         directory: node.directory.clone(),

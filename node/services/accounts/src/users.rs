@@ -14,7 +14,7 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, restrictions, sites, templates, user_state};
+use crate::{AccountError, AdminContext, Draft, account, restrictions, sites, templates, user_state};
 
 fn mail_limits(input: &UserInput) -> MailLimits {
     MailLimits {
@@ -149,7 +149,7 @@ impl GroupCache {
 /// A validated user that has not been stored yet.
 // This type holds a secret, so it must not implement `Debug`.
 pub struct PlannedUser {
-    account: Account,
+    draft: Draft,
     join: Vec<Arc<Account>>,
     limits: MailLimits,
     protocols: BTreeMap<String, bool>,
@@ -185,22 +185,23 @@ pub async fn plan(
         store: Some(sites::new_store(context, input.site.as_deref())?),
         ..User::default()
     };
-    let mut account = account::build(context, None, &input.account, AccountKind::User(user))?;
+    let mut draft = account::build(context, None, &input.account, AccountKind::User(user))?;
     if let Some(password) = &input.password
-        && let Some(problem) = context.auth.new_password_problem(&account, password).await
+        && let Some(problem) = context.auth.new_password_problem(&draft.account, password).await
     {
         return Err(AccountError::invalid("password", problem));
     }
-    account.state = user_state::state(context, &account, input.enabled.unwrap_or(true), "")?;
-    restrictions::set_expiry(context, &mut account, input.expires)?;
-    let addresses = context.directory.validate_new_account(&account)?;
-    let limits = permitted_limits(context, &account, &input)?;
+    let is_enabled = input.enabled.unwrap_or(true);
+    draft.account.state = user_state::state(context, &draft.account, is_enabled, "")?;
+    restrictions::set_expiry(context, &mut draft.account, input.expires)?;
+    let addresses = draft.validate_new(&context.directory)?;
+    let limits = permitted_limits(context, &draft.account, &input)?;
     let protocols = input.protocols.clone();
     // The result is not kept, because a restored user gets another id.
-    restrictions::protocol_changes(context, &account, &protocols)?;
+    restrictions::protocol_changes(context, &draft.account, &protocols)?;
     let UserInput { site, password, must_change_password, .. } = input;
     Ok((
-        PlannedUser { account, join, limits, protocols, site, password, must_change_password },
+        PlannedUser { draft, join, limits, protocols, site, password, must_change_password },
         addresses,
     ))
 }
@@ -224,7 +225,7 @@ pub async fn create_shared_mailbox(
     groups: &[String],
 ) -> Result<Arc<Account>, AccountError> {
     let mut planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
-    planned.account.state = AccountState::SharedMailbox;
+    planned.draft.account.state = AccountState::SharedMailbox;
     planned.password = None;
     let (account, changes) = finalise(context, planned).await?;
     put_new(context, account, changes).await
@@ -239,7 +240,7 @@ pub async fn recreate(
     extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, AccountError> {
     let mut planned = plan(context, input, &[], &mut GroupCache::default()).await?.0;
-    planned.account.id = id;
+    planned.draft.account.id = id;
     // Any remaining sessions of the removed user must not become valid again.
     context.auth.sign_out(context.caller.actor.clone(), id).await?;
     let (account, changes) = finalise(context, planned).await?;
@@ -250,31 +251,33 @@ pub async fn recreate(
 async fn finalise(
     context: &AdminContext,
     planned: PlannedUser,
-) -> Result<(Account, Vec<Change>), AccountError> {
-    let PlannedUser { mut account, join, limits, protocols, site, password, must_change_password } =
+) -> Result<(Draft, Vec<Change>), AccountError> {
+    let PlannedUser { mut draft, join, limits, protocols, site, password, must_change_password } =
         planned;
     let mut changes = Vec::new();
     if let Some(password) = password {
         let password = context.auth.new_password(&password).await;
-        changes = password.must_change(must_change_password).apply_to(&mut account);
+        changes = password.must_change(must_change_password).apply_to(&mut draft.account);
     }
+    let account = &draft.account;
     changes.extend(membership_changes(&join, account.id));
-    changes.extend(account::mail_limit_changes(context, &account, limits));
-    changes.extend(restrictions::protocol_changes(context, &account, &protocols)?);
-    changes.extend(sites::changes(context, &account, site.as_deref())?);
-    Ok((account, changes))
+    changes.extend(account::mail_limit_changes(context, account, limits));
+    changes.extend(restrictions::protocol_changes(context, account, &protocols)?);
+    changes.extend(sites::changes(context, account, site.as_deref())?);
+    Ok((draft, changes))
 }
 
 /// Creates the mailbox of a new user, then stores the account together with `changes`.
 pub async fn put_new(
     context: &AdminContext,
-    account: Account,
+    account: impl Into<Draft>,
     changes: Vec<Change>,
 ) -> Result<Arc<Account>, AccountError> {
-    create_mailbox(context, &account).await?;
-    let mailbox = MailboxId(account.id.0);
-    let store = account.user().and_then(|user| user.store).unwrap_or(StoreId(1));
-    match account::put_with(context, account, changes).await {
+    let draft: Draft = account.into();
+    create_mailbox(context, &draft.account).await?;
+    let mailbox = MailboxId(draft.account.id.0);
+    let store = draft.account.user().and_then(|user| user.store).unwrap_or(StoreId(1));
+    match account::put_with(context, draft, changes).await {
         Ok(account) => Ok(account),
         Err(error) => {
             // Remove the mailbox that was just created. A failure is ignored, because an empty
@@ -289,12 +292,12 @@ pub async fn put_new(
 /// Stores a new shared mailbox together with its members.
 pub async fn put_shared_mailbox(
     context: &AdminContext,
-    account: Account,
+    draft: Draft,
     members: &[AccountId],
 ) -> Result<Arc<Account>, AccountError> {
-    let owner = account.id;
+    let owner = draft.account.id;
     let changes = members.iter().map(|&delegate| Delegate { owner, delegate }.set(true)).collect();
-    put_new(context, account, changes).await
+    put_new(context, draft, changes).await
 }
 
 /// Replaces the editable fields of a user.
@@ -319,14 +322,15 @@ pub async fn update(
         quota_items: input.quota_items.filter(|items| *items > 0),
         ..known
     };
-    let mut account =
+    let mut draft =
         account::build(context, Some(&before), &input.account, AccountKind::User(user))?;
-    restrictions::set_expiry(context, &mut account, input.expires)?;
-    let limits = permitted_limits(context, &account, input)?;
-    let mut changes = account::mail_limit_changes(context, &account, limits);
-    changes.extend(restrictions::protocol_changes(context, &account, &input.protocols)?);
-    changes.extend(sites::changes(context, &account, input.site.as_deref())?);
-    let account = account::replace_with(context, &before, account, changes).await?;
+    restrictions::set_expiry(context, &mut draft.account, input.expires)?;
+    let account = &draft.account;
+    let limits = permitted_limits(context, account, input)?;
+    let mut changes = account::mail_limit_changes(context, account, limits);
+    changes.extend(restrictions::protocol_changes(context, account, &input.protocols)?);
+    changes.extend(sites::changes(context, account, input.site.as_deref())?);
+    let account = account::replace_with(context, &before, draft, changes).await?;
     create_mailbox(context, &account).await?;
     Ok(account)
 }

@@ -21,7 +21,7 @@ mod user_rows;
 
 use posthouse_accounts::{AccountError, AdminContext, users};
 use posthouse_api_types::{
-    ImportInput, ImportReport, ImportRow, ImportSettings, InvalidField, RowState,
+    ImportInput, ImportReport, ImportRow, InvalidField, RowState,
 };
 use posthouse_import::csv;
 
@@ -50,6 +50,14 @@ impl Explanation {
 /// The front end's wording of errors, so that a row and a single operation report the same text.
 pub type Explain = fn(AccountError) -> Explanation;
 
+/// Explains the error of a line. An import never takes an address over.
+fn explain_line(explain: Explain, mut error: AccountError) -> Explanation {
+    if let AccountError::AddressTaken { remedy, .. } = &mut error {
+        "Change the line, or remove the address from its owner first.".clone_into(remedy);
+    }
+    explain(error)
+}
+
 fn invalid(field: &str, message: String) -> AccountError {
     InvalidField::new(field, message).into()
 }
@@ -68,15 +76,18 @@ pub async fn import(
     }
     let mut table = read_table(&input.text).map_err(|reason| invalid("text", reason))?;
     let domain = users::domain_of(context, input.domain)?;
-    let (pending, declared) = Default::default();
-    let mut lists = ListImporter { context, explain, domain, pending, declared };
+    let (pending, pending_users, declared) = Default::default();
+    let mut lists = ListImporter { context, explain, domain, pending, pending_users, declared };
+    lists.merge_aliases(&mut table);
     lists.declare(&table);
     if input.make_groups == Some(true) {
         let found = |name: &str| {
             let (domain, name) = lists.split_name(name, domain)?;
             users::group_named(&context.directory, domain, &name)
         };
+        let known = table.lists.len();
         lists::add_missing_groups(&mut table, |name| found(name).is_some());
+        lists.add_group_addresses(&mut table, known);
     }
     let importer = UserImporter::new(context, explain, input, &table, domain);
     let mut rows = import_user_rows(input, &table, importer, &mut lists).await;
@@ -103,7 +114,7 @@ async fn import_user_rows<'a>(
         if input.make.is_empty() {
             let row = importer.validate(user).await;
             if row.state == RowState::New {
-                lists.add_pending(&user.name, &user.addresses, true);
+                lists.add_pending_user(user);
             }
             rows.push(row);
         } else if input.make.contains(&user.line) {
@@ -125,19 +136,7 @@ async fn import_list_rows(
     let mut rows = Vec::new();
     for (line, list) in &table.lists {
         if input.make.is_empty() || input.make.contains(line) {
-            let (kind, state, problem) = lists.import(list, !input.make.is_empty()).await;
-            let (name, display_name) = (list.name.clone(), list.display_name.clone());
-            rows.push(ImportRow {
-                line: *line,
-                kind,
-                name,
-                display_name,
-                state,
-                problem,
-                settings: ImportSettings::default(),
-                warnings: Vec::new(),
-                password: None,
-            });
+            rows.push(lists.import(*line, list, !input.make.is_empty()).await);
             tokio::task::yield_now().await;
         }
     }

@@ -1,14 +1,22 @@
 //! Imports the groups and aliases of a file. They are created after the users, and each group after
 //! the groups that it contains.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
-use posthouse_accounts::{AccountError, AdminContext, account, aliases};
-use posthouse_api_types::{AccountInput, RowKind, RowState};
-use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, name};
+use posthouse_accounts::{AccountError, AdminContext, Draft, account, aliases, user_forwarding};
+use posthouse_api_types::{
+    AccountInput, ImportRow, ImportSettings, RowKind, RowState, UserForwarding,
+};
+use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, HostedAddress, name};
 use posthouse_import::accounts::ImportedList;
 
-use super::{Explain, table::ImportTable};
+use super::{
+    Explain, explain_line,
+    table::{ImportTable, UserRow},
+};
 
 /// The maximum depth of group nesting that [`sort_by_dependency`] takes into account.
 const MAX_DEPTH: usize = 20;
@@ -69,8 +77,20 @@ pub(super) struct ListImporter<'a> {
     pub(super) domain: DomainId,
     /// The names and addresses of earlier valid rows, and whether each can be a group member.
     pub(super) pending: HashMap<(DomainId, String), bool>,
+    /// The names and primary addresses of the users among them.
+    pub(super) pending_users: HashSet<(DomainId, String)>,
     /// The names of all groups and aliases in the file. An alias may refer to a later row.
     pub(super) declared: HashSet<(DomainId, String)>,
+}
+
+/// What the import of a list does.
+enum Plan {
+    Nothing,
+    Account(Box<Draft>),
+    /// The alias names a user, and becomes that user's forwarding.
+    Forwarding(Arc<Account>, UserForwarding),
+    /// The same for a user who is only being previewed.
+    PendingForwarding,
 }
 
 /// What a group member or an alias target refers to.
@@ -103,10 +123,55 @@ impl ListImporter<'_> {
     }
 
     /// Records a valid row, so that later rows can refer to it.
-    pub(super) fn add_pending(&mut self, name: &str, addresses: &[String], can_join: bool) {
+    fn add_pending(&mut self, name: &str, addresses: &[String], can_join: bool) {
         let Some((domain, local)) = self.split_name(name, self.domain) else { return };
         let all: Vec<_> = addresses.iter().filter_map(|one| self.split_name(one, domain)).collect();
         self.pending.extend(all.into_iter().chain([(domain, local)]).map(|key| (key, can_join)));
+    }
+
+    pub(super) fn add_pending_user(&mut self, user: &UserRow) {
+        self.add_pending(&user.name, &user.addresses, true);
+        if let Some(name) = self.split_name(&user.name, self.domain).filter(|_| !user.is_resource())
+        {
+            let primary = user.primary_address().and_then(|one| self.split_name(one, name.0));
+            self.pending_users.extend(primary.into_iter().chain([name]));
+        }
+    }
+
+    /// Merges the lines that spell the name of one alias differently, as with a domain alias.
+    pub(super) fn merge_aliases(&self, table: &mut ImportTable) {
+        let mut positions = HashMap::new();
+        for (line, list) in std::mem::take(&mut table.lists) {
+            let key = self.split_name(&list.name, self.domain).filter(|_| !list.is_group);
+            let end = table.lists.len();
+            let position = key.map_or(end, |key| *positions.entry(key).or_insert(end));
+            match table.lists.get_mut(position) {
+                Some((_, first)) => {
+                    first.members.extend(list.members);
+                    first.problem = first.problem.take().or(list.problem);
+                }
+                None => table.lists.push((line, list)),
+            }
+        }
+    }
+
+    /// Gives the groups from position `first` on their name as an address, if it is valid and free.
+    pub(super) fn add_group_addresses(&self, table: &mut ImportTable, first: usize) {
+        let mut wanted = self.declared.clone();
+        for user in &table.users {
+            let Some(name) = self.split_name(&user.name, self.domain) else { continue };
+            wanted.extend(user.addresses.iter().filter_map(|one| self.split_name(one, name.0)));
+            wanted.insert(name);
+        }
+        for (_, group) in table.lists.iter_mut().skip(first) {
+            if let Some(key) = self.split_name(&group.name, self.domain)
+                && name::local(&key.1).is_some()
+                && !wanted.contains(&key)
+                && self.context.directory.address_owners(&key.clone().into()).is_empty()
+            {
+                group.addresses.push(key.1);
+            }
+        }
     }
 
     /// Records the names of the file's groups and aliases.
@@ -170,13 +235,47 @@ impl ListImporter<'_> {
         }
     }
 
-    /// Builds the account for a list. Returns `None` if the account already exists.
-    fn plan(&self, list: &ImportedList, kind: &mut RowKind) -> Result<Option<Account>, String> {
+    /// Plans an alias that has an address of a user. Returns `None` if the alias cannot stand for
+    /// the user's forwarding, because it concerns only an additional address.
+    fn plan_forwarding(
+        &self,
+        list: &ImportedList,
+        key: (DomainId, String),
+    ) -> Result<Option<Plan>, String> {
+        let (context, directory) = (self.context, &self.context.directory);
+        let describe = |error: AccountError| explain_line(self.explain, error).text();
+        if self.pending_users.contains(&key) {
+            aliases::validate_targets(context, key.0, &list.members, None).map_err(describe)?;
+            return Ok(Some(Plan::PendingForwarding));
+        }
+        let host = account::domain_name(directory, key.0);
+        let address = HostedAddress::from(key);
+        let owners = directory.address_owners(&address);
+        let find = |id: AccountId| account::find(context, "user", id.0).ok();
+        let Some(user) = owners.iter().find_map(|owner| find(owner.account)) else {
+            return Ok(None);
+        };
+        let qualify = |to: &String| if to.contains('@') { to.clone() } else { format!("{to}@{host}") };
+        let input = UserForwarding { to: list.members.iter().map(qualify).collect(), copy: false };
+        let wanted = user_forwarding::validate(context, &user, &input).map_err(describe)?;
+        let primary = directory.address_of(&user).unwrap_or_default();
+        let is_main = address.local == user.name
+            || directory.hosted_address(&primary, user.domain).is_some_and(|one| one == address);
+        match user_forwarding::view(directory, user.id) {
+            _ if wanted.to.is_empty() => Ok(Some(Plan::Nothing)),
+            Some(stored) if stored == wanted => Ok(Some(Plan::Nothing)),
+            _ if !is_main => Ok(None),
+            Some(_) => Err(format!("the user {primary} already has another forwarding")),
+            None => Ok(Some(Plan::Forwarding(user, wanted))),
+        }
+    }
+
+    fn plan(&self, list: &ImportedList, kind: &mut RowKind) -> Result<Plan, String> {
         if let Some(problem) = &list.problem {
             return Err(problem.clone());
         }
         let context = self.context;
-        let describe = |error: AccountError| (self.explain)(error).text();
+        let describe = |error: AccountError| explain_line(self.explain, error).text();
         let (domain, local) = self
             .split_name(&list.name, self.domain)
             .ok_or("its domain does not exist on this server: create the domain first")?;
@@ -190,36 +289,35 @@ impl ListImporter<'_> {
         if let Some(same) = existing.iter().find(is_match) {
             let is_group = matches!(same.kind, AccountKind::Group(_));
             *kind = if is_group { RowKind::Group } else { RowKind::Alias };
-            return Ok(None);
-        }
-        if !list.is_group
-            && (!existing.is_empty() || self.pending.contains_key(&(domain, local.clone())))
-        {
-            return Err(format!(
-                "{local} is already the name of an account: to forward the mail, set up \
-                 forwarding for that user"
-            ));
+            return Ok(Plan::Nothing);
         }
         let resolved: Vec<_> = list
             .members
             .iter()
             .map(|one| self.resolve_member(one, list, domain))
             .collect::<Result<_, _>>()?;
+        let key = (domain, local.clone());
+        if !list.is_group {
+            if let Some(plan) = self.plan_forwarding(list, key.clone())? {
+                return Ok(plan);
+            }
+            if self.pending.contains_key(&key) {
+                return Err(format!("{local} is already used in another line: remove one of them"));
+            }
+        }
         let mut input = AccountInput {
             domain: Some(domain.0),
-            name: local,
             display_name: list.display_name.clone(),
             addresses: list.addresses.clone(),
-            published: true,
             description: list.description.clone(),
-            changed: None,
+            ..AccountInput::named(local)
         };
         let has_address = resolved.iter().any(|one| matches!(one, ResolvedMember::Address));
         let account_kind = if list.is_group && !has_address {
             group_of(&resolved)
         } else {
             *kind = RowKind::Alias;
-            input.addresses.retain(|address| *address != list.name);
+            input.addresses.retain(|one| self.split_name(one, domain).as_ref() != Some(&key));
             if !input.addresses.is_empty() {
                 return Err(
                     "the list has external members and several addresses: create contacts \
@@ -232,31 +330,61 @@ impl ListImporter<'_> {
                     .map_err(describe)?,
             })
         };
-        let account = account::build(context, None, &input, account_kind).map_err(describe)?;
-        context.directory.validate_new_account(&account).map_err(|error| describe(error.into()))?;
-        Ok(Some(account))
+        let draft = account::build(context, None, &input, account_kind).map_err(describe)?;
+        draft.validate_new(&context.directory).map_err(describe)?;
+        Ok(Plan::Account(Box::new(draft)))
     }
 
-    /// Validates a list and, if `create` is set, creates it. Returns its kind, its state and the
-    /// reason for any rejection.
+    async fn store(&self, plan: Plan) -> Result<(), AccountError> {
+        match plan {
+            Plan::Account(draft) => account::put(self.context, *draft).await.map(drop),
+            Plan::Forwarding(user, to) => user_forwarding::store(self.context, &user, to).await,
+            Plan::Nothing | Plan::PendingForwarding => Ok(()),
+        }
+    }
+
+    /// Validates a list and, if `create` is set, creates it.
     pub(super) async fn import(
         &mut self,
+        line: usize,
         list: &ImportedList,
         create: bool,
-    ) -> (RowKind, RowState, String) {
+    ) -> ImportRow {
         let mut kind = if list.is_group { RowKind::Group } else { RowKind::Alias };
-        let (state, problem) = match self.plan(list, &mut kind) {
+        let plan = self.plan(list, &mut kind);
+        let warning = match &plan {
+            Ok(Plan::Forwarding(..) | Plan::PendingForwarding) => {
+                Some("it names a user, so it becomes the forwarding of all mail of that user")
+            }
+            Ok(Plan::Account(_)) if kind == RowKind::Group && list.addresses.is_empty() => {
+                Some("the group has no address, so it receives no mail")
+            }
+            _ => None,
+        };
+        let (state, problem) = match plan {
             Err(problem) => (RowState::Bad, problem),
-            Ok(None) => (RowState::Exists, String::new()),
-            Ok(Some(account)) if create => match account::put(self.context, account).await {
-                Ok(_) => (RowState::Made, String::new()),
+            Ok(Plan::Nothing) => (RowState::Exists, String::new()),
+            Ok(plan) if create => match self.store(plan).await {
+                Ok(()) => (RowState::Made, String::new()),
                 Err(error) => (RowState::Bad, (self.explain)(error).message),
             },
-            Ok(Some(_)) => {
-                self.add_pending(&list.name, &list.addresses, kind == RowKind::Group);
+            Ok(plan) => {
+                if matches!(plan, Plan::Account(_)) {
+                    self.add_pending(&list.name, &list.addresses, kind == RowKind::Group);
+                }
                 (RowState::New, String::new())
             }
         };
-        (kind, state, problem)
+        ImportRow {
+            line,
+            kind,
+            name: list.name.clone(),
+            display_name: list.display_name.clone(),
+            state,
+            problem,
+            settings: ImportSettings::default(),
+            warnings: Vec::from_iter(warning.map(str::to_owned)),
+            password: None,
+        }
     }
 }

@@ -41,6 +41,11 @@ impl UserRow {
         matches!(self.settings.kind, RowKind::Room | RowKind::Equipment)
     }
 
+    /// Returns the first address of a table's row. Other formats list only additional addresses.
+    pub(super) fn primary_address(&self) -> Option<&String> {
+        self.addresses.first().filter(|first| self.address_columns.contains_key(*first))
+    }
+
     fn is_total(&self) -> bool {
         ["total", "totals", "sum", "summe", "gesamt"].contains(&self.name.as_str())
             && self.display_name.is_empty()

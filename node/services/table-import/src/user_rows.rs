@@ -7,7 +7,7 @@ use std::{
 };
 
 use posthouse_accounts::{
-    AccountError, AdminContext, account, resources,
+    AccountError, AdminContext, Draft, account, resources,
     users::{self, GroupCache},
 };
 use posthouse_api_types::{
@@ -120,8 +120,7 @@ impl<'a> UserImporter<'a> {
     ) -> Result<Vec<String>, AccountError> {
         let body = self.body(user, resolved, None)?;
         if user.is_resource() {
-            let (account, _) = self.plan_resource(user, body)?;
-            return Ok(self.context.directory.validate_new_account(&account)?);
+            return self.plan_resource(user, body)?.0.validate_new(&self.context.directory);
         }
         Ok(users::plan(self.context, body, &user.groups, &mut self.group_cache).await?.1)
     }
@@ -130,7 +129,7 @@ impl<'a> UserImporter<'a> {
         &self,
         user: &UserRow,
         body: UserInput,
-    ) -> Result<(Account, Vec<Change>), AccountError> {
+    ) -> Result<(Draft, Vec<Change>), AccountError> {
         let mut account = body.account;
         // Unlike a user's name, that of a resource is not an address by itself.
         if account.addresses.is_empty() {
@@ -366,6 +365,7 @@ impl<'a> UserImporter<'a> {
             "domain": resolved.domain.0,
             "display_name": user.display_name,
             "description": user.description,
+            "primary_address": user.primary_address(),
             "addresses": user.addresses,
             "password": user.password.as_ref().or(generated).filter(|_| is_user),
             "enabled": !user.is_disabled(),
@@ -407,8 +407,11 @@ impl<'a> UserImporter<'a> {
 
     /// Formats an error with its column and remedy.
     fn explain_row(&self, user: &UserRow, error: AccountError) -> String {
-        let problem = (self.explain)(error.clone());
+        let problem = super::explain_line(self.explain, error.clone());
         let column = match (&problem.field, error) {
+            (_, AccountError::AddressTaken { owners, .. }) => {
+                self.column_of(user, owners.first().map_or("", |owner| &owner.address))
+            }
             (Some(field), _) if field == "password" => "password".to_owned(),
             (Some(field), _) => self.title(field),
             (None, AccountError::Directory(ChangeError::Refused(refusal))) => match refusal {

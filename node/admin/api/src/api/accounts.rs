@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_accounts::account;
+use posthouse_accounts::{account, address_edits};
 use posthouse_api_types::AccountView;
 use posthouse_directory::{
     Account, AccountFilter, AccountKind, AccountOrigin, AccountState, DomainId,
@@ -66,7 +66,8 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         name: account.name.clone(),
         display_name: account.display_name.clone(),
         mail,
-        addresses: account.addresses.clone(),
+        primary_address: address_edits::chosen_primary(&context.directory, account),
+        addresses: address_edits::listed(account).to_vec(),
         mapped,
         dn,
         enabled: state == AccountState::Enabled,

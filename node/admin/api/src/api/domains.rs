@@ -3,14 +3,30 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::domain_names;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DomainInput, DomainView};
 use posthouse_directory::{
     AccountFilter, Change, Domain, DomainId, DomainLimits, LeaverPolicy, new_id,
 };
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
+    validate,
+};
+
+/// The confirmation of a domain's removal.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct DomainRemovalParams {
+    /// Removes the domain although aliases, contacts or forwards refer to addresses in it.
+    #[serde(default)]
+    force: bool,
+}
 
 fn domain_view(context: &HttpContext, domain: &Domain) -> DomainView {
     let listing = AccountFilter { domain: Some(domain.id), limit: 1, ..AccountFilter::default() };
@@ -129,6 +145,10 @@ async fn update_domain(
         return Err(Problem::invalid("primary", "exactly one domain must be the primary domain")
             .remedy("Make another domain the primary domain instead."));
     }
+    if !input.force {
+        let after = validate_domain(&input, before.id)?;
+        domain_names::check_update(&context.directory, &before, &after)?;
+    }
     put(&context, &caller, before.id, &input).await
 }
 
@@ -139,8 +159,12 @@ async fn remove_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
+    Params(removal): Params<DomainRemovalParams>,
 ) -> Result<StatusCode, Problem> {
     let domain = find(&context, &caller, id)?;
+    if !removal.force {
+        domain_names::check_removal(&context.directory, &domain)?;
+    }
     let mut changes = vec![Change::RemoveDomain(domain.id)];
     if context.directory.leaver_policy(domain.id) != Ok(LeaverPolicy::default()) {
         changes.push(LeaverPolicy::set(domain.id, None));

@@ -7,14 +7,14 @@ mod members;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_accounts::{account, aliases, users};
+use posthouse_accounts::{account, aliases};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     HeldMessageList, HeldMessagePreview, MailingListInput, MailingListPage, MailingListView,
     ModerationInput,
 };
 use posthouse_directory::{
-    Account, AccountKind, Change, GroupInfo, ListFunction, MailingList, MemberStatus, ReplyToMode,
+    Account, Change, MailingList, MemberStatus, ReplyToMode,
     name,
 };
 use posthouse_mta::{List, ListError, MailingLists, Requester};
@@ -113,41 +113,13 @@ fn validate_options(
     })
 }
 
-/// Checks that the address of a new list and its service addresses are free.
-fn check_name(context: &HttpContext, group: &Account) -> Result<(), Problem> {
-    let local = &group.name;
+fn check_name(local: &str) -> Result<(), Problem> {
     if name::local(local).is_none() || local.contains('.') || local.len() > MAX_NAME {
         let text = format!("use at most {MAX_NAME} letters, digits, hyphens and underscores");
         return Err(Problem::invalid("name", text));
     }
     if name::is_role(local) {
         return Err(Problem::invalid("name", format!("the name {local} is reserved")));
-    }
-    let domain = accounts::domain_name(context, group.domain);
-    let taken = context.directory.list_address(&format!("{local}@{domain}"));
-    if taken.is_some_and(|to| to.function != ListFunction::Post)
-        && let Some((list, suffix)) = local.rsplit_once('-')
-    {
-        let text = format!(
-            "the mailing list {list}@{domain} uses the suffix -{suffix} for one of its addresses: \
-             choose another name"
-        );
-        return Err(Problem::invalid("name", text));
-    }
-    let suffixed = ListFunction::SUFFIXES.iter().map(|(suffix, _)| format!("{local}-{suffix}"));
-    for local in [local.clone()].into_iter().chain(suffixed) {
-        let address = format!("{local}@{domain}");
-        let owners = context.directory.accounts_by_address(&address);
-        let has_it = |one: &Arc<Account>| context.directory.addresses_of(one.id).contains(&address);
-        if owners.iter().any(has_it)
-            || !context.directory.entries_by_name(group.domain, &local).is_empty()
-        {
-            let text = match local == group.name {
-                true => format!("{address} is already in use"),
-                false => format!("the list needs the address {address}, which is already in use"),
-            };
-            return Err(Problem::invalid("name", text));
-        }
     }
     Ok(())
 }
@@ -182,14 +154,12 @@ async fn get_mailing_list(
 async fn create_mailing_list(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(mut input): Input<MailingListInput>,
+    Input(input): Input<MailingListInput>,
 ) -> Result<(StatusCode, Json<MailingListView>), Problem> {
-    input.account.domain = Some(users::domain_of(&context.admin(&caller), input.account.domain)?.0);
-    input.account.addresses.insert(0, input.account.name.to_lowercase());
-    let kind = AccountKind::Group(GroupInfo::default());
-    let group = account::build(&context.admin(&caller), None, &input.account, kind)?;
-    check_name(&context, &group)?;
-    let options = Change::put(group.id, &validate_options(&context, &caller, input.options)?);
+    check_name(&input.account.name.trim().to_lowercase())?;
+    let group = account::build_mailing_list(&context.admin(&caller), &input.account)?;
+    let options = validate_options(&context, &caller, input.options)?;
+    let options = Change::put(group.account.id, &options);
     let group = account::put_with(&context.admin(&caller), group, vec![options]).await?;
     Ok((StatusCode::CREATED, Json(view(&context, &group)?)))
 }
@@ -210,9 +180,10 @@ async fn update_mailing_list(
         return Err(Problem::invalid("name", "the name of a mailing list cannot be changed"));
     }
     input.account.addresses.clone_from(&before.addresses);
+    input.account.primary_address = None;
     let kind = before.kind.clone();
     let group = account::build(&context.admin(&caller), Some(&before), &input.account, kind)?;
-    let options = Change::put(group.id, &validate_options(&context, &caller, input.options)?);
+    let options = Change::put(before.id, &validate_options(&context, &caller, input.options)?);
     let group =
         account::replace_with(&context.admin(&caller), &before, group, vec![options]).await?;
     view(&context, &group).map(Json)

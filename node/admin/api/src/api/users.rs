@@ -12,14 +12,14 @@ use posthouse_accounts::{
     directory_state::UserStates,
     memberships,
     removal::{self, RemovalParams},
-    restrictions, sites,
+    restrictions, sites, user_forwarding,
     user_patch::{self, UserChange},
     user_state::{self, Applied},
     users,
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    MailboxPurpose, Memberships, PersonView, RemovalView, UserInput, UserPage, UserView,
+    MailboxPurpose, Memberships, PersonView, RemovalView, UserForwarding, UserInput, UserPage, UserView,
 };
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{Account, AccountId, MailLimits, User};
@@ -59,6 +59,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         principals: user.principals.clone(),
         login_names: user.login_names.clone(),
         conflicts: context.directory.conflicts_of(account.id).into_iter().map(Into::into).collect(),
+        forwarding: user_forwarding::view(&context.directory, account.id),
         directory_state: states.directory,
         enabled_locally: states.is_enabled_locally,
         password_reported: context.auth.is_password_reported(account.id),
@@ -181,8 +182,8 @@ async fn create_user(
     Ok((StatusCode::CREATED, Json(user_view(&context, &account))))
 }
 
-/// Updates a user. For a user from an external directory, the quotas, rights, description and
-/// address book visibility are changed here, and everything else is changed in the directory.
+/// Updates a user. For a user from an external directory, the quotas, rights, description, domain,
+/// addresses and address book visibility are changed here, and everything else is changed in the directory.
 #[operation(PUT "/users/{id}", ChangeAccounts, tag = "users")]
 async fn update_user(
     State(context): State<Arc<HttpContext>>,
@@ -191,6 +192,18 @@ async fn update_user(
     Input(input): Input<UserInput>,
 ) -> Result<Json<UserView>, Problem> {
     let account = users::update(&context.admin(&caller), id, &input).await?;
+    Ok(Json(user_view(&context, &account)))
+}
+
+/// Forwards the mail for all addresses of a user, or turns the forwarding off.
+#[operation(PUT "/users/{id}/forwarding", ChangeAccounts, tag = "users")]
+async fn set_user_forwarding(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<UserForwarding>,
+) -> Result<Json<UserView>, Problem> {
+    let account = user_forwarding::set(&context.admin(&caller), id, &input).await?;
     Ok(Json(user_view(&context, &account)))
 }
 

@@ -284,9 +284,9 @@ async fn domain_admin_cannot_intercept_mail_of_higher_admins() {
     let heads =
         json!({"name": "heads", "domain": branch, "rights": "full", "addresses": ["heads"]});
     id(&mut full, "groups", heads).await;
-    let copies = json!({"name": "copies", "domain": branch, "addresses": ["boss"]});
+    let copies = json!({"name": "copies", "domain": branch, "addresses": ["boss+copy"]});
     let copies = id(&mut full, "groups", copies).await;
-    let office = json!({"name": "boss", "domain": branch, "targets": ["boss", "office"]});
+    let office = json!({"name": "boss+office", "domain": branch, "targets": ["boss", "clerk"]});
     let office = id(&mut full, "aliases", office).await;
     id(&mut clerk, "users", json!({"name": "colleague", "addresses": ["c.smith"]})).await;
 
@@ -302,20 +302,22 @@ async fn domain_admin_cannot_intercept_mail_of_higher_admins() {
         ("groups", group("chief+shop@branch.test"), StatusCode::FORBIDDEN),
         ("users", json!({"name": "heads"}), StatusCode::FORBIDDEN),
         ("users", json!({"name": "y", "addresses": ["heads"]}), StatusCode::FORBIDDEN),
-        ("aliases", alias("c.smith"), StatusCode::CREATED),
-        ("groups", group("colleague"), StatusCode::CREATED),
+        ("users", json!({"name": "chief", "take_over": true}), StatusCode::FORBIDDEN),
+        ("aliases", alias("c.smith"), StatusCode::CONFLICT),
+        ("aliases", alias("c.smith+shop"), StatusCode::CREATED),
+        ("groups", group("colleague+copy"), StatusCode::CREATED),
     ] {
         let response = create(&mut clerk, kind, body.clone()).await;
         assert_eq!(response.status, status, "{kind} {body}: {}", response.text());
     }
     let office = format!("/api/v1/aliases/{office}");
-    let response = clerk.send("PUT", &office, Some(alias("boss"))).await;
+    let response = clerk.send("PUT", &office, Some(alias("boss+office"))).await;
     assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
     let template = json!({"name": "assistant", "domain": branch, "groups": [copies]});
     let template = id(&mut full, "templates", template).await;
     let response = create(&mut clerk, "users", json!({"name": "z", "template": template})).await;
     assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
-    assert!(response.text().contains("boss@branch.test belongs to"), "{}", response.text());
+    assert!(response.text().contains("boss+copy@branch.test belongs to"), "{}", response.text());
     let found = full.get("/api/v1/resolve?address=boss@branch.test").await;
     assert!(!found.text().contains("clerk"), "{}", found.text());
 }

@@ -1,10 +1,8 @@
 //! Tests the list of forwards, and the forwards in the address lookup.
 
-use std::time::Duration;
-
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Delegate, DeliveryTarget, Forward, ForwardTo, Rights,
-    SourceAttributes, new_id,
+    AccountId, Actor, Change, Delegate, DeliveryTarget, Forward, ForwardTo, Rights,
+    SourceAttributes,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::StoredScript;
@@ -138,94 +136,60 @@ async fn target_of_a_rule_is_listed_before_its_removal_and_raises_a_finding_afte
     assert!(is_raised().await);
 }
 
-async fn add_alias(admin: &mut Client, name: &str, targets: &[&str]) {
-    send(admin, "POST", "aliases", json!({"name": name, "targets": targets}), 201).await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_recipient_gains_an_address_that_an_alias_takes() {
+async fn forwarding_of_a_user_is_validated_and_covers_all_addresses() {
     let node = TestNode::start().await;
-    node.user("ben", Rights::None, node.domain).await;
+    let ben = DeliveryTarget::Mailbox(node.user("ben", Rights::None, node.domain).await);
+    let anna = DeliveryTarget::Mailbox(node.user("anna", Rights::None, node.domain).await);
     let mut admin = node.command_line();
-    add_alias(&mut admin, "anna", &["ben"]).await;
-    send(&mut admin, "POST", "users", json!({"name": "chen"}), 201).await;
-    for (method, path, body) in [
-        ("POST", "users", json!({"name": "anna"})),
-        ("POST", "users", json!({"name": "berg", "addresses": ["Anna@example.test"]})),
-        ("POST", "groups", json!({"name": "sales", "addresses": ["anna"]})),
-        ("POST", "shared-mailboxes", json!({"name": "anna"})),
-        ("POST", "resources", json!({"name": "room", "room": true, "addresses": ["anna"]})),
-        ("PUT", "users/chen", json!({"name": "chen", "addresses": ["anna"]})),
+    let addresses = json!({"name": "anna", "addresses": ["a.berg"]});
+    send(&mut admin, "PUT", "users/anna", addresses, 200).await;
+    let to_ben = |copy: bool| json!({"to": ["ben@example.test"], "copy": copy});
+    for (to, shown, targets) in [
+        (json!(["Ben"]), to_ben(false), vec![ben.clone()]),
+        (json!(["anna", "ben"]), to_ben(true), vec![ben, anna.clone()]),
+        (json!([]), Value::Null, vec![anna]),
     ] {
-        let refusal = send(&mut admin, method, path, body, 422).await;
-        assert!(refusal.to_string().contains("the alias anna@example.test"), "{path}: {refusal}");
+        let user = send(&mut admin, "PUT", "users/anna/forwarding", json!({"to": to}), 200).await;
+        assert_eq!(user["forwarding"], shown, "{to}");
+        assert_eq!(node.context.directory.resolve("a.berg@example.test").targets, targets, "{to}");
     }
-    send(&mut admin, "PUT", "users/ben", json!({"name": "ben", "addresses": ["anna"]}), 200).await;
+    for to in ["nobody", "a@x.test,b@x.test", "*"] {
+        let body = json!({"to": [to]});
+        let problem = send(&mut admin, "PUT", "users/anna/forwarding", body, 422).await;
+        assert_eq!(problem["field"], "to", "{to}");
+    }
+    node.user("boss", Rights::Full, node.domain).await;
+    node.user("clerk", Rights::OwnDomain, node.domain).await;
+    let mut clerk = node.login("clerk").await;
+    send(&mut clerk, "PUT", "users/boss/forwarding", json!({"to": ["clerk"]}), 403).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn account_that_is_newer_than_the_alias_of_its_address_raises_a_finding() {
-    let node = TestNode::start().await;
-    let ben = node.user("ben", Rights::None, node.domain).await;
-    let mut admin = node.command_line();
-    add_alias(&mut admin, "ben", &["ben", "x@y.example"]).await;
-    let count = async || {
-        let findings = posthouse_health::findings::findings(&node.context.health).await;
-        findings.iter().filter(|one| one.message.contains("got this address later")).count()
-    };
-    assert_eq!(count().await, 0);
-    // A synchronisation cannot refuse the account.
-    let mut anna = Account::clone(&node.context.directory.account(ben).unwrap());
-    add_alias(&mut admin, "anna", &["ben"]).await;
-    let created = node.context.env.clock.now().after(Duration::from_secs(1));
-    (anna.id, anna.name, anna.created) = (AccountId(new_id()), "anna".into(), created);
-    node.change(Change::PutAccount(Box::new(anna))).await;
-    assert_eq!(count().await, 1);
-
-    // An older account gains the address of a deleted user.
-    let chen = node.user("chen", Rights::None, node.domain).await;
-    let dora = node.user("dora", Rights::None, node.domain).await;
-    node.change(Change::RemoveAccount(dora)).await;
-    add_alias(&mut admin, "dora", &["x@y.example"]).await;
-    let mut chen = Account::clone(&node.context.directory.account(chen).unwrap());
-    chen.addresses.push("dora".into());
-    node.change(Change::PutAccount(Box::new(chen))).await;
-    assert_eq!(count().await, 2);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn forwards_of_aliases_and_of_the_directory_are_listed_suspended_and_ended() {
+async fn forwards_of_the_user_and_of_the_directory_are_listed_suspended_and_ended() {
     let node = TestNode::start().await;
     let anna = node.user("anna", Rights::None, node.domain).await;
     let ben = node.user("ben", Rights::None, node.domain).await;
     let mut admin = node.command_line();
-    add_alias(&mut admin, "anna", &["anna", "home@remote.example"]).await;
     let forward = Some(Forward { to: ForwardTo::Account(ben), copy: true });
     node.change(SourceAttributes { forward, ..SourceAttributes::default() }.set(anna)).await;
-    let (internal, external) = ("anna@ ben@ directory", "anna@ home@remote.example alias external");
-    assert_eq!(lines(&mut admin, "forwards", "items").await, [internal, external]);
+    assert_eq!(lines(&mut admin, "forwards", "items").await, ["anna@ ben@ directory"]);
+
+    let forwarding = json!({"to": ["home@remote.example"], "copy": true});
+    send(&mut admin, "PUT", "users/anna/forwarding", forwarding, 200).await;
+    let replaced = "anna@ ben@ directory suspended";
+    let external = "anna@ home@remote.example user_forwarding external";
+    assert_eq!(lines(&mut admin, "forwards", "items").await, [replaced, external]);
 
     send(&mut admin, "PATCH", "users/anna", json!({"enabled": false}), 200).await;
     let listed = lines(&mut admin, "forwards", "items").await;
-    assert_eq!(listed, [internal.to_owned(), format!("{external} suspended")]);
+    assert_eq!(listed, [replaced.to_owned(), format!("{external} suspended")]);
 
     let result = send(&mut admin, "POST", "users/anna/offboard", json!({}), 200).await;
     let kinds: Vec<_> = result["done"].as_array().unwrap().iter().map(|one| &one["kind"]).collect();
-    assert_eq!(kinds, ["forwarding_alias", "directory_forward"]);
+    assert_eq!(kinds, ["forwarding", "directory_forward"]);
     let targets = node.context.directory.resolve("anna@example.test").targets;
     assert_eq!(targets, [DeliveryTarget::Mailbox(anna)]);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deletion_of_a_user_does_not_resume_an_external_forward() {
-    let node = TestNode::start().await;
-    node.user("anna", Rights::None, node.domain).await;
-    let ben = node.user("ben", Rights::None, node.domain).await;
-    let mut admin = node.command_line();
-    add_alias(&mut admin, "anna", &["ben", "home@remote.example"]).await;
-    send(&mut admin, "DELETE", "users/anna", Value::Null, 204).await;
-    let targets = node.context.directory.resolve("anna@example.test").targets;
-    assert_eq!(targets, [DeliveryTarget::Mailbox(ben)]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

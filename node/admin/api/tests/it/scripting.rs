@@ -25,8 +25,8 @@ async fn list_name_may_have_the_suffix_of_a_command_unless_another_list_needs_it
     let mut admin = node.command_line();
     for (name, status, expected) in [
         ("it-help", 201, "it-help@example.test"),
-        ("it", 422, "needs the address it-help@example.test"),
-        ("it-help-owner", 422, "it-help@example.test uses the suffix -owner"),
+        ("it", 409, "it-help@example.test belongs to the mailing list it-help@"),
+        ("it-help-owner", 409, "belongs to the mailing list it-help@example.test"),
         ("it-owner", 201, "it-owner@example.test"),
         ("postmaster", 422, "reserved"),
     ] {

@@ -89,6 +89,33 @@ async fn password_never_rests_on_a_guessed_charset() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn import_claims_addresses_and_turns_the_alias_of_a_user_into_forwarding() {
+    let (node, mut admin) = started().await;
+    let reached = |address: &str| node.context.directory.resolve(address).targets.len();
+    let aliases = "Alias;Target\nanna;anna,bob\ninfo;anna\ninfo@example.test;admin\n";
+    let report = import(&mut admin, aliases, &[2, 3]).await;
+    assert_eq!(rows(&report), "2 anna made, 3 info made", "{report}");
+    let forwarding = json!({"to": ["bob@example.test"], "copy": true});
+    assert_eq!(get(&mut admin, "users/anna").await["forwarding"], forwarding);
+    assert_eq!(reached("info@example.test"), 3);
+    assert_eq!(rows(&import(&mut admin, aliases, &[]).await), "2 anna exists, 3 info exists");
+
+    let report = import(&mut admin, "Name,Email\ninfo,\n", &[2]).await;
+    assert!(report.to_string().contains("belongs to the alias info@example.test"), "{report}");
+
+    let text = "Name;Email;Groups\nkari;kari@example.test;sales,bob\n";
+    let body = json!({"text": text, "make": [2, 3, 4], "make_groups": true});
+    let report = send(&mut admin, "POST", "users/import", body, 200).await;
+    assert_eq!(rows(&report), "2 kari made, 3 bob made, 4 sales made", "{report}");
+    assert!(report["rows"][1]["warnings"].to_string().contains("no address"), "{report}");
+    assert_eq!(reached("sales@example.test"), 1);
+    let mut kari = get(&mut admin, "users/kari").await;
+    kari["name"] = json!("kari.nord");
+    let renamed = send(&mut admin, "PUT", "users/kari", kari, 200).await;
+    assert_eq!(renamed["mail"], "kari.nord@example.test");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn targets_may_have_display_names() {
     let (node, mut admin) = started().await;
     for (name, targets, count) in [

@@ -77,12 +77,14 @@ async fn transfer_can_keep_the_addresses_as_aliases_of_the_recipient() {
     let (node, mut admin) = started().await;
     let anna = add_user(&mut admin, json!({"name": "anna", "addresses": ["a.berg"]})).await;
     let ben = add_user(&mut admin, json!({"name": "ben"})).await;
+    let info = json!({"name": "info", "targets": ["anna"]});
+    assert!(admin.send("POST", "/api/v1/aliases", Some(info)).await.status.is_success());
     let without_recipient = format!("/api/v1/users/{}?keep_addresses=true", anna.0);
     assert_eq!(admin.send("DELETE", &without_recipient, None).await.status.as_u16(), 422);
 
     let path = format!("{without_recipient}&mail_to={}", ben.0);
     let planned = admin.send("DELETE", &format!("{path}&dry_run=true"), None).await.json();
-    assert_eq!(planned["aliases"], json!(["a.berg@example.test", "anna@example.test"]));
+    assert_eq!(planned["aliases"], json!(["anna@example.test", "a.berg@example.test"]));
     let targets = |address: &str| node.context.directory.resolve(address).targets;
     assert_eq!(targets("anna@example.test"), [DeliveryTarget::Mailbox(anna)]);
 
@@ -94,7 +96,7 @@ async fn transfer_can_keep_the_addresses_as_aliases_of_the_recipient() {
 
     // The cluster removes the account when the transfer is complete.
     node.change(Change::RemoveAccount(anna)).await;
-    for address in ["anna@example.test", "a.berg@example.test"] {
+    for address in ["anna@example.test", "a.berg@example.test", "info@example.test"] {
         assert_eq!(targets(address), [DeliveryTarget::Mailbox(ben)], "{address}");
     }
 }

@@ -2,15 +2,23 @@
 //! that the user has written for others.
 
 use posthouse_api_types::{AccessKind, UncheckedPart};
-use posthouse_directory::{Account, Change, LeaverMail};
+use posthouse_directory::{Account, Change, Forwarding, LeaverMail};
 use posthouse_filter::rules::{self, UserRules};
 use posthouse_mailbox::{MailboxRules, MailboxView};
 use posthouse_store::CallResult;
 
 use super::{Case, Found, Remedy, Review, mail_settings::is_affected};
-use crate::{account, aliases, forwards, removal::address_or_name};
+use crate::{account, aliases, forwards, removal::address_or_name, user_forwarding};
 
 impl Case<'_> {
+    /// Returns the forwarding that an administrator has set.
+    pub(super) fn user_forwarding(&self) -> Option<Found> {
+        let directory = &self.admin.directory;
+        let to = user_forwarding::view(directory, self.user.id)?.to;
+        let remedy = Remedy::Directory(vec![Change::remove::<Forwarding>(self.user.id)]);
+        Some(Found::new(AccessKind::Forwarding, &to, remedy).sending_to(directory, to))
+    }
+
     /// Returns the aliases that have the user's addresses, and the forward of the external directory.
     pub(super) fn configured_forwards(&self) -> Vec<Found> {
         let directory = &self.admin.directory;

@@ -74,6 +74,7 @@ fn audit_text(entry: &AccessEntry, user: &str) -> Option<String> {
         AccessKind::PublishedCalendar => format!("unpublished the calendar {name:?} of"),
         AccessKind::MailRule => format!("disabled the mail rule {name:?} of"),
         AccessKind::SieveScript => format!("deactivated the Sieve script {name:?} of"),
+        AccessKind::Forwarding => "turned off the forwarding of".to_owned(),
         AccessKind::ForwardingAlias => {
             format!("removed the alias {name}, which forwarded the mail of")
         }

@@ -1,0 +1,111 @@
+//! Finds what still uses a name of a domain, so that it is not removed unnoticed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use posthouse_directory::{
+    Account, AccountFilter, AccountKind, AccountOrigin, Directory, Domain, FormerDomainName, Forwarding, name,
+};
+
+use crate::{AccountError, Conflict, account};
+
+/// The number of accounts that are named for each kind of use.
+const MAX_EXAMPLES: usize = 3;
+
+/// Fails if the update removes a domain alias that is in use.
+pub fn check_update(
+    directory: &Directory,
+    before: &Domain,
+    after: &Domain,
+) -> Result<(), AccountError> {
+    let kept: Vec<_> = names(after).filter_map(|one| name::domain(one)).collect();
+    let remedy = format!(
+        "Confirm the removal (posthouse domain remove-alias --force). Stored addresses then change \
+         to {}, and mail to the removed name is rejected.",
+        after.name
+    );
+    check(directory, before, before.aliases.iter().filter(|one| !kept.contains(one)), remedy)
+}
+
+/// Fails if other domains still refer to a domain. The directory itself refuses to remove one that
+/// has accounts.
+pub fn check_removal(directory: &Directory, domain: &Domain) -> Result<(), AccountError> {
+    if count(directory, domain, None) > 0 {
+        return Ok(());
+    }
+    let remedy = "Change these addresses, or confirm the removal (--force).";
+    check(directory, domain, names(domain), remedy.to_owned())
+}
+
+fn names(domain: &Domain) -> impl Iterator<Item = &String> {
+    std::iter::once(&domain.name).chain(&domain.aliases)
+}
+
+fn count(directory: &Directory, domain: &Domain, kind: Option<&'static str>) -> usize {
+    let domain = Some(domain.id);
+    directory.list(&AccountFilter { domain, kind, limit: 1, ..AccountFilter::default() }).1
+}
+
+fn check<'a>(
+    directory: &Directory,
+    domain: &Domain,
+    hosts: impl Iterator<Item = &'a String>,
+    remedy: String,
+) -> Result<(), AccountError> {
+    let describe = |host: &String| {
+        let uses = uses(directory, domain, host);
+        (!uses.is_empty()).then(|| format!("{host} is still in use: {}", uses.join("; ")))
+    };
+    let found: Vec<_> = hosts.filter_map(describe).collect();
+    match found.is_empty() {
+        true => Ok(()),
+        false => Err(AccountError::conflict(Conflict::DomainNameInUse, found.join(". "), remedy)),
+    }
+}
+
+/// Returns one phrase for each kind of use.
+fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
+    let mut users = BTreeMap::<&str, BTreeSet<String>>::new();
+    for account in directory.list_all(&AccountFilter::default()) {
+        for kind in uses_by(directory, &account, host) {
+            users.entry(kind).or_default().insert(account::qualified_name(directory, &account));
+        }
+    }
+    let describe = |(kind, names): (&str, BTreeSet<String>)| {
+        let examples: Vec<_> = names.iter().take(MAX_EXAMPLES).map(String::as_str).collect();
+        match names.len() - examples.len() {
+            0 => format!("{kind} {}", examples.join(", ")),
+            more => format!("{kind} {} and {more} more", examples.join(", ")),
+        }
+    };
+    let mut uses: Vec<_> = users.into_iter().map(describe).collect();
+    let former = directory.get::<FormerDomainName>(host.to_owned()).ok().flatten();
+    if former.is_some_and(|one| one.allows_login) && count(directory, domain, Some("user")) > 0 {
+        uses.push("it is a former name, with which users can still sign in".to_owned());
+    }
+    uses
+}
+
+fn uses_by(directory: &Directory, account: &Account, host: &str) -> Vec<&'static str> {
+    let is_there = |address: &String| name::split(address).is_some_and(|(_, one)| one == host);
+    let mut uses = Vec::new();
+    if account.addresses.iter().any(is_there) {
+        let is_mapped = account.origin != AccountOrigin::Local;
+        uses.push(if directory.address_of(account).as_ref().is_some_and(is_there) {
+            "the primary address of"
+        } else if is_mapped && directory.entry_addresses(account).iter().any(is_there) {
+            "an address in the directory entry of"
+        } else {
+            "an additional address of"
+        });
+    }
+    if let AccountKind::Alias(alias) = &account.kind
+        && alias.targets.iter().any(is_there)
+    {
+        uses.push("a target of the alias");
+    }
+    let forwarding = directory.get::<Forwarding>(account.id).ok().flatten();
+    if forwarding.is_some_and(|one| one.to.iter().any(is_there)) {
+        uses.push("the forwarding of");
+    }
+    uses
+}
