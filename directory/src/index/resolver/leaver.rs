@@ -1,5 +1,5 @@
 //! Routes mail for leavers (disabled or expired users), which is kept, forwarded or rejected, and
-//! for users whose source forwards their mail.
+//! for users whose mail an administrator or their source forwards.
 //!
 //! A forward is expanded like an alias, so it can lead to another leaver. If a forward loops or
 //! yields no target, the forwarding user's mailbox keeps the mail. Mail is therefore never lost and
@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use super::{LocalAddress, PathFlags, Resolver};
 use crate::{
-    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, LeaverMail, LeaverPolicy,
-    QueuedRecipientFlags, Resolution, UnreadableDocument,
+    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, Forwarding, LeaverMail, LeaverPolicy,
+    LeaverStep, QueuedRecipientFlags, Resolution, UnreadableDocument,
     claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,
@@ -19,6 +19,13 @@ use crate::{
 
 /// The maximum number of consecutive forwards.
 const MAX_FORWARDS: usize = 8;
+
+/// The destinations of a forward of any origin.
+struct Route {
+    to: Vec<ForwardTo>,
+    /// Whether the user's own mailbox also receives a copy.
+    copy: bool,
+}
 
 impl Index {
     /// Returns the leaver policy of a domain.
@@ -32,9 +39,22 @@ impl Index {
     /// Returns whether mail already accepted for a mailbox stays there even though new mail for its
     /// owner would be redirected.
     pub(crate) fn is_delivery_final(&self, account: AccountId, now: Timestamp) -> bool {
-        let forwards =
-            self.source_attributes(account).is_some_and(|attributes| attributes.forward.is_some());
-        forwards || self.view(account).is_some_and(|account| account.has_left(now))
+        self.forward_of(account).is_some()
+            || self.view(account).is_some_and(|account| account.has_left(now))
+    }
+
+    /// Returns the forwarding that an administrator or the source has set for a user. While the
+    /// former is unreadable, the mail stays in the mailbox.
+    fn forward_of(&self, user: AccountId) -> Option<Route> {
+        match self.get::<Forwarding>(user).ok()? {
+            Some(Forwarding { to, copy }) => {
+                Some(Route { to: to.into_iter().map(ForwardTo::Address).collect(), copy })
+            }
+            None => {
+                let Forward { to, copy } = self.source_attributes(user)?.forward.clone()?;
+                Some(Route { to: vec![to], copy })
+            }
+        }
     }
 
     /// Returns the user's override of the domain's leaver policy.
@@ -59,7 +79,7 @@ impl Index {
             let domain = self.domain_by_name(&host)?;
             match by_id {
                 true => {
-                    let id = AccountId(Uuid::try_parse(&local).ok()?);
+                    let id = self.successor_of(AccountId(Uuid::try_parse(&local).ok()?));
                     self.view(id).filter(|account| account.user().is_some())
                 }
                 false => self.user_by_address(domain, &local),
@@ -112,10 +132,9 @@ impl<'a> Resolver<'a> {
             self.trace(account.name, "administrator account without a mailbox".into());
             return true;
         }
-        let source_forward =
-            index.source_attributes(account.id).and_then(|attributes| attributes.forward.as_ref());
+        let forward = index.forward_of(account.id);
         if !account.has_left(self.now) {
-            return match source_forward {
+            return match &forward {
                 Some(forward) if !self.ignore_forwarding => {
                     self.follow_forward(account, "forwarded", forward, true)
                 }
@@ -133,13 +152,25 @@ impl<'a> Resolver<'a> {
             );
             return self.add(DeliveryTarget::Mailbox(account.id));
         };
-        let mail = match (own, source_forward) {
-            // The source's forward applies to a leaver unless the domain's policy specifies another
-            // action.
-            (None, Some(forward)) if policy.mail == LeaverMail::Keep => {
-                return self.follow_forward(account, "has left", forward, policy.outside);
+        let is_paused = index.is_leaver_paused(account);
+        let in_force = |step| !is_paused && index.is_step_in_force(account.id, step);
+        let mail = match own.filter(|own| !is_paused || *own == LeaverMail::Keep) {
+            Some(own) => own,
+            None if in_force(LeaverStep::Reject) => LeaverMail::Reject,
+            None => {
+                let is_spared = is_paused || index.is_exempt_leaver(account.id);
+                let mail = if is_spared { LeaverMail::Keep } else { policy.mail };
+                // The user's forward applies to a leaver unless the domain specifies another action.
+                let own_forward = forward.filter(|_| mail == LeaverMail::Keep);
+                let to_manager = in_force(LeaverStep::ManagerForward) && !self.ignore_forwarding;
+                let manager = to_manager.then(|| index.leaver_manager(account.id, self.now));
+                let route = |id| Route { to: vec![ForwardTo::Account(id)], copy: true };
+                if let Some(mut forward) = manager.flatten().map(route).or(own_forward) {
+                    forward.copy |= in_force(LeaverStep::Reply);
+                    return self.follow_forward(account, "has left", &forward, policy.outside);
+                }
+                mail
             }
-            (own, _) => own.unwrap_or(policy.mail),
         };
         match mail {
             LeaverMail::Keep => self.add(DeliveryTarget::Mailbox(account.id)),
@@ -149,7 +180,9 @@ impl<'a> Resolver<'a> {
                 true
             }
             LeaverMail::Forward { to, copy } => {
-                let forward = Forward { to: ForwardTo::Address(to), copy };
+                // Only a message that reaches the mailbox is answered.
+                let copy = copy || in_force(LeaverStep::Reply);
+                let forward = Route { to: vec![ForwardTo::Address(to)], copy };
                 self.follow_forward(account, "has left", &forward, policy.outside)
             }
         }
@@ -159,7 +192,7 @@ impl<'a> Resolver<'a> {
         &mut self,
         account: &AccountView<'_>,
         reason: &str,
-        Forward { to, copy }: &Forward,
+        Route { to, copy }: &Route,
         allow_external: bool,
     ) -> bool {
         if self.followed_forwards.contains(&(self.flags, account.id)) {
@@ -171,32 +204,14 @@ impl<'a> Resolver<'a> {
         if !self.active_forwards.insert(account.id) {
             return true;
         }
-        let index = self.index;
-        let other = match to {
-            ForwardTo::Account(id) => index.view(*id),
-            ForwardTo::Address(_) => None,
-        };
-        let name = match (to, &other) {
-            (ForwardTo::Address(address), _) => address,
-            (_, Some(other)) => other.name,
-            (_, None) => "unknown account",
-        };
-        self.trace(account.name, format!("{reason} → {name}"));
         self.resolution.diverted.insert(account.id);
         let before = self.deliveries;
         let flags =
             PathFlags { forwarded: true, local_only: self.flags.local_only || !allow_external };
         let previous_flags = std::mem::replace(&mut self.flags, flags);
         self.forward_depth += 1;
-        match (to, other) {
-            _ if self.forward_depth > MAX_FORWARDS => {}
-            (_, Some(other)) => self.deliver_to(other.name, &other, self.path.len()),
-            (ForwardTo::Address(to), _) => match parse_address(to, account.domain, index) {
-                Some(ParsedAddress::Local(domain, local)) => self.visit(domain, local),
-                Some(ParsedAddress::External(address)) => self.add_remote(address),
-                None => {}
-            },
-            (ForwardTo::Account(_), None) => {}
+        for to in to {
+            self.forward_to(account, reason, to);
         }
         self.forward_depth -= 1;
         self.flags = previous_flags;
@@ -210,5 +225,29 @@ impl<'a> Resolver<'a> {
             );
         }
         !(*copy || undelivered) || self.add(DeliveryTarget::Mailbox(account.id))
+    }
+
+    fn forward_to(&mut self, account: &AccountView<'_>, reason: &str, to: &ForwardTo) {
+        let index = self.index;
+        let other = match to {
+            ForwardTo::Account(id) => index.view(*id),
+            ForwardTo::Address(_) => None,
+        };
+        let name = match (to, &other) {
+            (ForwardTo::Address(address), _) => address,
+            (_, Some(other)) => other.name,
+            (_, None) => "unknown account",
+        };
+        self.trace(account.name, format!("{reason} → {name}"));
+        match (to, other) {
+            _ if self.forward_depth > MAX_FORWARDS => {}
+            (_, Some(other)) => self.deliver_to(other.name, &other, self.path.len()),
+            (ForwardTo::Address(to), _) => match parse_address(to, account.domain, index) {
+                Some(ParsedAddress::Local(domain, local)) => self.visit(domain, local),
+                Some(ParsedAddress::External(address)) => self.add_remote(address),
+                None => {}
+            },
+            (ForwardTo::Account(_), None) => {}
+        }
     }
 }

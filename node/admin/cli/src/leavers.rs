@@ -1,5 +1,8 @@
 //! Shows and sets how mail for leavers is handled.
 
+pub(super) mod departures;
+pub(super) mod policy;
+
 use std::fmt::Display;
 
 use anyhow::Result;

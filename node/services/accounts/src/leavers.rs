@@ -1,5 +1,16 @@
-//! Handling of mail for leavers (disabled or expired users): a policy per domain, with overrides
-//! per user.
+//! The leaver policy. This file sets the action for the mail of disabled or expired users, per domain
+//! and per user. The submodules run the steps that follow when a directory disables or removes one.
+
+mod decisions;
+mod departures;
+mod job;
+mod policy;
+mod record;
+mod removal;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod timeline;
 
 use std::sync::Arc;
 
@@ -9,6 +20,12 @@ use posthouse_directory::{
 };
 use uuid::Uuid;
 
+pub use self::{
+    decisions::{confirm, set_exempt},
+    job::{run, run_once},
+    policy::{domain_policy, preview_policy, set_policy},
+    timeline::{count_unconfirmed, list, timeline},
+};
 use crate::{AccountError, AdminContext, account, aliases};
 
 /// Sets a user's own policy, and returns the user.

@@ -1,17 +1,102 @@
-//! Finds and cancels the future meetings of an organiser who leaves.
+//! Cancels the future meetings of an organiser who leaves, and restores them after a return.
 
 use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
-use posthouse_groupware::{Calendar, filter::TimeRange, instances, itip};
+use posthouse_groupware::{Calendar, filter::TimeRange, instances, itip, itip::suspension};
 use posthouse_store::{FolderUse, MailboxId, Object, ObjectMetadata, ObjectSelector, Refusal};
 
-use crate::{CalendarError, CalendarService, CollectionView, NotifyScope};
+use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, PutRequest};
 
 /// How far ahead meetings are looked for, in seconds.
 const HORIZON: i64 = 50 * 366 * 86_400;
 
+/// The outcome of changing an organiser's meetings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ChangedMeetings {
+    pub changed: usize,
+    /// The meetings that stay as they are, because their messages may not or cannot be sent.
+    pub refused: usize,
+}
+
+/// Returns the new text of a meeting, or `None` to leave it alone.
+type MeetingEdit = fn(&Calendar<'_>) -> Option<Vec<u8>>;
+
 impl CalendarService {
+    /// Works like [`Self::cancel_future_meetings`], but keeps the meetings in the calendar, so that
+    /// [`Self::resume_future_meetings`] can restore them.
+    pub async fn suspend_future_meetings(
+        self: &Arc<Self>,
+        organizer: &Arc<Account>,
+    ) -> Result<ChangedMeetings, CalendarError> {
+        let mut outcome = ChangedMeetings::default();
+        for view in self.calendars_of(organizer.id).await? {
+            let meetings = (&view, self.future_meetings(&view).await?);
+            self.edit_meetings(organizer, meetings, suspension::suspend, &mut outcome).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Invites the attendees again to the suspended meetings that have not ended.
+    pub async fn resume_future_meetings(
+        self: &Arc<Self>,
+        organizer: &Arc<Account>,
+    ) -> Result<ChangedMeetings, CalendarError> {
+        let mut outcome = ChangedMeetings::default();
+        for view in self.calendars_of(organizer.id).await? {
+            let meetings = (&view, self.suspended_meetings(&view).await?);
+            self.edit_meetings(organizer, meetings, suspension::resume, &mut outcome).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn edit_meetings(
+        self: &Arc<Self>,
+        organizer: &Arc<Account>,
+        (view, meetings): (&CollectionView, Vec<Object>),
+        edit: MeetingEdit,
+        outcome: &mut ChangedMeetings,
+    ) -> Result<(), CalendarError> {
+        for meeting in meetings {
+            let stored = meeting.content.clone().unwrap_or_default();
+            let work = move |_: &Self| Ok::<_, CalendarError>(edit(&Calendar::parse(&stored)?));
+            let Some(text) = self.compute(false, work).await? else { continue };
+            let (name, text) = (meeting.row.name.clone(), text.into());
+            let request = PutRequest { name, existing: Some(meeting), text, send_messages: true };
+            match self.put_object(organizer, view, request).await {
+                Ok(_) => outcome.changed += 1,
+                Err(
+                    CalendarError::SendDenied(_)
+                    | CalendarError::Scheduling(_)
+                    | CalendarError::Invalid(_)
+                    | CalendarError::Refused(Refusal::OverQuota(_)),
+                ) => outcome.refused += 1,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    async fn suspended_meetings(
+        self: &Arc<Self>,
+        view: &CollectionView,
+    ) -> Result<Vec<Object>, CalendarError> {
+        let (from, calendar_view) = (self.now(), view.clone());
+        let visit = move |service: &Self, found: &mut Vec<Object>, object: Object| {
+            let stored = object.content.as_ref().and_then(|text| Calendar::parse(text).ok());
+            let Some(resumed) = stored.and_then(|stored| suspension::resume(&stored)) else {
+                return Ok(());
+            };
+            let resumed = Object { content: Some(resumed.into()), ..object.clone() };
+            let span = TimeRange { from, to: from + HORIZON };
+            if service.is_organised_within(&calendar_view, &resumed, span) {
+                found.push(object);
+            }
+            Ok::<_, CalendarError>(())
+        };
+        self.fold_objects(view, (ObjectSelector::All, true), Vec::new(), visit).await
+    }
+
     /// Returns the number of meetings that [`Self::cancel_future_meetings`] would cancel.
     pub async fn count_future_meetings(
         self: &Arc<Self>,

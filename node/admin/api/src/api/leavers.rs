@@ -1,18 +1,38 @@
-//! Endpoints for the mail policies of leavers (disabled or expired users).
+//! Endpoints for the leaver policy: the action for leavers' mail, and the steps after a departure.
 
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_accounts::leavers;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
-use posthouse_directory::{Account, DomainId, LeaverMail, LeaverPolicy};
+use posthouse_api_types::{
+    DomainLeaverPolicy, LeaverChoice, LeaverConfirmation, LeaverExemptionInput, LeaverMailInput,
+    LeaverMailView, LeaverPage, LeaverView,
+};
+use posthouse_directory::{Account, DomainId, LeaverExemption, LeaverMail, LeaverPolicy};
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::{external_forwards, user_scripts};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{accounts, domains};
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
+};
+
+/// The part of the list of leavers to return.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct LeaverListParams {
+    /// Matches leavers whose name or address contains this text.
+    #[serde(default)]
+    search: String,
+    /// The number of leavers to skip.
+    #[serde(default)]
+    offset: usize,
+}
 
 fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMailView {
     let (choice, to, copy) = match chosen {
@@ -38,7 +58,15 @@ async fn user_policy_view(
     account: &Account,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let own = context.directory.leaver_mail(account.id)?;
-    let view = policy_view(own.as_ref(), &context.directory.leaver_policy(account.domain)?);
+    let mut policy = context.directory.leaver_policy(account.domain)?;
+    if context.directory.contains::<LeaverExemption>(account.id) {
+        policy.mail = LeaverMail::Keep;
+    }
+    let mut view = policy_view(own.as_ref(), &policy);
+    let is_kept = *own.as_ref().unwrap_or(&policy.mail) == LeaverMail::Keep;
+    if !is_kept && context.directory.is_leaver_paused(account.id) {
+        view.holds += ", once the departure is confirmed and the directory is connected";
+    }
     // Offboarding must not depend on the mailbox, which may be in a site that is cut off.
     let stores = context.impatient_stores();
     let documents = MailboxDocuments::new(&context.directory, &stores, account.id);
@@ -106,4 +134,85 @@ async fn set_domain_leaver_mail(
     let domain = domains::find(&context, &caller, id)?;
     leavers::set_for_domain(&context.admin(&caller), &domain, &input).await?;
     domain_policy_view(&context, domain.id)
+}
+
+/// Returns the steps that follow when the directory disables or removes a user of a domain.
+#[operation(GET "/domains/{id}/leaver-policy", SeeAccounts, tag = "domains")]
+async fn get_leaver_policy(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<DomainLeaverPolicy>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    Ok(Json(leavers::domain_policy(&context.directory, domain.id)?))
+}
+
+/// Sets the steps for a domain's leavers. For users who have already left, a new or earlier step
+/// waits for confirmation.
+#[operation(PUT "/domains/{id}/leaver-policy", Full, tag = "domains")]
+async fn set_leaver_policy(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<DomainLeaverPolicy>,
+) -> Result<Json<DomainLeaverPolicy>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    leavers::set_policy(&context.admin(&caller), &domain, &input).await?;
+    Ok(Json(leavers::domain_policy(&context.directory, domain.id)?))
+}
+
+/// Returns the present leavers whose timelines a policy would change. Nothing is saved.
+#[operation(POST "/domains/{id}/leaver-policy/preview", Full, tag = "domains")]
+async fn preview_leaver_policy(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<DomainLeaverPolicy>,
+) -> Result<Json<LeaverPage>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    Ok(Json(leavers::preview_policy(&context.admin(&caller), domain.id, &input)?))
+}
+
+/// Lists the users whom the directory has disabled or removed, with their timelines.
+#[operation(GET "/leavers", SeeAccounts, tag = "users")]
+async fn list_leavers(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(params): Params<LeaverListParams>,
+) -> Result<Json<LeaverPage>, Problem> {
+    Ok(Json(leavers::list(&context.admin(&caller), &params.search, params.offset)))
+}
+
+/// Confirms the departures that wait for it, and returns their new timelines.
+#[operation(POST "/leavers/confirm", Full, tag = "users")]
+async fn confirm_leavers(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<LeaverConfirmation>,
+) -> Result<Json<LeaverPage>, Problem> {
+    Ok(Json(leavers::confirm(&context.admin(&caller), &input).await?))
+}
+
+/// Returns a user's timeline under the leaver policy. For a user who has not left, it shows what
+/// would happen.
+#[operation(GET "/users/{id}/departure", SeeAccounts, tag = "users")]
+async fn get_departure(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<LeaverView>, Problem> {
+    Ok(Json(leavers::timeline(&context.admin(&caller), id)?))
+}
+
+/// Exempts a user from the leaver policy, or ends the exemption.
+#[operation(PUT "/users/{id}/leaver-exemption", ChangeAccounts, tag = "users")]
+async fn set_leaver_exemption(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<LeaverExemptionInput>,
+) -> Result<Json<LeaverView>, Problem> {
+    let admin = context.admin(&caller);
+    leavers::set_exempt(&admin, id, input.exempt).await?;
+    Ok(Json(leavers::timeline(&admin, id)?))
 }

@@ -37,7 +37,7 @@ use self::{
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
     message::Instruction,
-    notices::Text,
+    notices::{Text, leaver_reply},
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
 
@@ -89,7 +89,8 @@ impl QueueContext {
             false => rules.in_force(),
         };
         let texts = active_scripts(&self.directory, account.domain, owner, &scripts);
-        if texts.is_empty() {
+        let leaver_reply = leaver_reply(&self.directory, &self.stores, &account).await;
+        if texts.is_empty() && leaver_reply.is_none() {
             return Ok(incoming.default_placement(default_folder));
         }
         let primary = self.directory.address_of(&account).unwrap_or_default();
@@ -100,6 +101,7 @@ impl QueueContext {
             scripts,
             duplicates: DuplicateAnswers::default(),
             is_own_script: false,
+            is_leaver_reply: false,
         };
         let (message, envelope) = (incoming.message.clone(), incoming.entry.envelope.clone());
         let (rcpt, address) = (incoming.rcpt.to_owned(), primary.clone());
@@ -132,7 +134,11 @@ impl QueueContext {
                 is_old: Instruction::collected_late(&header).is_some(),
                 provider_addresses: &provider_addresses,
             };
-            environment.run_scripts(&texts, &mail)
+            let mut result = environment.run_scripts(&texts, &mail)?;
+            if let Some(text) = &leaver_reply {
+                environment.add_leaver_reply(text, &mail, &mut result)?;
+            }
+            Ok::<_, String>(result)
         };
         match self.interpret(incoming, environment, Arc::new(run)).await? {
             Ok((result, environment)) => {

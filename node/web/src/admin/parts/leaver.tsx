@@ -6,6 +6,8 @@ import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection } from "../../shared/parts/form";
+import { LeaverPolicy } from "./leaver-policy";
+import { UserTimeline } from "./leaver-timeline";
 import { RuleForwards } from "./rule-forwards";
 
 type View = Schemas["LeaverMailView"];
@@ -22,11 +24,16 @@ const store = (of: Of, body: Input, base: Base): Promise<View> =>
     ? api("put", "/users/{id}/leaver-mail", { at: { id: of.user }, body, base })
     : api("put", "/domains/{id}/leaver-mail", { at: { id: of.domain }, body, base });
 
-/** What becomes of the mail of a user, or of a domain's users, after leaving. The enclosing dialog saves it. */
+/** What happens after a user, or any user of a domain, has left. The enclosing dialog saves it. */
 export function LeaverMail({ of, readOnly }: { of: Of; readOnly?: boolean }) {
   const query = useQuery({ queryKey: ["leaver-mail", of], queryFn: () => load(of), gcTime: 0 });
   if (!query.data) return <ProblemAlert error={query.error} />;
-  return <Choice of={of} before={query.data} readOnly={readOnly} />;
+  return (
+    <>
+      <Choice of={of} before={query.data} readOnly={readOnly} />
+      {"user" in of ? <UserTimeline user={of.user} readOnly={readOnly} /> : <LeaverPolicy domain={of.domain} readOnly={readOnly} />}
+    </>
+  );
 }
 
 function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boolean }) {

@@ -54,7 +54,9 @@ impl<'a> ActionRunner<'a> {
                 SieveAction::FileInto { folder, flags } => self.file_into(&folder, &flags).await?,
                 SieveAction::Reject(reason) => self.reject(&reason).await?,
                 SieveAction::Redirect(to) => has_skipped_redirect |= !self.redirect(&to).await?,
-                SieveAction::Vacation { to, .. } if self.environment.is_suspended(&to) => {
+                SieveAction::Vacation { to, .. }
+                    if !self.environment.is_leaver_reply && self.environment.is_suspended(&to) =>
+                {
                     self.done.push(format!("sent no automatic reply because {OWNER_HAS_LEFT}"));
                 }
                 SieveAction::Vacation { to, .. }

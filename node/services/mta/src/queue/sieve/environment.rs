@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use parking_lot::Mutex;
 use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
-    SieveHost, SieveInput, SieveResult, SieveScript, StoredScript, active_script, admin_scripts,
+    SieveAction, SieveHost, SieveInput, SieveResult, SieveScript, StoredScript, active_script, admin_scripts,
     find_folder, parse_special_use, reaches_external,
 };
 use posthouse_store::Folder;
@@ -57,6 +57,8 @@ pub(super) struct SieveEnvironment {
     pub(super) duplicates: DuplicateAnswers,
     /// The script that is running, or that ran last, is the owner's and not an administrator's.
     pub(super) is_own_script: bool,
+    /// The automatic reply of the last run is that of the leaver policy.
+    pub(super) is_leaver_reply: bool,
 }
 
 impl SieveEnvironment {
@@ -77,7 +79,8 @@ impl SieveEnvironment {
         texts: &[(Uuid, String)],
         mail: &SieveInput<'_>,
     ) -> Result<SieveResult, String> {
-        let mut result = SieveResult::default();
+        let actions = vec![SieveAction::Keep { flags: Vec::new() }];
+        let mut result = SieveResult { actions, ..SieveResult::default() };
         for (script_owner, text) in texts {
             self.is_own_script = *script_owner == self.owner.0;
             let earlier = result;
@@ -94,6 +97,32 @@ impl SieveEnvironment {
             }
         }
         Ok(result)
+    }
+
+    /// Adds the reply of the leaver policy, unless the scripts reject the message or send a reply
+    /// of their own. It runs as a `vacation` command, whose rules prevent loops (RFC 3834).
+    pub(super) fn add_leaver_reply(
+        &mut self,
+        text: &str,
+        mail: &SieveInput<'_>,
+        result: &mut SieveResult,
+    ) -> Result<(), String> {
+        let is_reply = |action: &SieveAction| matches!(action, SieveAction::Vacation { .. });
+        let is_answered = result.actions.iter().any(|action| match action {
+            SieveAction::Vacation { to, .. } => !self.is_suspended(to),
+            other => matches!(other, SieveAction::Reject(_)),
+        });
+        self.is_leaver_reply = !is_answered;
+        if is_answered {
+            return Ok(());
+        }
+        let quoted = text.replace('\\', "\\\\").replace('"', "\\\"");
+        let script = format!(r#"require "vacation"; vacation :handle "leaver" "{quoted}";"#);
+        let reply = SieveScript::compile_stored(&script)?.run(mail, self)?;
+        result.actions.retain(|action| !is_reply(action));
+        result.actions.extend(reply.actions.into_iter().filter(is_reply));
+        result.duplicate_ids.extend(reply.duplicate_ids);
+        Ok(())
     }
 }
 
