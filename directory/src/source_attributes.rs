@@ -33,6 +33,10 @@ pub struct SourceAttributes {
     /// it, and so are the members of groups in other forests.
     #[serde(skip_serializing_if = "is_default")]
     pub sid: Option<Sid>,
+    /// The `sIDHistory`, which lists the entry's SIDs in former domains. Whoever controls the
+    /// directory can write it, so it only proposes a link and never maps a login.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sid_history: Vec<Sid>,
     #[serde(skip_serializing_if = "is_default")]
     pub access: SourceAccess,
     /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
@@ -164,6 +168,7 @@ mod tests {
             delegates: vec![id],
             without_mailbox: false,
             sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
+            sid_history: Vec::new(),
             access: SourceAccess::default(),
             outranked: vec!["boss@b.test".into()],
             site_attribute: String::new(),

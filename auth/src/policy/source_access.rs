@@ -5,6 +5,7 @@
 //! tickets, and the credentials that have a [`PasswordGeneration`]. A directory does not tell a reset
 //! after a theft from a routine change.
 
+mod relink;
 #[cfg(test)]
 mod tests;
 

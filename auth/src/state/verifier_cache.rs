@@ -143,13 +143,7 @@ impl VerifierCache {
         let key = account.0.as_bytes().to_vec();
         let Some(sealed) = self.ctx.directory.ephemeral(SPACE, &key) else { return };
         self.invalidated.lock().insert(account, hash(&sealed));
-        let change = Change::PutEphemeral {
-            space: SPACE.to_owned(),
-            key,
-            value: None,
-            expires: self.ctx.now(),
-            only_new: false,
-        };
+        let change = removal(account, self.ctx.now());
         let removed = self.ctx.directory.change(Actor::System("authentication".to_owned()), change);
         match tokio::time::timeout(WRITE_TIMEOUT, removed).await {
             Ok(Ok(())) => drop(self.invalidated.lock().remove(&account)),
@@ -163,6 +157,12 @@ impl VerifierCache {
             }
         }
     }
+}
+
+/// Returns the change that removes the verifier of an account on all nodes.
+pub(crate) fn removal(account: AccountId, now: Timestamp) -> Change {
+    let (space, key) = (SPACE.to_owned(), account.0.as_bytes().to_vec());
+    Change::PutEphemeral { space, key, value: None, expires: now, only_new: false }
 }
 
 fn hash(sealed: &[u8]) -> Vec<u8> {

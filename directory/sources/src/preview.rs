@@ -296,7 +296,7 @@ fn truncate_value(text: &str) -> String {
     plain.take(MAX_VALUE_CHARS).collect()
 }
 
-/// Plans a sync of these entries as if no accounts existed yet.
+/// Plans a sync of these entries as if the source had no accounts yet.
 pub(crate) fn plan_preview(
     spec: &SourceSpec,
     options: &EffectiveOptions,
@@ -315,6 +315,7 @@ pub(crate) fn plan_preview(
         verified_deleted: Default::default(),
         mail_domains: accounts.hosted_domains.clone(),
         domain_aliases: accounts.domain_aliases.clone(),
+        renames: accounts.directory.map(Directory::domain_renames).unwrap_or_default(),
         store: None,
         removal_threshold_percent: spec.removal_threshold_percent,
         removals_confirmed: false,
@@ -322,10 +323,13 @@ pub(crate) fn plan_preview(
         since_failover: None,
         unseen: None,
         stores_access: true,
+        stores_sid_history: true,
         now: Timestamp(0),
     };
     let read = ReadResult { entries, is_full: true, ..ReadResult::default() };
-    plan::plan_sync(&config, &KnownAccounts::default(), &read, &mut || AccountId(new_id()))
+    let entries = accounts.directory.map(|directory| plan::KnownEntries::load(directory, spec.id));
+    let known = KnownAccounts { entries: entries.unwrap_or_default(), ..KnownAccounts::default() };
+    plan::plan_sync(&config, &known, &read, &mut || AccountId(new_id()))
 }
 
 async fn read_preview(
@@ -358,8 +362,17 @@ async fn read_preview(
         preview.warnings.extend(groups_outside_base(reader.read_groups_outside_base().await?));
     }
     preview.omissions = omissions.into_bounded();
+    preview.warnings.extend(completion.accounts.directory.and_then(|it| reconnected(it, &plan)));
     preview.add_accounts(spec, plan, &dry_run);
     Ok(preview)
+}
+
+/// Reports the entries that get back the accounts which they had through a removed connection.
+fn reconnected(directory: &Directory, plan: &plan::SyncPlan) -> Option<String> {
+    let count = plan.changed.iter().filter(|one| directory.entry(one.id).is_some()).count();
+    (count > 0).then(|| {
+        format!("entries of a removed connection get their accounts and mailboxes back ({count})")
+    })
 }
 
 fn groups_outside_base(mut addresses: Vec<String>) -> Option<String> {

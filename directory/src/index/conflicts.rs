@@ -8,8 +8,9 @@ use crate::{
 
 const INVALID_NAME_REMEDY: &str = "In the directory, give the user an address in a hosted domain, \
     or a login name of ASCII letters and digits.";
-const TAKEN_REMEDY: &str = "Correct the entry in the directory, or rename or delete the other \
-    account. The conflict is then resolved automatically.";
+const TAKEN_REMEDY: &str = "If both accounts stand for the same person or group, link them under \
+    Accounts › Account matches, or with posthouse user link. Otherwise, correct the entry in the \
+    directory, or rename or delete the other account.";
 const OUTRANKED_REMEDY: &str = "Remove the address from one of the entries in the directory.";
 
 /// A current difference between a synchronised account and its entry in the source.
@@ -41,7 +42,7 @@ impl Index {
         collided.into_iter().chain(self.describe_outranked(id)).collect()
     }
 
-    fn collision(&self, id: AccountId) -> Option<&Collision> {
+    pub(crate) fn collision(&self, id: AccountId) -> Option<&Collision> {
         let collisions = &self.configuration.collisions;
         collisions.get(collisions.binary_search_by_key(&id, |collision| collision.account).ok()?)
     }
@@ -129,10 +130,11 @@ impl Index {
 fn former_user_remedy(former: &AccountView<'_>) -> String {
     // The command must not use `name@domain`, which can be the address of another account.
     let address = Some(former.primary_address()).filter(|address| !address.is_empty());
+    let former = address.unwrap_or(former.name);
     format!(
-        "The name belongs to the account of a user who was removed from the directory. Delete that \
-         account under Accounts › Users, or run posthouse user remove {}. The new user then \
-         receives the name and addresses automatically.",
-        address.unwrap_or(former.name)
+        "The name belongs to the account of a user who was removed from the directory. Decide under \
+         Accounts › Account matches. The same person gets the mailbox back with posthouse user link \
+         {former}. Another person gets the name with posthouse user dismiss-match {former}, or after \
+         posthouse user remove {former}."
     )
 }

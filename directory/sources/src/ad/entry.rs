@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use data_encoding::HEXLOWER;
+use posthouse_directory::Sid;
 use uuid::Uuid;
+
+/// The maximum number of former SIDs that are kept for one entry.
+const MAX_SID_HISTORY: usize = 32;
 
 pub type AttributeValues = Vec<Vec<u8>>;
 
@@ -64,6 +68,13 @@ impl LdapEntry {
 
     pub(crate) fn has_class(&self, class: &str) -> bool {
         self.texts("objectclass").any(|text| text.eq_ignore_ascii_case(class))
+    }
+
+    /// Returns the values of `sIDHistory`, in an order that does not depend on the server.
+    pub(crate) fn sid_history(&self) -> Vec<Sid> {
+        let mut values = self.attributes.get("sidhistory").cloned().unwrap_or_default();
+        values.sort_unstable();
+        values.iter().filter_map(|value| Sid::from_bytes(value)).take(MAX_SID_HISTORY).collect()
     }
 
     /// Returns the objectGUID in its stored byte order.

@@ -8,6 +8,7 @@ use crate::SourceError;
 pub(crate) const ATTRIBUTES: &[&str] = &[
     "objectGUID",
     "objectSid",
+    "sIDHistory",
     "objectClass",
     "sAMAccountName",
     "userPrincipalName",

@@ -11,6 +11,7 @@
 
 mod error;
 mod filter;
+mod links;
 mod mapping;
 mod patch;
 mod policy;

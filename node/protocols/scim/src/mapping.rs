@@ -1,7 +1,9 @@
 //! Converts the attributes of a resource to a mapped account.
 
+use std::sync::Arc;
+
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, GroupInfo, Person, SourceState,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Domain, GroupInfo, Person, SourceState,
     User, name,
 };
 use serde_json::Value;
@@ -47,7 +49,7 @@ impl Tenant<'_> {
     ) -> Result<Account> {
         let now = self.directory.environment().clock.now();
         let display_name = text(&attributes["displayName"]);
-        let key = id.0.as_bytes().to_vec();
+        let key = self.resource_id(id).0.as_bytes().to_vec();
         let mail = mail_address(&attributes[MAIL_GROUP]["mail"]);
         let group = Account {
             id,
@@ -87,7 +89,7 @@ impl Tenant<'_> {
             .collect();
         let from_address = || addresses.iter().find_map(|one| name::local(one.split_once('@')?.0));
         Account {
-            domain: self.directory.domain_by_name(host).map_or(common.domain, |domain| domain.id),
+            domain: self.hosted_domain(host).map_or(common.domain, |domain| domain.id),
             name: name::local(local).or_else(from_address).unwrap_or_else(|| local.to_owned()),
             addresses,
             state: match attributes["active"] == false {
@@ -123,13 +125,21 @@ impl Tenant<'_> {
     /// Returns an address with the main name of its domain, or `None` if the domain is not hosted.
     fn hosted_address(&self, address: &str) -> Option<String> {
         let (local, host) = name::split(address)?;
-        Some(format!("{local}@{}", self.directory.domain_by_name(&host)?.name))
+        Some(format!("{local}@{}", self.hosted_domain(&host)?.name))
+    }
+
+    /// Returns the domain that has this name, or had it before a rename.
+    fn hosted_domain(&self, host: &str) -> Option<Arc<Domain>> {
+        self.directory.domain_by_name(host).or_else(|| {
+            let renamed = self.directory.domain_renames().renamed(&format!("@{host}"))?;
+            self.directory.domain_by_name(renamed.trim_start_matches('@'))
+        })
     }
 
     fn member_ids(&self, members: &Value) -> Result<Vec<AccountId>> {
         let resolve = |member: &Value| {
             let value = text(&member["value"]);
-            let id = value.parse().ok().map(AccountId).filter(|id| self.contains(*id));
+            let id = value.parse().ok().map(AccountId).and_then(|id| self.member_account(id));
             id.ok_or_else(|| {
                 ScimError::invalid_value(format!("The member {value:?} does not exist."))
             })

@@ -24,7 +24,7 @@ pub(crate) fn members(account: &Account) -> &[AccountId] {
 fn taken(name: &str) -> ScimError {
     ScimError::uniqueness(format!(
         "{name} belongs to another account in Posthouse. Rename or delete that account, or remove \
-         the address from it."
+         the address from it. To link a local user, give it the name of the new user first."
     ))
 }
 
@@ -35,15 +35,22 @@ impl Tenant<'_> {
         if let Some(before) = before {
             self.check_rights(before, account)?;
         }
+        let namesake = before.is_none().then(|| self.linkable_namesake(account)).flatten();
         // A deleted user is not protected, because the directory reports that conflict itself.
         if let Some(login) = login(account).filter(|new| before.and_then(login) != Some(new))
             && let Some(owner) = self.directory.user_by_login(login)
             && owner.id != account.id
+            && namesake.as_ref().is_none_or(|namesake| namesake.id != owner.id)
             && (!self.owns(&owner) || self.contains(owner.id))
         {
             return Err(taken(login));
         }
-        let previous = before.map(|before| self.claimed_addresses(before)).unwrap_or_default();
+        let mut previous = before.map(|before| self.claimed_addresses(before)).unwrap_or_default();
+        // The namesake keeps its addresses, and brings them along if it is linked.
+        if let Some(namesake) = namesake {
+            previous.extend(self.directory.addresses_of(namesake.id));
+            previous.extend(self.claimed_addresses(&namesake));
+        }
         let held = self.directory.addresses_of(account.id);
         for address in self.claimed_addresses(account) {
             if held.contains(&address) || !self.is_reserved(&address, account.id) {

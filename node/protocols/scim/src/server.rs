@@ -120,7 +120,37 @@ impl Server {
             }
         };
         let id = id.map(|id| id.parse().map(AccountId).map_err(|_| ScimError::not_found()));
-        self.dispatch(source, (method, kind, id.transpose()?), &query, body).await
+        let Some(resource) = id.transpose()? else {
+            return self.dispatch(source, (method, kind, None), &query, body).await;
+        };
+        let tenant = self.tenant(source).await?;
+        if let Some(account) = tenant.unlinked_account(resource) {
+            return self.serve_unlinked(source, (method, kind, resource), account).await;
+        }
+        // A linked account keeps its own id, which may be that of a resource that no longer exists.
+        let id = Some(tenant.account_id(resource)).filter(|id| tenant.resource_id(*id) == resource);
+        let id = id.ok_or_else(ScimError::not_found)?;
+        self.dispatch(source, (method, kind, Some(id)), &query, body).await
+    }
+
+    /// Accepts and ignores the requests for a resource from which an administrator has unlinked its
+    /// account. After an error, the client would create the resource again.
+    async fn serve_unlinked(
+        &self,
+        source: SourceId,
+        (method, kind, resource): (&str, ResourceType, AccountId),
+        account: AccountId,
+    ) -> Result<Response> {
+        match method {
+            "GET" | "PUT" | "PATCH" => {
+                Ok(respond(StatusCode::OK, &Tenant::render_unlinked(kind, resource)))
+            }
+            "DELETE" => {
+                self.write(source, |_| Ok(Tenant::forget_unlinked(account, resource))).await?;
+                Ok(StatusCode::NO_CONTENT.into_response())
+            }
+            _ => Err(method_not_allowed()),
+        }
     }
 
     /// Serves a request for users or groups.

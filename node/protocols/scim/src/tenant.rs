@@ -80,17 +80,20 @@ impl Tenant<'_> {
         let member = |id: &AccountId| {
             let is_user = self.directory.entry(*id)?.view().user().is_some();
             let name = if is_user { "User" } else { "Group" };
-            Some(json!({"value": id.0, "$ref": location(name, *id)}))
+            let id = self.resource_id(*id);
+            self.member_account(id)?;
+            Some(json!({"value": id.0, "$ref": location(name, id)}))
         };
         let extension = resource.get(definition.extension).map(|_| definition.extension);
         resource["schemas"] = [definition.schema].into_iter().chain(extension).collect();
-        resource["id"] = json!(account.id.0);
+        let id = self.resource_id(account.id);
+        resource["id"] = json!(id.0);
         resource["members"] = members(account).iter().filter_map(member).collect();
         resource["meta"] = json!({
             "resourceType": definition.name,
             "created": format_time(account.created),
             "lastModified": format_time(stored.modified.max(account.changed)),
-            "location": location(definition.name, account.id),
+            "location": location(definition.name, id),
         });
         resource
     }

@@ -3,6 +3,7 @@
 
 mod groups;
 mod isolation;
+mod links;
 mod protocol;
 mod revocation;
 mod support;

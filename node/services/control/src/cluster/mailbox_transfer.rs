@@ -1,5 +1,5 @@
 //! Transfers the mailbox of a user who is being removed to another user, and then deletes the
-//! account. Retained mailboxes are transferred in the same way.
+//! account. Retained mailboxes, including those of merged users, are transferred in the same way.
 //!
 //! If the two mailboxes are in different stores, an ordinary mailbox move first brings the source
 //! mailbox to the target's store. Within one store, the contents are transferred in batches. Both
@@ -14,8 +14,8 @@ use posthouse_directory::{
     MailboxMove, MailboxTransfer, MoveState, RetainedMailbox, Share, StoreId,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
-use posthouse_retention::retained::check_not_held;
-use posthouse_store::{CallError, MailboxId, Refusal};
+use posthouse_retention::retained::{check_not_held, discard_if_empty};
+use posthouse_store::{CallError, MailboxId, Quota, Refusal};
 
 use super::Cluster;
 
@@ -105,6 +105,9 @@ impl Cluster {
                     .into(),
             );
         };
+        if self.discard_empty_twin(account, name).await? {
+            return self.remove_account(account).await;
+        }
         if directory.store_of(account) != Some(home) {
             return self.move_to_target_store(account, transfer.to, home).await;
         }
@@ -125,6 +128,14 @@ impl Cluster {
                     self.transfer_shares(account, transfer.to).await?;
                     return self.remove_account(account).await;
                 }
+                // The target's mailbox is otherwise created by its first login or delivery.
+                Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {
+                    let limits = directory.account(transfer.to).map(|to| directory.quota(&to));
+                    let (bytes, items) = limits.ok_or("the new owner no longer exists")?;
+                    let created =
+                        self.parts.stores.mailbox(to).create(Quota { bytes, items }).await;
+                    return created.map_err(|error| error.to_string());
+                }
                 // One of the two mailboxes is moving to another store, so a later pass resumes the
                 // transfer.
                 Err(CallError::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => {
@@ -134,6 +145,19 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Discards the mailbox of a merged user if it is empty, as most are. A transfer would only add
+    /// empty folders. Returns whether the mailbox is gone.
+    async fn discard_empty_twin(&self, account: AccountId, name: &str) -> Result<bool, String> {
+        let directory = &self.parts.directory;
+        let is_moving = |one: &MailboxMove| one.account == account && !one.state.is_final();
+        if directory.successor_of(account) == account || directory.moves().iter().any(is_moving) {
+            return Ok(false);
+        }
+        check_not_held(directory, account, name).map_err(|error| error.to_string())?;
+        let discarded = discard_if_empty(&self.parts.stores, MailboxId(account.0)).await;
+        discarded.map_err(|error| error.to_string())
     }
 
     /// Recreates the calendar shares of the removed user on the corresponding calendars of the

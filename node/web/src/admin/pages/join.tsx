@@ -262,6 +262,7 @@ function LeaveEditor({ member, close }: { member: Membership; close: () => void 
       onSave={leave.data ? undefined : () => leave.mutate()}>
       <Stack>
         <Text>{t("Kerberos tickets will no longer be accepted, and the synchronised accounts will be disabled. The accounts and their mailboxes are not deleted.")}</Text>
+        <Text>{t("If you connect the same directory again, each user gets the account back. To keep the users without the directory, make the accounts local first.")}</Text>
         <TextInput label={t("Administrator")} value={user} autoComplete="off" onChange={(e) => setUser(e.currentTarget.value)} />
         <PasswordInput label={t("Password")} description={t("Without a password, the computer account is not deleted from Active Directory.")} autoComplete="off" value={password}
           onChange={(e) => setPassword(e.currentTarget.value)} />

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
+import { MakeLocalDialog } from "../parts/account-links";
 import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, type DirectoryKind, directoryInput, newDirectory } from "../parts/directory";
 import { said, t } from "../../shared/language";
@@ -26,6 +27,7 @@ export function SourcesPage() {
   const sources = useQuery({ queryKey: ["sources"], queryFn: () => api("get", "/sources"), refetchInterval: 10_000 });
   const rights = useRights();
   const [opened, setOpened] = useState<{ source?: Source; scim?: boolean } | null>(null);
+  const [madeLocal, setMadeLocal] = useState<string>();
   const ConnectionEditor = opened?.scim ? ScimEditor : SourceEditor;
   return (
     <Page title={t("Directories")} about={t("Users, groups and contacts are synchronised from Active Directory, Open Directory or LDAP. Users sign in with their directory credentials.")}
@@ -46,10 +48,15 @@ export function SourcesPage() {
                 { title: t("Directory"), cell: (source) => (source.kind === "scim" ? "SCIM" : source.directory_domain), by: true },
                 { title: t("Accounts"), cell: (source) => source.accounts, by: true },
                 { title: t("Status"), cell: (source) => <SourceState source={source} /> },
+                ...(rights.full ? [{
+                  title: t("Local accounts"),
+                  cell: (source: Source) => <Button variant="subtle" size="compact-sm" onClick={() => setMadeLocal(source.id)}>{t("Make accounts local")}</Button>,
+                }] : []),
               ]} />
           )
         }
       </Loaded>
+      {madeLocal && <MakeLocalDialog of={{ source: madeLocal }} close={() => setMadeLocal(undefined)} />}
       {opened && <ConnectionEditor before={opened.source} close={() => setOpened(null)} />}
     </Page>
   );
@@ -131,7 +138,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
     <Editor title={before?.name ?? t("Add a directory")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.name} consequence={t("The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted.")} onRemoved={close}
+        <RemoveButton what={before.name} consequence={`${t("The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted.")} ${t("If you connect the same directory again, each user gets the account back. To keep the users without the directory, make the accounts local first.")}`} onRemoved={close}
           remove={() => api("delete", "/sources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>

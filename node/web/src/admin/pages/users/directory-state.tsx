@@ -1,9 +1,12 @@
 // What the external directory says about a user, which no switch of the console overrides.
-import { Alert, Text } from "@mantine/core";
-import type { ReactElement } from "react";
+import { Alert, Button, Group, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type ReactElement, useState } from "react";
 
-import type { Schemas } from "../../../shared/api/client";
+import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
+import { useRights } from "../../../shared/session";
+import { MakeLocalDialog, RelinkButton } from "../../parts/account-links";
 
 type State = Schemas["DirectoryState"];
 
@@ -38,7 +41,45 @@ function describe(state: State): string {
   return texts[state];
 }
 
-export function DirectoryState({ user }: { user: Schemas["UserView"] }): ReactElement | null {
+export function DirectoryState({ user }: { user: Schemas["UserView"] }): ReactElement {
+  const rights = useRights();
+  return (
+    <>
+      <ReportedState user={user} />
+      {rights.full && <EntryActions user={user} />}
+    </>
+  );
+}
+
+function EntryActions({ user }: { user: Schemas["UserView"] }): ReactElement {
+  const [opened, setOpened] = useState(false);
+  const former = useQuery({
+    queryKey: ["former-entries", user.id],
+    queryFn: () => api("get", "/former-entries", { query: { account: user.id } }),
+  });
+  return (
+    <>
+      {user.mapped && (
+        <Group>
+          <Button variant="default" onClick={() => setOpened(true)}>
+            {t("Make local")}
+          </Button>
+        </Group>
+      )}
+      {former.data?.map((entry) => (
+        <Group key={entry.id}>
+          <Text size="sm" className="wrap">
+            {t("Former directory entry")}: {entry.dn || entry.connection}
+          </Text>
+          <RelinkButton label={t("Link again")} entries={[entry]} />
+        </Group>
+      ))}
+      {opened && <MakeLocalDialog of={{ accounts: [user.id] }} close={() => setOpened(false)} />}
+    </>
+  );
+}
+
+function ReportedState({ user }: { user: Schemas["UserView"] }): ReactElement | null {
   const state = user.directory_state;
   if (!state) return null;
   return (
