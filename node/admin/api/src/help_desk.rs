@@ -7,6 +7,13 @@ use crate::Operation;
 const OPERATIONS: &[(&str, &str)] = &[
     ("GET", "/users"),
     ("GET", "/users/{id}"),
+    ("GET", "/accounts/{id}/permissions"),
+    ("GET", "/users/{id}/applied-rules"),
+    ("GET", "/users/{id}/devices"),
+    ("GET", "/users/{id}/memberships"),
+    // The account service rejects these two if the user is an administrator.
+    ("GET", "/users/{id}/recoverable-items/summary"),
+    ("GET", "/users/{id}/rules/summary"),
     ("GET", "/domains"),
     ("GET", "/sites"),
     // The account service rejects these four if the user is an administrator.

@@ -42,12 +42,12 @@ pub struct SiteRulesArguments {
     /// The site of the accounts that match no rule; '' for none.
     #[arg(long, value_name = "SITE")]
     default: Option<String>,
-    /// A rule. Can be repeated; the given rules replace all stored ones, and the first match
-    /// applies. KIND is ou, group, office, department, company, postal_address or site_attribute.
-    /// VALUE is a distinguished name, a group name, or a pattern with * and ?.
+    /// A rule. Can be repeated; the given rules replace all stored sites, and the first match
+    /// applies. KIND is ou, group, office, department, title, company, postal_address or
+    /// site_attribute. VALUE is a distinguished name, a group name, or a pattern with * and ?.
     #[arg(long, num_args = 3, value_names = ["SITE", "KIND", "VALUE"])]
     rule: Vec<String>,
-    /// Remove all rules.
+    /// Remove the sites from all rules.
     #[arg(long, conflicts_with = "rule")]
     no_rules: bool,
     /// Show the result without saving.

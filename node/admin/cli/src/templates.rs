@@ -15,6 +15,7 @@ const TEMPLATES: &[TableColumn<TemplateView>] = &[
     ("RIGHTS", |view| json!(view.template.rights)),
     ("QUOTA", |view| json!(view.template.quota_bytes)),
     ("ADDRESSES", |view| json!(view.template.addresses)),
+    ("PROTOCOLS OFF", |view| json!(disabled_protocols(view))),
     ("DESCRIPTION", |view| json!(view.template.description)),
 ];
 
@@ -26,7 +27,7 @@ pub enum TemplateCommand {
     #[command(after_help = "\
 Example file:
   { \"name\": \"sales\", \"quota_bytes\": 5000000000, \"groups\": [\"sales\"],
-    \"addresses\": [\"{given}.{surname}\"] }")]
+    \"addresses\": [\"{given}.{surname}\"], \"protocols\": { \"pop3\": false } }")]
     Put {
         /// The JSON file. Groups are given by name or id.
         file: PathBuf,
@@ -69,6 +70,11 @@ pub(super) async fn template(session: &CliSession, command: TemplateCommand) -> 
             session.print_success(&format!("The template {name} was removed."), &Value::Null)
         }
     }
+}
+
+fn disabled_protocols(view: &TemplateView) -> Vec<&String> {
+    let protocols = view.template.protocols.iter();
+    protocols.filter(|(_, is_on)| !**is_on).map(|(keyword, _)| keyword).collect()
 }
 
 fn is_id(text: &str) -> bool {

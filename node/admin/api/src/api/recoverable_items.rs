@@ -3,6 +3,7 @@
 
 mod operations;
 mod privacy;
+mod summary;
 mod types;
 
 use std::sync::Arc;

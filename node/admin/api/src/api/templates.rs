@@ -41,7 +41,7 @@ async fn create_template(
     Ok((StatusCode::CREATED, Json(template_view(&context, id, template))))
 }
 
-/// Updates a template. Users that were created from it are not changed.
+/// Updates a template. Only the users who get it through an account rule are changed.
 #[operation(PUT "/templates/{id}", Full, tag = "users")]
 async fn update_template(
     State(context): State<Arc<HttpContext>>,

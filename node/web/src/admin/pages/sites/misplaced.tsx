@@ -1,4 +1,4 @@
-import { Anchor, Button, Group, Stack, Text, Title } from "@mantine/core";
+import { Anchor, Button, Group, NativeSelect, Stack, Text, Title } from "@mantine/core";
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
@@ -8,12 +8,14 @@ import { bytes } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import type { Choice } from "../../../shared/parts/listing";
+import { useChange } from "../../../shared/parts/sharing/home";
 import { useRights } from "../../../shared/session";
 import { useSettings } from "../../settings/setting";
 import { type Placement, select } from "./model";
 import { pageCount, pageQuery, Placements } from "./placements";
 
 const RATE_SETTING = "cluster.move_bytes_per_second";
+const SCHEDULE_SETTING = "mailbox.site_move_schedule";
 /** The server examines every account for this list, so it is polled less often than the moves. */
 const REFRESH_MS = 5_000;
 
@@ -78,6 +80,7 @@ export function MisplacedMailboxes() {
       </Group>
       <Placements label={title} found={found} page={page} onPage={setPage} choice={canMove ? choice : undefined} />
       <BandwidthLimit withLink />
+      <MoveSchedule readOnly={!canMove} />
       <Confirm
         opened={request !== undefined}
         title={t("Move mailboxes to their sites")}
@@ -108,5 +111,29 @@ function BandwidthLimit({ withLink }: { withLink?: boolean }) {
         </Anchor>
       )}
     </Text>
+  );
+}
+
+/** Selects when mailboxes are moved automatically. The choice is saved at once. */
+function MoveSchedule({ readOnly }: { readOnly: boolean }) {
+  const stored = useSettings().data?.find((setting) => setting.name === SCHEDULE_SETTING)?.value;
+  const schedules = useQuery({ queryKey: ["times"], queryFn: () => api("get", "/schedules") }).data?.items ?? [];
+  const save = useChange((value: string) => api("put", "/settings/{name}", { at: { name: SCHEDULE_SETTING }, body: { value } }));
+  if (typeof stored !== "string") return null;
+  const current = stored.toLowerCase();
+  const names = [...new Set([...schedules.map(({ name }) => name), current])].filter(Boolean);
+  return (
+    <>
+      <NativeSelect
+        label={t("Move mailboxes automatically during")}
+        description={t("Schedules are defined under System › Networks and schedules.")}
+        maw={420}
+        data={[{ value: "", label: t("No automatic moves") }, ...names.map((name) => ({ value: name, label: name }))]}
+        value={current}
+        disabled={readOnly}
+        onChange={(event) => save.mutate(event.currentTarget.value)}
+      />
+      <ProblemAlert error={save.error} />
+    </>
   );
 }

@@ -4,7 +4,6 @@ import type { Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 
 export type Placement = Schemas["MailboxPlacementView"];
-export type Rule = Schemas["SiteRuleView"];
 
 /** Returns the choices for a site. The current one is included even if it no longer has a store. */
 export function siteChoices(sites: string[], current: string): { value: string; label: string }[] {
@@ -30,26 +29,6 @@ export function describeReason({ reason, rule }: Pick<Placement, "reason" | "rul
     case "mailbox":
       return t("No site assigned");
   }
-}
-
-/** Returns the rule kinds that a connection supports. */
-export function ruleKinds(isScim: boolean): { value: Rule["kind"]; label: string }[] {
-  const kinds: { value: Rule["kind"]; label: string }[] = [
-    { value: "ou", label: t("Organisational unit") },
-    { value: "group", label: t("Group") },
-    { value: "office", label: t("Office") },
-    { value: "department", label: t("Department") },
-    { value: "company", label: t("Company") },
-    { value: "postal_address", label: t("Postal address") },
-    { value: "site_attribute", label: t("Site attribute of the mapping") },
-  ];
-  return kinds.filter(({ value }) => !isScim || (value !== "ou" && value !== "site_attribute"));
-}
-
-/** Returns a copy in which the item at `index` has changed places with its predecessor. */
-export function moveUp<T>(items: T[], index: number): T[] {
-  if (index < 1) return items;
-  return [...items.slice(0, index - 1), items[index], items[index - 1], ...items.slice(index + 1)];
 }
 
 /** Returns the selection after rows were selected or deselected. Only movable mailboxes are selected. */

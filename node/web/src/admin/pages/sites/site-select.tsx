@@ -55,3 +55,16 @@ export function AccountSiteSelect({ exists, ...props }: SiteSelectProps & { exis
     : t("The mailbox is created in this site.");
   return <SiteSelect {...props} description={description} placeholder={t("automatic|site")} />;
 }
+
+/** Selects the site of the accounts to which no rule gives one. */
+export function DefaultSiteSelect(props: Pick<SiteSelectProps, "value" | "onChange" | "readOnly">) {
+  const site = useSites()?.main_site ?? "";
+  return (
+    <SiteSelect
+      {...props}
+      label={t("Default site")}
+      description={t("For accounts to which no rule gives a site")}
+      placeholder={t("none; new mailboxes are created in {site}", { site })}
+    />
+  );
+}

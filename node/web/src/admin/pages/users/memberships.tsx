@@ -8,15 +8,7 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
-
-function role(rights: Schemas["AdminRole"]): string {
-  const names: Record<string, string> = {
-    own_domain: t("Domain administrator"),
-    read_only: t("Read-only administrator"),
-    full: t("Full administrator"),
-  };
-  return names[rights] ?? "—";
-}
+import { rightsLabel } from "../../../shared/session";
 
 function folders({ all_folders: level, can_open: canOpen }: Schemas["MailboxRightsView"]): string {
   if (!level) return canOpen ? t("Some folders") : "—";
@@ -36,7 +28,7 @@ export function Memberships({ id }: { id: string }): ReactElement {
                 { title: t("Name"), cell: (group) => group.name },
                 { title: t("Address"), cell: (group) => group.mail || "—" },
                 { title: t("Member"), cell: (group) => (group.nested ? t("through another group") : t("directly")) },
-                { title: t("Administrative rights"), cell: (group) => role(group.rights) },
+                { title: t("Administrative rights"), cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)) },
               ]} />
           )}
           <Title order={2} size="h5">{t("Other mailboxes")}</Title>

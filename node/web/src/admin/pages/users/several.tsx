@@ -5,7 +5,7 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
-import { RIGHTS } from "../../../shared/session";
+import { useRoleChoices } from "../../parts/permissions";
 import { SiteSelect } from "../sites/site-select";
 import { BulkStatus, useBulkAction } from "./bulk";
 import { ProtocolChanges, type Protocols } from "./protocols";
@@ -66,6 +66,7 @@ function changeOf(form: Form): Partial<Change> {
 /** Changes values of several users, one after the other; whoever was not changed is named with the reason. */
 export function SeveralEditor({ users, close, done }: { users: User[]; close: () => void; done: (ids: string[]) => void }) {
   const [form, setForm] = useState(UNTOUCHED);
+  const roles = useRoleChoices();
   const action = useBulkAction(users, done, close);
   const { left, failed } = action;
   const set = (change: Partial<Form>) => setForm({ ...form, ...change });
@@ -89,7 +90,7 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
         {form.enabled === "no" && <TextInput label={t("Reason for disabling")} value={form.because} onChange={(e) => set({ because: e.currentTarget.value })} />}
         {yesNo(t("Global address list"), form.published, (published) => set({ published }), t("Shown"), t("Hidden"))}
         {yesNo(t("Password"), form.mustChange, (mustChange) => set({ mustChange }), t("Require a change at next sign-in"), t("Do not require a change"))}
-        <Select label={t("Admin role")} placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
+        <Select label={t("Admin role")} placeholder={SAME} clearable data={roles} value={form.rights} onChange={(rights) => set({ rights })} />
         <NumberInput label={t("Mailbox quota (MB)")} description={t("0 means unlimited.")} placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
         <NumberInput label={t("Maximum number of messages")} description={t("0 means unlimited.")} placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
         {COMMON.map(([field, label]) => (

@@ -1,4 +1,4 @@
-import { Button, NumberInput, Select, Stack, Switch, Textarea, TextInput } from "@mantine/core";
+import { Button, MultiSelect, NumberInput, Select, Stack, Switch, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -15,6 +15,7 @@ import { RemoveButton } from "../../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
 import { Sortable } from "../../parts/sortable";
 import { SiteSelect } from "../sites/site-select";
+import { PROTOCOLS } from "./protocols";
 
 type Template = Schemas["TemplateView"];
 
@@ -29,7 +30,7 @@ export function TemplatesPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ template?: Template } | null>(null);
   return (
-    <Page title={t("Templates")} about={t("A template provides default values for new users. Changing it does not affect existing users.")}
+    <Page title={t("Templates")} about={t("A template provides default values for new users. A change to it affects only the users who get it through an account rule.")}
       actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a template")}</Button>}>
       <Loaded query={templates}>
         {(found) =>
@@ -68,10 +69,11 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
   const [groups, setGroups] = useState((before?.groups ?? []).map((id, at) => ({ id, name: before?.group_names[at] ?? "" })));
   const [addresses, setAddresses] = useState(before?.addresses.join("\n") ?? "");
   const [site, setSite] = useState(before?.site ?? "");
+  const [protocols, setProtocols] = useState(before?.protocols ?? {});
   const save = useMutation({
     mutationFn: () => {
       const body: Schemas["Template"] = {
-        name: name.trim(), description, domain, rights, site, groups: groups.map((group) => group.id), addresses: lines(addresses),
+        name: name.trim(), description, domain, rights, site, protocols, groups: groups.map((group) => group.id), addresses: lines(addresses),
         quota_bytes: quota === "" ? null : Math.round(Number(quota) * MIB), quota_items: items === "" ? null : Number(items),
         own_domain_only: inside, max_message_bytes: largest === "" ? null : Math.round(Number(largest) * MIB),
       };
@@ -106,6 +108,8 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
         <NumberInput label={t("Maximum outgoing message size (MB)")} placeholder={t("default")} value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
         <Switch label={t("Restrict mail to the user’s own domain")} description={t("The user cannot send mail to other domains or receive mail from them.")} checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
+        <MultiSelect label={t("Protocols to turn off")} data={PROTOCOLS} value={Object.keys(protocols).filter((key) => !protocols[key])} disabled={readOnly}
+          onChange={(chosen) => setProtocols(Object.fromEntries(chosen.map((key) => [key, false])))} error={fieldError(save.error, "protocols")} />
         <Select label={t("Admin role")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["AdminRole"])} />
       </Stack>

@@ -6,7 +6,7 @@ import { bytes, when } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { AccountsPage } from "../../parts/accounts";
 import { ExportButton } from "../../parts/export";
-import { rightsLabel } from "../../../shared/session";
+import { rightsLabel, useRights } from "../../../shared/session";
 import { useSiteColumns } from "../sites/site-select";
 import { AddUser } from "./add-user";
 import { DeleteSelected } from "./delete-selected";
@@ -54,10 +54,11 @@ export function UsersPage() {
 }
 
 function ImportLinks() {
-  return (
+  const { seeAccounts, changeAccounts } = useRights();
+  return seeAccounts && (
     <>
       <Button component={Link} to="/templates" variant="default">{t("Templates")}</Button>
-      <Button component={Link} to="/import" variant="default">{t("Import")}</Button>
+      {changeAccounts && <Button component={Link} to="/import" variant="default">{t("Import")}</Button>}
       <ExportButton />
     </>
   );
