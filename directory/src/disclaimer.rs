@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Document, DocumentSpace, DomainId};
+use crate::{AccountId, Document, DocumentSpace, DomainId, RuleDisclaimer};
 
 /// A domain's disclaimer. Both templates can contain placeholders for directory fields. If one
 /// template is empty, it is derived from the other.
@@ -18,6 +18,16 @@ pub struct Disclaimer {
     pub external_only: bool,
     /// The users and groups whose mail gets no disclaimer.
     pub exempt_senders: Vec<AccountId>,
+}
+
+impl Disclaimer {
+    /// Returns the disclaimer of a user to whom a rule may give another one. The exempt senders
+    /// stay exempt.
+    pub fn replaced_by(self, ruled: Option<&RuleDisclaimer>) -> Self {
+        let Some(RuleDisclaimer { text, html, external_only }) = ruled.cloned() else { return self };
+        let enabled = !(text.is_empty() && html.is_empty());
+        Self { enabled, text, html, external_only, ..self }
+    }
 }
 
 impl Document for Disclaimer {

@@ -31,10 +31,11 @@ impl Directory {
     }
 
     /// Returns the size limit for the messages that a user sends: the user's own, or else that of
-    /// the domain. The global limit applies in addition.
+    /// the rules, or else that of the domain. The global limit applies in addition.
     pub fn outgoing_size_limit(&self, user: &Account) -> Result<Option<u64>, UnreadableDocument> {
-        match self.own_mail_limits(user.id)?.message_bytes {
-            Some(own) => Ok(Some(own)),
+        let own = self.own_mail_limits(user.id)?.message_bytes;
+        match own.or(self.rule_outcome(user.id)?.message_bytes()) {
+            Some(bytes) => Ok(Some(bytes)),
             None => Ok(self.domain_limits(user.domain)?.message_bytes),
         }
     }

@@ -1,6 +1,7 @@
 //! Retention policies: how long deleted items stay recoverable, and when messages expire by age.
 //!
-//! A user inherits unset values from the domain, and a domain inherits them from the global policy.
+//! A user inherits unset values from the account rules and then from the domain, and a domain
+//! inherits them from the global policy.
 
 use std::collections::BTreeMap;
 
@@ -112,6 +113,7 @@ impl Directory {
             Some(domain) => self.domain_retention(domain)?,
             None => self.configured_retention(RetentionScope::All)?,
         };
+        let inherited = self.rule_outcome(owner)?.retention_over(inherited);
         let own = self.configured_retention(RetentionScope::User(owner))?;
         Ok(RetentionPolicy { recoverable_items: None, ..own }.with_defaults(inherited))
     }

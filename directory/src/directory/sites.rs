@@ -1,9 +1,9 @@
 //! Reads the sites of accounts.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use crate::{
-    Account, AccountId, AccountOrigin, Directory, MailboxPlacer, SiteAssignment, SiteRules,
+    Account, AccountId, AccountOrigin, Directory, MailboxPlacer, RuleSet, SiteAssignment,
     SourceId,
 };
 
@@ -13,10 +13,10 @@ impl Directory {
         self.store_site(self.store_of(account)?)
     }
 
-    /// Returns the site rules of a source. Unreadable rules count as none, which is safe because
-    /// no mailbox is then considered misplaced.
-    pub fn site_rules(&self, source: SourceId) -> SiteRules {
-        self.get(source).ok().flatten().unwrap_or_default()
+    /// Returns the rules that decide the sites of a source's accounts. Unreadable rules count as
+    /// none, which is safe because no mailbox is then considered misplaced.
+    pub fn site_rules(&self, source: SourceId) -> Arc<RuleSet> {
+        self.account_rules(source).unwrap_or_default()
     }
 
     /// Returns the site in which the mailbox of a user or room belongs, or `None` if it may be in
@@ -24,13 +24,13 @@ impl Directory {
     pub fn assigned_site(&self, account: &Account) -> Option<SiteAssignment> {
         let rules = match account.origin {
             AccountOrigin::Mapped { source, .. } => self.site_rules(source),
-            AccountOrigin::Local => SiteRules::default(),
+            AccountOrigin::Local => Arc::default(),
         };
         self.site_under(account, &rules)
     }
 
     /// Works like [`Self::assigned_site`], with `rules` in place of those of the account's source.
-    pub fn site_under(&self, account: &Account, rules: &SiteRules) -> Option<SiteAssignment> {
+    pub fn site_under(&self, account: &Account, rules: &RuleSet) -> Option<SiteAssignment> {
         self.read(|index| index.site_under(account, rules))
     }
 

@@ -2,7 +2,8 @@
 
 use super::Index;
 use crate::{
-    AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailLimits, UnreadableDocument,
+    AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailLimits, RuleOutcome,
+    UnreadableDocument,
 };
 
 impl Index {
@@ -14,9 +15,21 @@ impl Index {
         Ok(self.get(account)?.unwrap_or_default())
     }
 
-    /// Returns a user's effective limits, including those of direct and nested groups.
+    /// Returns a user's effective limits, including those of the rules and of direct and nested
+    /// groups.
     pub(crate) fn mail_limits(&self, user: AccountId) -> Result<MailLimits, UnreadableDocument> {
+        self.mail_limits_under(user, &self.rule_outcome(user)?)
+    }
+
+    /// See [`crate::Directory::mail_limits_under`].
+    pub(crate) fn mail_limits_under(
+        &self,
+        user: AccountId,
+        outcome: &RuleOutcome,
+    ) -> Result<MailLimits, UnreadableDocument> {
         let mut limits = self.own_mail_limits(user)?;
+        limits.own_domain_only |= outcome.own_domain_only();
+        limits.message_bytes = limits.message_bytes.or(outcome.message_bytes());
         for group in self.groups(user) {
             limits.own_domain_only =
                 limits.own_domain_only || self.own_mail_limits(group)?.own_domain_only;
@@ -35,7 +48,8 @@ impl Index {
             self.get::<crate::DomainLimits>(sender.domain)?;
         }
         let mut limited = MailLimitViolations::default();
-        if self.documents.get(&DocumentSpace::MailLimits).is_none_or(|all| all.is_empty()) {
+        let own_limits = self.documents.get(&DocumentSpace::MailLimits);
+        if own_limits.is_none_or(|all| all.is_empty()) && !self.rules.set_user_values {
             return Ok(limited);
         }
         let domain = |id| self.view(id).map(|account| account.domain);

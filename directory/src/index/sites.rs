@@ -1,17 +1,20 @@
 //! The sites of accounts.
 
-use std::collections::{BTreeMap, HashSet};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use super::Index;
 use crate::{
-    Account, AccountEntry, AccountId, AccountOrigin, AccountSite, SiteAssignment, SiteReason,
-    SiteRules, SiteSubject, SourceId, StoreId, cluster::store_of,
+    Account, AccountEntry, AccountId, AccountOrigin, AccountSite, RuleSet, SiteAssignment,
+    SiteReason, SourceId, StoreId, cluster::store_of,
 };
 
 /// The decoded documents that are needed to determine the sites of many users.
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct SiteLookup {
-    rules: BTreeMap<SourceId, SiteRules>,
+    rules: BTreeMap<SourceId, Arc<RuleSet>>,
     stores: BTreeMap<StoreId, String>,
 }
 
@@ -23,10 +26,10 @@ impl SiteLookup {
 
 impl Index {
     pub(super) fn site_lookup(&self) -> SiteLookup {
-        let sources = self.configuration.sources.iter().map(|source| source.id);
+        let sources = self.rules.sources.iter();
         let stores = self.configuration.stores.iter().map(|store| store.id);
         SiteLookup {
-            rules: sources.filter_map(|id| Some((id, self.get(id).ok()??))).collect(),
+            rules: sources.filter_map(|(id, rules)| Some((*id, rules.clone().ok()?))).collect(),
             stores: stores.filter_map(|id| Some((id, self.store_site(id)?))).collect(),
         }
     }
@@ -37,10 +40,10 @@ impl Index {
         let Some(account) = entry.account() else { return false };
         let Some(user) = account.user() else { return false };
         let rules = match &account.origin {
-            AccountOrigin::Mapped { source, .. } => sites.rules.get(source),
+            AccountOrigin::Mapped { source, .. } => sites.rules.get(source).map(Arc::as_ref),
             AccountOrigin::Local => None,
         };
-        match self.site_under(&account, rules.unwrap_or(&SiteRules::default())) {
+        match self.site_under(&account, rules.unwrap_or(&RuleSet::default())) {
             Some(assigned) => assigned.site == site,
             None => sites.stores.get(&store_of(user.store)).is_some_and(|own| own == site),
         }
@@ -57,20 +60,11 @@ impl Index {
     pub(crate) fn site_under(
         &self,
         account: &Account,
-        rules: &SiteRules,
+        rules: &RuleSet,
     ) -> Option<SiteAssignment> {
         if let Ok(Some(AccountSite { site })) = self.get(account.id) {
             return Some(SiteAssignment { site, reason: SiteReason::Account });
         }
-        let groups = match rules.groups().next() {
-            // A dynamic group can depend on the site, so the site must not depend on it.
-            Some(_) => {
-                Vec::from_iter(self.groups_where(account.id, |group| !self.is_dynamic(group.id)))
-            }
-            None => Vec::new(),
-        };
-        let attributes = self.source_attributes.get(&account.id);
-        let site_attribute = attributes.map_or("", |attributes| &attributes.site_attribute);
-        rules.evaluate(SiteSubject { account, groups: &groups, site_attribute })
+        self.with_subject(account, rules, |subject| rules.site_of(subject))
     }
 }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{SiteRules, SiteSubject};
-use crate::{MembershipState, StoreId, StoreInfo, index::Index};
+use crate::{MembershipState, RuleSet, RuleSubject, StoreId, StoreInfo, index::Index};
 
 /// A snapshot of the stores that accept mailboxes. It counts the mailboxes that it places, so that
 /// a batch is spread evenly over the stores of a site.
@@ -57,9 +56,9 @@ impl MailboxPlacer {
 
     /// Places the mailbox of a new mapped account in its site. A sync is never refused, so the
     /// default site and then the main site stand in for a site that has no store.
-    pub fn place_mapped(&mut self, rules: &SiteRules, subject: SiteSubject<'_>) -> Option<StoreId> {
-        let assigned = rules.evaluate(subject).map(|assignment| assignment.site);
-        let sites = [assigned, rules.default_site.clone(), self.main_site.clone()];
+    pub fn place_mapped(&mut self, rules: &RuleSet, subject: RuleSubject<'_>) -> Option<StoreId> {
+        let assigned = rules.site_of(subject).map(|assignment| assignment.site);
+        let sites = [assigned, rules.stored().default_site.clone(), self.main_site.clone()];
         sites.into_iter().flatten().find_map(|site| self.place_in(&site))
     }
 }

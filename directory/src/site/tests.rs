@@ -3,8 +3,9 @@ use uuid::Uuid;
 
 use super::*;
 use crate::{
-    Change, MembershipState, NodeInfo, Person, ResourceInfo, SourceAttributes, StoreId, StoreInfo,
-    User,
+    Account, AccountKind, AccountOrigin, AccountRule, AccountRules, Change, MembershipState,
+    NodeInfo, Person, ResourceInfo, RuleAttribute, RuleCondition, SourceAttributes, StoreId,
+    StoreInfo, User,
     testing::{SOURCE, TestDirectory, account, group, id, mapped, user},
 };
 
@@ -33,26 +34,27 @@ fn placer(fixture: &TestDirectory) -> MailboxPlacer {
     MailboxPlacer::new(&fixture.shared.index.read())
 }
 
-fn rules(default_site: Option<&str>, rules: &[(SiteCondition, &str)]) -> SiteRules {
+fn rules(default_site: Option<&str>, rules: &[(RuleCondition, &str)]) -> AccountRules {
     let rules = rules.iter().cloned();
-    SiteRules {
+    AccountRules {
         default_site: default_site.map(str::to_owned),
-        rules: rules.map(|(condition, site)| SiteRule { condition, site: site.into() }).collect(),
+        rules: rules.map(|(condition, site)| AccountRule::for_site(condition, site)).collect(),
     }
 }
 
-fn unit(dn: &str) -> SiteCondition {
-    SiteCondition::OrganisationalUnit(dn.into())
+fn unit(dn: &str) -> RuleCondition {
+    RuleCondition::OrganisationalUnit(dn.into())
 }
 
-fn attribute(attribute: SiteAttribute, pattern: &str) -> SiteCondition {
-    SiteCondition::Attribute { attribute, pattern: pattern.into() }
+fn attribute(attribute: RuleAttribute, pattern: &str) -> RuleCondition {
+    RuleCondition::Attribute { attribute, pattern: pattern.into() }
 }
 
 fn anna() -> Account {
     let person = Person {
         office: "Hamburg  Süd".into(),
         department: "Sales".into(),
+        title: "Head of Sales".into(),
         postal_address: "Kai 1\n20457 Hamburg\nGermany".into(),
         ..Person::default()
     };
@@ -63,13 +65,13 @@ fn anna() -> Account {
     }
 }
 
-fn subject(account: &Account) -> SiteSubject<'_> {
-    SiteSubject { account, groups: &[], site_attribute: "" }
+fn subject(account: &Account) -> RuleSubject<'_> {
+    RuleSubject { account, groups: &[], site_attribute: "" }
 }
 
 #[test]
 fn conditions_match_units_groups_and_attributes() {
-    use SiteAttribute::{Company, Custom, Department, Office, PostalAddress};
+    use RuleAttribute::{Company, Custom, Department, Office, PostalAddress, Title};
     let anna = anna();
     let info = ResourceInfo { place: "Hamburg Süd".into(), ..ResourceInfo::default() };
     let room = mapped(account(11, "room", AccountKind::Resource(info)), 2);
@@ -81,8 +83,8 @@ fn conditions_match_units_groups_and_attributes() {
         (unit("OU=Hamburg"), false, false),
         (unit("Hamburg"), false, false),
         (unit(""), false, false),
-        (SiteCondition::Group(id(20)), true, false),
-        (SiteCondition::Group(id(21)), false, false),
+        (RuleCondition::Group(id(20)), true, false),
+        (RuleCondition::Group(id(21)), false, false),
         (attribute(Office, "hamburg SÜD"), true, true),
         (attribute(Office, "Hamburg"), false, false),
         (attribute(Office, "Hamburg*"), true, true),
@@ -90,10 +92,13 @@ fn conditions_match_units_groups_and_attributes() {
         (attribute(Company, "*"), false, false),
         (attribute(PostalAddress, "* 20??? *"), true, false),
         (attribute(Custom, "ham"), true, false),
+        (attribute(Title, "head of *"), true, false),
+        (RuleCondition::Everyone, true, true),
     ] {
-        let of_anna = SiteSubject { account: &anna, groups: &[id(20)], site_attribute: "HAM" };
-        assert_eq!(condition.matches(of_anna), matches_anna, "{condition:?}");
-        assert_eq!(condition.matches(subject(&room)), matches_room, "{condition:?}");
+        let of_anna = RuleSubject { account: &anna, groups: &[id(20)], site_attribute: "HAM" };
+        let rules = RuleSet::from(rules(None, &[(condition, "hq")]));
+        assert_eq!(rules.site_of(of_anna).is_some(), matches_anna, "{rules:?}");
+        assert_eq!(rules.site_of(subject(&room)).is_some(), matches_room, "{rules:?}");
     }
 }
 
@@ -106,8 +111,8 @@ fn own_site_precedes_first_matching_rule_and_default() {
     let attributes = SourceAttributes { site_attribute: "HAM".into(), ..Default::default() };
     fixture.ok(attributes.set(id(ANNA)));
     let miss = (unit("DC=other"), "a");
-    let nested = (SiteCondition::Group(id(21)), "b");
-    let custom = (attribute(SiteAttribute::Custom, "HAM"), "c");
+    let nested = (RuleCondition::Group(id(21)), "b");
+    let custom = (attribute(RuleAttribute::Custom, "HAM"), "c");
     for (own, rules, expected) in [
         (None, rules(None, std::slice::from_ref(&miss)), None),
         (None, rules(Some("d"), std::slice::from_ref(&miss)), Some(("d", SiteReason::Default))),
@@ -121,6 +126,7 @@ fn own_site_precedes_first_matching_rule_and_default() {
     ] {
         let own = own.map(|site: &str| AccountSite { site: site.into() });
         fixture.ok(Change::put_or_remove(id(ANNA), own.as_ref()));
+        let rules = RuleSet::from(rules);
         let found = fixture.shared.index.read().site_under(&anna(), &rules);
         let expected = expected.map(|(site, reason)| SiteAssignment { site: site.into(), reason });
         assert_eq!(found, expected, "{rules:?}");
@@ -138,7 +144,7 @@ fn new_mailboxes_are_spread_over_the_stores_of_one_site() {
         (rules(Some("branch"), &[(unit("DC=test"), "closed")]), [2, 4, 2]),
         (rules(Some("closed"), &[]), [1, 3, 1]),
     ] {
-        let mut placer = placer(&fixture);
+        let (rules, mut placer) = (RuleSet::from(rules), placer(&fixture));
         let stores = [(); 3].map(|()| placer.place_mapped(&rules, subject(&anna)).unwrap().0);
         assert_eq!(stores, expected, "{rules:?}");
     }

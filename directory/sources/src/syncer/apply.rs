@@ -3,11 +3,11 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, Change, Directory, MailLimits, Person,
-    SourceSpec, StoreId, SyncBatch,
+    Account, AccountId, AccountKind, AccountOrigin, AffectedAccounts, Change, Directory, MailLimits,
+    Person, SourceSpec, SyncBatch,
 };
 
-use super::actor;
+use super::{actor, placement::Placement};
 use crate::{
     SourceError,
     entries::{ListedEntry, PhotoCursor},
@@ -29,10 +29,14 @@ pub(super) struct BatchProposer<'a> {
     directory: &'a Directory,
     spec: &'a SourceSpec,
     upserts: Vec<Account>,
+    /// The changes that select the domains of new accounts, and therefore precede the batch.
+    domains: Vec<Change>,
     /// Further changes to these or other accounts that are committed with the batch.
     extra_changes: Vec<Change>,
     disables: Vec<(AccountId, String)>,
     bytes: usize,
+    /// The accounts to which the account rules must be applied after the sync.
+    affected: AffectedAccounts,
     /// The desired state of up to [`MAX_COLLIDED`] accounts that could not be applied in full
     /// because of a collision.
     collided_accounts: HashMap<AccountId, Account>,
@@ -40,13 +44,23 @@ pub(super) struct BatchProposer<'a> {
 
 impl<'a> BatchProposer<'a> {
     pub(super) fn new(directory: &'a Directory, spec: &'a SourceSpec) -> Self {
-        let collided_accounts = HashMap::new();
-        let (upserts, extra_changes, disables) = Default::default();
-        Self { directory, spec, upserts, extra_changes, disables, bytes: 0, collided_accounts }
+        Self {
+            directory,
+            spec,
+            upserts: Vec::new(),
+            domains: Vec::new(),
+            extra_changes: Vec::new(),
+            disables: Vec::new(),
+            bytes: 0,
+            affected: AffectedAccounts::default(),
+            collided_accounts: HashMap::new(),
+        }
     }
 
-    /// Selects the store of a new user or room, which must be the next account that is queued.
-    pub(super) fn set_store(&mut self, account: &mut Account, store: StoreId) {
+    /// Places a new user or room, which must be the next account that is queued.
+    pub(super) fn place(&mut self, account: &mut Account, placement: Placement) {
+        self.domains.extend(placement.domain);
+        let Some(store) = placement.store else { return };
         match &mut account.kind {
             AccountKind::User(user) => user.store = Some(store),
             _ => self.extra_changes.push(Change::SetStore { account: account.id, store }),
@@ -115,7 +129,8 @@ impl<'a> BatchProposer<'a> {
         self.send(None, None).await
     }
 
-    /// Sends the last batch with the watermark, which completes the sync.
+    /// Sends the last batch with the watermark, which completes the sync, and applies the account
+    /// rules to the accounts that have changed.
     pub(super) async fn finish(
         mut self,
         watermark: Option<Vec<u8>>,
@@ -128,6 +143,7 @@ impl<'a> BatchProposer<'a> {
         if has_advanced || problem != self.spec.problem || !self.upserts.is_empty() {
             self.send(watermark, Some(problem)).await?;
         }
+        self.directory.follow_account_rules(self.affected).await;
         Ok(())
     }
 
@@ -146,11 +162,13 @@ impl<'a> BatchProposer<'a> {
         };
         self.bytes = 0;
         let mut change = Change::Sync(Box::new(batch));
-        if !self.extra_changes.is_empty() {
-            let mut all = vec![change];
+        if !self.domains.is_empty() || !self.extra_changes.is_empty() {
+            let mut all = std::mem::take(&mut self.domains);
+            all.push(change);
             all.append(&mut self.extra_changes);
             change = Change::All(all);
         }
+        self.directory.note_affected(&change, &mut self.affected);
         let outcome = self.directory.change_with_outcome(actor(self.spec), change).await;
         let outcome = outcome.map_err(|e| SourceError::WriteFailed(e.to_string()))?;
         let collided: HashSet<_> = outcome.collisions.iter().map(|c| c.account).collect();

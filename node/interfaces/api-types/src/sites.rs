@@ -26,7 +26,7 @@ pub struct AccountSiteView {
     pub mailbox_site: String,
 }
 
-/// What a site rule tests.
+/// What a rule tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteRuleKind {
@@ -44,6 +44,10 @@ pub enum SiteRuleKind {
     PostalAddress,
     /// The attribute that the field `site_attribute` of the mapping names.
     SiteAttribute,
+    /// The job title.
+    Title,
+    /// Nothing: every account matches.
+    Everyone,
 }
 
 /// A rule that gives synchronised accounts a site.
@@ -52,7 +56,7 @@ pub struct SiteRuleView {
     /// What the rule tests.
     pub kind: SiteRuleKind,
     /// The distinguished name of a unit, the ID of a group, or a pattern with the wildcards `*` and
-    /// `?`. Case is ignored.
+    /// `?`. Case is ignored. It is empty for `everyone`.
     pub value: String,
     /// The name of the group, unless it has been removed. It is ignored in a request.
     #[serde(default)]
@@ -61,7 +65,7 @@ pub struct SiteRuleView {
     pub site: String,
 }
 
-/// The site rules of a directory connection.
+/// The account rules of a directory connection that set a site.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SiteRulesView {
@@ -113,7 +117,7 @@ pub struct MailboxPlacementView {
     pub site: String,
     /// Why the account has this site.
     pub reason: SiteAssignmentReason,
-    /// The number of the matching rule, counted from 1.
+    /// The number of the matching rule among those that set a site, counted from 1.
     pub rule: Option<usize>,
     /// The site that holds the mailbox.
     pub mailbox_site: String,

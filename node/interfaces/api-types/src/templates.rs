@@ -1,4 +1,6 @@
-//! Templates for new users.
+//! Templates for users.
+
+use std::collections::BTreeMap;
 
 use posthouse_directory::{Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
@@ -7,7 +9,9 @@ use uuid::Uuid;
 
 use crate::accounts::AdminRole;
 
-/// The initial settings of new users.
+/// The initial settings of new local users, or the settings that account rules give synchronised
+/// users.
+// The directory reads some members by their names, as `RuleTemplate`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Template {
@@ -31,9 +35,12 @@ pub struct Template {
     pub max_message_bytes: Option<u64>,
     /// Local groups that the users become members of.
     pub groups: Vec<Uuid>,
-    /// Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
-    /// such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
+    /// Patterns for additional addresses, which can contain `{name}`, `{given}`, `{surname}` and
+    /// the initials `{g}` and `{s}`. A pattern is skipped if the user lacks one of its parts.
     pub addresses: Vec<String>,
+    /// Whether the users may sign in, by protocol, such as `{"pop3": false}`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub protocols: BTreeMap<String, bool>,
     /// The users' site.
     // The directory updates this member by its name when a site is renamed.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,6 +2,7 @@
 
 pub mod placement;
 pub mod rules;
+pub mod schedule;
 
 use posthouse_api_types::{AccountSiteView, InvalidField};
 use posthouse_directory::{
@@ -75,6 +76,6 @@ fn no_store(placer: &MailboxPlacer, field: &str, site: &str) -> AccountError {
     InvalidField::new(field, no_store_message(site)).remedy(remedy).into()
 }
 
-fn no_store_message(site: &str) -> String {
+pub(crate) fn no_store_message(site: &str) -> String {
     format!("the site {site:?} has no store that accepts mailboxes")
 }

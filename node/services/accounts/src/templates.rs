@@ -1,10 +1,11 @@
-//! Templates for new users. Changing a template does not affect the users created from it.
+//! Templates for users. Changing a template does not affect the local users created from it, but
+//! it affects the users who have it through an account rule.
 
-use posthouse_api_types::{Template, validate};
-use posthouse_directory::{Change, name, new_id};
+use posthouse_api_types::{InvalidField, Template, validate};
+use posthouse_directory::{Change, NameParts, Rights, name, new_id};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, sites};
+use crate::{AccountError, AdminContext, restrictions, sites};
 
 /// The maximum number of address patterns, and of groups, in a template.
 const MAX_LIST_LEN: usize = 50;
@@ -28,6 +29,10 @@ pub async fn update(
 ) -> Result<Template, AccountError> {
     check_exists(context, id)?;
     let template = validate_template(context, input)?;
+    if let Some((field, problem)) = unfit_for_rules(&template).filter(|_| is_used(context, id)) {
+        let problem = format!("an account rule uses this template, but {problem}");
+        return Err(AccountError::invalid(field, problem));
+    }
     put(context, id, Some(&template)).await?;
     Ok(template)
 }
@@ -35,7 +40,29 @@ pub async fn update(
 /// Removes a template.
 pub async fn remove(context: &AdminContext, id: Uuid) -> Result<(), AccountError> {
     check_exists(context, id)?;
+    if is_used(context, id) {
+        return Err(InvalidField::new("template", "an account rule uses this template")
+            .remedy("Remove the template from the rules of the directory connection first.")
+            .into());
+    }
     put(context, id, None).await
+}
+
+fn is_used(context: &AdminContext, id: Uuid) -> bool {
+    context.directory.has_account_rule(|rule| rule.template == Some(id))
+}
+
+/// Returns a field that an account rule cannot apply, and the explanation.
+pub(crate) fn unfit_for_rules(template: &Template) -> Option<(&'static str, &'static str)> {
+    if Rights::from(template.rights) != Rights::None {
+        Some(("rights", "a rule cannot confer an administrative role; give the role to a group"))
+    } else if !template.groups.is_empty() {
+        Some(("groups", "a rule cannot add users to groups; add their directory group as a member"))
+    } else if template.site.is_some() {
+        Some(("site", "a rule cannot take the site from a template; set it in the rule"))
+    } else {
+        None
+    }
 }
 
 fn validate_template(
@@ -57,8 +84,11 @@ fn validate_template(
             format!("at most {MAX_LIST_LEN} groups and {MAX_LIST_LEN} addresses are allowed"),
         ));
     }
+    for keyword in template.protocols.keys() {
+        restrictions::parse_service(keyword)?;
+    }
     for pattern in &template.addresses {
-        if expand_pattern(pattern, "a", "b", "c").is_none() {
+        if expand_pattern(pattern, NameParts::SAMPLE).is_none() {
             let text = format!(
                 "{pattern:?} is not a valid address pattern, such as {{given}}.{{surname}}"
             );
@@ -80,29 +110,19 @@ pub(crate) fn expand_addresses(
     given: &str,
     surname: &str,
 ) -> Vec<String> {
-    let filled = template
-        .addresses
-        .iter()
-        .filter_map(|pattern| expand_pattern(pattern, name, given, surname));
+    let parts = NameParts { name, given, surname };
+    let filled = template.addresses.iter().filter_map(|pattern| expand_pattern(pattern, parts));
     let mut addresses: Vec<String> = filled.filter(|address| address != name).collect();
     addresses.dedup();
     addresses
 }
 
-/// Expands an address pattern. Returns `None` if a part is missing or contains characters that are
-/// not valid in an address.
-fn expand_pattern(pattern: &str, name: &str, given: &str, surname: &str) -> Option<String> {
-    let mut address = pattern.to_owned();
-    for (placeholder, part) in [("{name}", name), ("{given}", given), ("{surname}", surname)] {
-        if address.contains(placeholder) && part.trim().is_empty() {
-            return None;
-        }
-        address = address.replace(placeholder, part.trim());
+/// Expands an address pattern. Returns `None` if a part is missing or the address is invalid.
+fn expand_pattern(pattern: &str, parts: NameParts<'_>) -> Option<String> {
+    match pattern.rsplit_once('@') {
+        Some((local, host)) => Some(format!("{}@{}", parts.expand(local)?, name::domain(host)?)),
+        None => parts.expand(pattern),
     }
-    let address = address.to_lowercase().replace(' ', "-");
-    let (local, host) = address.rsplit_once('@').unwrap_or((&address, "a.test"));
-    let is_valid = name::local(local).is_some() && name::domain(host).is_some();
-    is_valid.then_some(address)
 }
 
 async fn put(
@@ -137,14 +157,14 @@ mod tests {
             ("{given}.{surname}", "Anna", "Berg", Some("anna.berg")),
             ("{given}.{surname}", "Anna Maria", "Berg", Some("anna-maria.berg")),
             ("{given}.{surname}", "", "Berg", None),
-            ("{given}.{surname}", "Zoë", "Berg", None),
-            ("{given}.{surname}", "Sean", "O'Brien", None),
+            ("{given}.{surname}", "Zoë", "Berg", Some("zoe.berg")),
+            ("{given}.{surname}", "Sean", "O'Brien", Some("sean.obrien")),
             ("{name}@sales.test", "", "", Some("ab@sales.test")),
             ("{name}{", "", "", None),
             ("", "", "", None),
         ] {
             assert_eq!(
-                expand_pattern(pattern, "ab", given, surname).as_deref(),
+                expand_pattern(pattern, NameParts { name: "ab", given, surname }).as_deref(),
                 want,
                 "{pattern} {given}"
             );

@@ -4,10 +4,12 @@
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
+use posthouse_directory::{
+    Account, AccountFilter, AccountId, AccountKind, AffectedAccounts, DirectoryUpdate, RuleWatch,
+};
 use posthouse_jobs::{NodeState, fail_run, finish_run};
 use posthouse_store::{CallError, MailboxId, MailboxReclaimer, Quota, Refusal, StoreError};
-use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::DirectoryMoveLedger;
@@ -20,13 +22,16 @@ const PAGE_SIZE: usize = 1000;
 /// Provisions mailboxes until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
     let mut updates = parts.directory.updates();
+    let mut watch = RuleWatch::new(&parts.directory);
     let mut pending: HashSet<AccountId> = HashSet::new();
     let mut led: Vec<GroupId> = Vec::new();
     loop {
         let now = parts.stores.led_stores();
-        if now.iter().any(|store| !led.contains(store)) {
-            // The previous leader may have left some accounts unprovisioned.
-            pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
+        // The previous leader may have left some accounts unprovisioned.
+        let is_new_leader = now.iter().any(|store| !led.contains(store));
+        match watch.take_affected() {
+            AffectedAccounts::Only(accounts) if !is_new_leader => pending.extend(accounts),
+            _ => pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id)),
         }
         led = now;
         provision_pending(&parts, &led, &mut pending).await;
@@ -36,24 +41,21 @@ pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
             () = parts.env.clock.sleep(RETRY_INTERVAL) => continue,
             update = updates.recv() => update,
         };
-        match update {
-            Ok(DirectoryUpdate::Account(id)) => {
-                pending.insert(id);
-                while let Ok(DirectoryUpdate::Account(id)) = updates.try_recv() {
-                    pending.insert(id);
-                }
-            }
-            // The default quota may have changed or updates were missed, so all accounts are
-            // checked.
-            Ok(DirectoryUpdate::Configuration) | Err(RecvError::Lagged(_)) => {
-                pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
-            }
-            Ok(
-                DirectoryUpdate::Ephemeral(_)
-                | DirectoryUpdate::Moves
-                | DirectoryUpdate::Document(_),
-            ) => {}
+        // The default quota may have changed or updates were missed, so all accounts are checked.
+        let mut checks_all = match update {
+            Ok(update) => update == DirectoryUpdate::Configuration,
+            Err(RecvError::Lagged(_)) => true,
             Err(RecvError::Closed) => return,
+        };
+        loop {
+            match updates.try_recv() {
+                Ok(update) => checks_all |= update == DirectoryUpdate::Configuration,
+                Err(TryRecvError::Lagged(_)) => checks_all = true,
+                Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+            }
+        }
+        if checks_all {
+            watch = RuleWatch::new(&parts.directory);
         }
     }
 }

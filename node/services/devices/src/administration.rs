@@ -58,14 +58,13 @@ impl DeviceService {
     pub async fn list(&self, account: Option<AccountId>) -> Vec<DeviceStatus> {
         let activity = self.activity(account).await;
         let prefix = account.map(|account| account.0.as_bytes().to_vec()).unwrap_or_default();
-        let policy = Policy::load(&self.directory);
         let status = |(key, mut device): (_, Device)| {
             activity.apply(key, &mut device);
             let key = device_key(key);
             DeviceStatus {
                 key,
                 access: self.access(key),
-                policy: policy.state(key, device.policy_key),
+                policy: Policy::load(&self.directory, key.0).state(key, device.policy_key),
                 wipe: self.wipe(key),
                 looping_command: self.looping_command(key),
                 device,

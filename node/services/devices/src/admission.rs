@@ -121,7 +121,7 @@ impl DeviceService {
 
     fn policy_refusal(&self, request: &DeviceRequest<'_>) -> Option<Refusal> {
         let presented = request.policy_key.filter(|_| !is_probe(request.key))?;
-        let policy = Policy::load(&self.directory);
+        let policy = Policy::load(&self.directory, request.key.0);
         if presented == policy.key(request.key, KeyStage::Applied) {
             return None;
         }
@@ -165,10 +165,10 @@ impl DeviceService {
     pub(crate) async fn decision_changed(&self, key: DeviceKey, admitted: Admission) {
         let mut decisions = self.decisions.clone();
         decisions.mark_unchanged();
-        let policy = Policy::load(&self.directory);
+        let policy = Policy::load(&self.directory, key.0);
         while self.refusal_before_access(key, true).is_none()
             && self.admission_by_access(key) == admitted
-            && Policy::load(&self.directory) == policy
+            && Policy::load(&self.directory, key.0) == policy
         {
             if decisions.changed().await.is_err() {
                 return;
@@ -187,7 +187,7 @@ pub(crate) async fn signal_decisions(
     mut updates: broadcast::Receiver<DirectoryUpdate>,
     decisions: watch::Sender<()>,
 ) {
-    use DocumentSpace::{DeviceAccess, DeviceUser, DeviceWipe};
+    use DocumentSpace::{DeviceAccess, DeviceUser, DeviceWipe, RuleExceptions, SiteRules};
     loop {
         let update = tokio::select! {
             update = updates.recv() => update,
@@ -196,6 +196,7 @@ pub(crate) async fn signal_decisions(
         match update {
             Ok(DirectoryUpdate::Configuration)
             | Ok(DirectoryUpdate::Document(DeviceAccess | DeviceUser | DeviceWipe))
+            | Ok(DirectoryUpdate::Document(RuleExceptions | SiteRules))
             | Err(RecvError::Lagged(_)) => decisions.send_replace(()),
             Ok(_) => {}
             Err(RecvError::Closed) => return,

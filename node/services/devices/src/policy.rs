@@ -3,7 +3,7 @@
 //! A policy key is a hash of the policy, the device and the stage of provisioning. Every node can
 //! therefore check it without stored state, and a change of the policy invalidates it.
 
-use posthouse_directory::{Directory, key};
+use posthouse_directory::{AccountId, Directory};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -49,14 +49,15 @@ pub enum PolicyState {
 }
 
 impl Policy {
-    /// Returns the policy that the settings define.
-    pub fn load(directory: &Directory) -> Self {
-        let pin = directory.flag(key::ACTIVESYNC_PIN_REQUIRED).then(|| PinPolicy {
-            min_length: directory.integer(key::ACTIVESYNC_PIN_MIN_LENGTH),
-            allows_simple: directory.flag(key::ACTIVESYNC_SIMPLE_PIN),
-            lock_minutes: directory.integer(key::ACTIVESYNC_LOCK_MINUTES),
+    /// Returns the policy that the account rules or the settings define for a user.
+    pub fn load(directory: &Directory, user: AccountId) -> Self {
+        let policy = directory.device_policy(user);
+        let pin = policy.pin_required.then_some(PinPolicy {
+            min_length: policy.pin_min_length,
+            allows_simple: policy.allow_simple_pin,
+            lock_minutes: policy.lock_minutes,
         });
-        Self { pin, requires_encryption: directory.flag(key::ACTIVESYNC_ENCRYPTION_REQUIRED) }
+        Self { pin, requires_encryption: policy.encryption_required }
     }
 
     /// Returns whether the policy requires nothing.

@@ -126,7 +126,7 @@ impl Fixture {
     }
 
     fn policy_key(&self, id: &str, stage: KeyStage) -> Option<u32> {
-        Some(Policy::load(&self.service.directory).key(self.key(id), stage))
+        Some(Policy::load(&self.service.directory, self.key(id).0).key(self.key(id), stage))
     }
 
     async fn ids(&self) -> Vec<String> {

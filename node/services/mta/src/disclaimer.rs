@@ -216,9 +216,9 @@ fn check_external_author(directory: &Directory, header: &Header<'_>) -> Result<(
     }
 }
 
-/// Returns the disclaimer of the From domain, with the fields of the From address's owner. The
-/// submitting user stands in if the address has no owner or is not in a local domain. The message
-/// is exempt if either account is.
+/// Returns the disclaimer that the account rules give the From address's owner, or else that of the
+/// From domain, with the owner's fields. The submitting user stands in if the address has no owner
+/// or is not in a local domain. The message is exempt if either account is.
 pub(crate) fn select(
     directory: &Directory,
     user: AccountId,
@@ -231,9 +231,15 @@ pub(crate) fn select(
     let domain = directory.domain_by_name(&host).map(|domain| domain.id);
     let Some(domain) = domain.or(user.as_ref().map(|user| user.domain)) else { return Ok(None) };
     let stored = directory.get::<Disclaimer>(domain).map_err(|_| SkipReason::Unreadable)?;
-    let Some(disclaimer) = stored.filter(|disclaimer| disclaimer.enabled) else { return Ok(None) };
     let address = format!("{local_part}@{host}");
     let owner = directory.address_owner(&address);
+    let author = owner.iter().chain(&user).find(|account| account.user().is_some());
+    let outcome = author.map(|author| directory.rule_outcome(author.id)).transpose();
+    let outcome = outcome.map_err(|_| SkipReason::Unreadable)?.unwrap_or_default();
+    let disclaimer = stored.unwrap_or_default().replaced_by(outcome.disclaimer());
+    if !disclaimer.enabled {
+        return Ok(None);
+    }
     let mut senders = owner.iter().chain(&user);
     if senders.any(|sender| directory.is_listed(sender.id, &disclaimer.exempt_senders)) {
         return Err(SkipReason::Exempt);

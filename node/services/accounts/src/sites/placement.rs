@@ -7,8 +7,8 @@ use posthouse_api_types::{
     SiteAssignmentReason, SiteMovesInput, SiteMovesView,
 };
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, Change, Directory, MailboxMove, MailboxPlacer, MoveState,
-    SiteAssignment, SiteReason, SiteRules, SourceId, StoreId, new_id,
+    Account, AccountEntry, AccountId, Actor, Change, Directory, MailboxMove, MailboxPlacer,
+    MoveState, RuleSet, SiteAssignment, SiteReason, SourceId, StoreId, new_id,
 };
 use uuid::Uuid;
 
@@ -19,14 +19,14 @@ use crate::{AccountError, AdminContext, account};
 const MOVES_PER_CHANGE: usize = 200;
 
 /// The state of the cluster against which mailboxes are compared.
-struct Survey<'a> {
+pub(super) struct Survey<'a> {
     directory: &'a Directory,
-    placer: MailboxPlacer,
+    pub(super) placer: MailboxPlacer,
     moving: HashSet<AccountId>,
 }
 
 impl<'a> Survey<'a> {
-    fn new(directory: &'a Directory) -> Self {
+    pub(super) fn new(directory: &'a Directory) -> Self {
         let open = directory.moves().into_iter().filter(|one| !one.state.is_final());
         let moving = open.map(|one| one.account).collect();
         Self { directory, placer: directory.mailbox_placer(), moving }
@@ -71,7 +71,7 @@ impl<'a> Survey<'a> {
         self.describe(account, self.directory.assigned_site(account))
     }
 
-    fn misplaced(&self) -> Vec<MailboxPlacementView> {
+    pub(super) fn misplaced(&self) -> Vec<MailboxPlacementView> {
         let users = self.directory.users().filter_map(|user| self.current(&user));
         let rooms = self.directory.rooms().into_iter();
         let rooms = rooms.filter_map(|id| self.current(&*self.directory.account(id)?));
@@ -97,17 +97,18 @@ pub fn misplaced(context: &AdminContext) -> MailboxPlacementPage {
 pub fn preview(
     context: &AdminContext,
     source: SourceId,
-    rules: &SiteRules,
+    rules: &RuleSet,
 ) -> MailboxPlacementPage {
     let directory = &context.directory;
     let survey = Survey::new(directory);
     let entries = directory.accounts_of(source);
     let accounts = entries.iter().filter_map(AccountEntry::account);
     let items = accounts.filter_map(|one| survey.describe(&one, directory.site_under(&one, rules)));
-    let sites = rules.rules.iter().map(|rule| &rule.site).chain(&rules.default_site);
+    let stored = rules.stored();
+    let sites = stored.rules.iter().flat_map(|rule| &rule.site).chain(&stored.default_site);
     let without_store = sites.filter(|site| !survey.placer.has_store_in(site));
     let warnings = without_store.map(|site| no_store_message(site));
-    summarise(items.collect(), warnings.chain(missing_groups(context, rules)).collect())
+    summarise(items.collect(), warnings.chain(missing_groups(directory, rules)).collect())
 }
 
 fn summarise(
@@ -143,7 +144,8 @@ pub async fn move_to_sites(
     for mailbox in mailboxes {
         let is_movable = mailbox.state == State::Misplaced;
         let target = is_movable.then(|| survey.placer.place_in(&mailbox.site)).flatten();
-        match target.and_then(|to| queue_move(context, AccountId(mailbox.id), to)) {
+        let (actor, account) = (&context.caller.actor, AccountId(mailbox.id));
+        match target.and_then(|to| queue_move(&context.directory, actor, account, to)) {
             Some(change) => {
                 changes.push(change);
                 outcome.queued.push(MailboxPlacementView { state: State::Moving, ..mailbox });
@@ -157,16 +159,21 @@ pub async fn move_to_sites(
     Ok(outcome)
 }
 
-fn queue_move(context: &AdminContext, account: AccountId, to: StoreId) -> Option<Change> {
-    let now = context.env.clock.now();
+pub(super) fn queue_move(
+    directory: &Directory,
+    actor: &Actor,
+    account: AccountId,
+    to: StoreId,
+) -> Option<Change> {
+    let now = directory.environment().clock.now();
     Some(Change::PutMove(MailboxMove {
         id: new_id().as_u128(),
         account,
-        from: context.directory.store_of(account)?,
+        from: directory.store_of(account)?,
         to,
         state: MoveState::Queued,
         created: now,
         changed: now,
-        by: context.caller.actor.clone(),
+        by: actor.clone(),
     }))
 }

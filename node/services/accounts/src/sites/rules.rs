@@ -1,136 +1,128 @@
-//! Validates and stores the site rules of a source.
+//! Shows and edits only the sites in the account rules of a source.
 
-use posthouse_api_types::{InvalidField, SiteRuleKind, SiteRuleView, SiteRulesView, validate};
-use posthouse_directory::{
-    AccountId, Change, Directory, SiteAttribute, SiteCondition, SiteRule, SiteRules, SourceKind,
-    SourceSpec, dn,
+use posthouse_api_types::{
+    AccountRuleView, InvalidField, SiteRuleKind, SiteRuleView, SiteRulesView, validate,
 };
+use posthouse_directory::{AccountRule, AccountRules, Change, Directory, RuleSet, SourceSpec};
 
 use super::check_site;
-use crate::{AccountError, AdminContext, account};
+use crate::{
+    AccountError, AdminContext,
+    rules::{form, missing_group},
+};
 
-const MAX_RULES: usize = 100;
-
-pub fn view(directory: &Directory, rules: &SiteRules) -> SiteRulesView {
+pub fn view(directory: &Directory, rules: &RuleSet) -> SiteRulesView {
+    let with_site = rules.stored().rules.iter().filter(|rule| rule.site.is_some());
+    let views = with_site.map(|rule| {
+        let AccountRuleView { kind, value, group_name, site, .. } = form::rule_view(directory, rule);
+        SiteRuleView { kind, value, group_name, site }
+    });
     SiteRulesView {
-        default_site: rules.default_site.clone().unwrap_or_default(),
-        rules: rules.rules.iter().map(|rule| rule_view(directory, rule)).collect(),
+        default_site: rules.stored().default_site.clone().unwrap_or_default(),
+        rules: views.collect(),
     }
-}
-
-fn rule_view(directory: &Directory, rule: &SiteRule) -> SiteRuleView {
-    let (kind, value, group) = match &rule.condition {
-        SiteCondition::OrganisationalUnit(unit) => (SiteRuleKind::Ou, unit.clone(), None),
-        SiteCondition::Group(id) => (SiteRuleKind::Group, id.0.to_string(), directory.account(*id)),
-        SiteCondition::Attribute { attribute, pattern } => {
-            let kind = match attribute {
-                SiteAttribute::Office => SiteRuleKind::Office,
-                SiteAttribute::Department => SiteRuleKind::Department,
-                SiteAttribute::Company => SiteRuleKind::Company,
-                SiteAttribute::PostalAddress => SiteRuleKind::PostalAddress,
-                SiteAttribute::Custom => SiteRuleKind::SiteAttribute,
-            };
-            (kind, pattern.clone(), None)
-        }
-    };
-    let group_name = group.map(|group| group.name.clone());
-    SiteRuleView { kind, value, group_name, site: rule.site.clone() }
 }
 
 /// Converts rules to their stored form. Whether their sites and groups exist is not checked, so
 /// that rules which have become invalid can still be previewed.
-pub fn parse(source: &SourceSpec, input: &SiteRulesView) -> Result<SiteRules, AccountError> {
-    if input.rules.len() > MAX_RULES {
-        return Err(AccountError::invalid(
-            "rules",
-            format!("at most {MAX_RULES} rules are allowed"),
-        ));
-    }
-    let rules = input.rules.iter().zip(1..).map(|(rule, number): (_, usize)| {
-        parse_rule(source, rule).map_err(|error| {
-            InvalidField::new("rules", format!("rule {number}: {}", error.message))
-        })
-    });
-    let default_site = validate::line("default_site", &input.default_site)?;
-    Ok(SiteRules {
-        default_site: Some(default_site).filter(|site| !site.is_empty()),
-        rules: rules.collect::<Result<_, _>>()?,
-    })
-}
-
-fn parse_rule(source: &SourceSpec, rule: &SiteRuleView) -> Result<SiteRule, InvalidField> {
-    let invalid = |message: &str| InvalidField::new("rules", message);
-    let value = validate::line("value", &rule.value)?;
-    let site = validate::line("site", &rule.site)?;
-    if value.is_empty() || site.is_empty() {
-        return Err(invalid("a value and a site are required"));
-    }
-    let attribute = |attribute| SiteCondition::Attribute { attribute, pattern: value.clone() };
-    let condition = match rule.kind {
-        SiteRuleKind::Ou | SiteRuleKind::SiteAttribute if source.kind == SourceKind::Scim => {
-            return Err(invalid(
-                "a SCIM connection has no organisational units or custom attribute",
-            ));
+pub fn parse(source: &SourceSpec, input: &SiteRulesView) -> Result<RuleSet, AccountError> {
+    let parse = |rule: &SiteRuleView| {
+        let site = validate::line("site", &rule.site)?;
+        let lacks_value = rule.kind != SiteRuleKind::Everyone && rule.value.trim().is_empty();
+        if site.is_empty() || lacks_value {
+            return Err(InvalidField::new("rules", "a value and a site are required"));
         }
-        SiteRuleKind::Ou if !is_full_name(&value, source) => {
-            return Err(invalid(
-                "enter the full distinguished name, such as OU=Hamburg,DC=example,DC=com",
-            ));
-        }
-        SiteRuleKind::Ou => SiteCondition::OrganisationalUnit(value.clone()),
-        SiteRuleKind::Group => {
-            let id = value.parse().map_err(|_| invalid("the value must be the ID of a group"))?;
-            SiteCondition::Group(AccountId(id))
-        }
-        SiteRuleKind::Office => attribute(SiteAttribute::Office),
-        SiteRuleKind::Department => attribute(SiteAttribute::Department),
-        SiteRuleKind::Company => attribute(SiteAttribute::Company),
-        SiteRuleKind::PostalAddress => attribute(SiteAttribute::PostalAddress),
-        SiteRuleKind::SiteAttribute => attribute(SiteAttribute::Custom),
+        Ok(AccountRule::for_site(form::parse_condition(source, rule.kind, &rule.value)?, site))
     };
-    Ok(SiteRule { condition, site })
+    Ok(form::parse_list(&input.default_site, &input.rules, parse)?.into())
 }
 
-/// Returns whether a text can be a complete distinguished name. In Active Directory, all of them end
-/// with a domain component.
-fn is_full_name(text: &str, source: &SourceSpec) -> bool {
-    let root = dn::parse(text).and_then(|mut rdns| rdns.pop());
-    root.is_some_and(|root| source.kind != SourceKind::ActiveDirectory || root.attribute == "dc")
-}
-
-/// Returns the change that stores the rules of a source. It moves no mailbox.
+/// Returns the change that replaces the sites in the rules of a source. It moves no mailbox.
 pub fn change(
     context: &AdminContext,
     source: &SourceSpec,
     input: &SiteRulesView,
 ) -> Result<Change, AccountError> {
-    let rules = parse(source, input)?;
-    let placer = context.directory.mailbox_placer();
-    if let Some(site) = &rules.default_site {
+    let directory = &context.directory;
+    let sites = parse(source, input)?;
+    let placer = directory.mailbox_placer();
+    if let Some(site) = &sites.stored().default_site {
         check_site(&placer, "default_site", site)?;
     }
-    for rule in &rules.rules {
-        check_site(&placer, "rules", &rule.site)?;
+    for site in sites.stored().rules.iter().flat_map(|rule| &rule.site) {
+        check_site(&placer, "rules", site)?;
     }
-    if let Some(warning) = missing_groups(context, &rules).next() {
+    if let Some(warning) = missing_groups(directory, &sites).next() {
         return Err(AccountError::invalid("rules", warning));
     }
+    let rules = with_sites(directory.account_rules(source.id)?.stored(), sites.stored());
+    form::check_count(rules.rules.len())?;
     let text = format!("changed the site rules of the directory connection {}", source.name);
     Ok(Change::All(vec![Change::put_unless_default(source.id, &rules), Change::Audit(text)]))
 }
 
-/// Describes the rules whose groups do not exist.
+/// Replaces the sites of `stored` with `sites`, and keeps the order of both. A site stays in the
+/// rule that had it if the order allows, and otherwise gets a rule of its own.
+fn with_sites(stored: &AccountRules, sites: &AccountRules) -> AccountRules {
+    let without_site = |rule: &AccountRule| {
+        rule.sets_user_values().then(|| AccountRule { site: None, ..rule.clone() })
+    };
+    let (mut rules, mut rest) = (Vec::new(), stored.rules.as_slice());
+    for wanted in &sites.rules {
+        let is_same = |rule: &AccountRule| rule.site.is_some() && rule.condition == wanted.condition;
+        let found = rest.iter().position(is_same).map(|position| rest.split_at(position));
+        match found {
+            Some((skipped, [rule, following @ ..])) => {
+                rules.extend(skipped.iter().filter_map(without_site));
+                rules.push(AccountRule { site: wanted.site.clone(), ..rule.clone() });
+                rest = following;
+            }
+            _ => rules.push(wanted.clone()),
+        }
+    }
+    rules.extend(rest.iter().filter_map(without_site));
+    AccountRules { default_site: sites.default_site.clone(), rules }
+}
+
+/// Describes the rules whose groups cannot match.
 pub(super) fn missing_groups(
-    context: &AdminContext,
-    rules: &SiteRules,
+    directory: &Directory,
+    rules: &RuleSet,
 ) -> impl Iterator<Item = String> {
-    rules.rules.iter().zip(1_usize..).filter_map(|(rule, number)| match rule.condition {
-        SiteCondition::Group(id) if account::find(context, "group", id.0).is_err() => {
-            Some(format!("rule {number}: the group does not exist"))
-        }
-        SiteCondition::Group(id) if context.directory.is_dynamic_group(id) => {
-            Some(format!("rule {number}: a site cannot depend on a dynamic group"))
-        }
-        _ => None,
+    rules.stored().rules.iter().zip(1_usize..).filter_map(move |(rule, number)| {
+        Some(format!("rule {number}: {}", missing_group(directory, rule)?))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_directory::{DevicePolicy, RuleCondition};
+
+    use super::*;
+
+    /// Parses rules such as `a=hq+`: the unit, the site, and `+` if the rule sets another value.
+    fn rules(text: &str) -> AccountRules {
+        let rule = |text: &str| {
+            let (unit, site) = text.trim_end_matches('+').split_once('=').unwrap();
+            AccountRule {
+                condition: RuleCondition::OrganisationalUnit(unit.into()),
+                site: Some(site.to_owned()).filter(|site| !site.is_empty()),
+                device_policy: text.ends_with('+').then(DevicePolicy::default),
+                ..AccountRule::default()
+            }
+        };
+        AccountRules { default_site: None, rules: text.split_whitespace().map(rule).collect() }
+    }
+
+    #[test]
+    fn editing_the_sites_keeps_the_other_values() {
+        for (stored, sites, expected) in [
+            ("a=hq b=far", "b=far c=hq", "b=far c=hq"),
+            ("x=+ a=hq+ b=far", "a=hq b=far", "x=+ a=hq+ b=far"),
+            ("x=+ a=hq+ b=far", "", "x=+ a=+"),
+            ("a=hq+ b=far+", "b=far a=new", "a=+ b=far+ a=new"),
+        ] {
+            assert_eq!(with_sites(&rules(stored), &rules(sites)), rules(expected), "{sites}");
+        }
+    }
 }

@@ -1,0 +1,361 @@
+use posthouse_api_types::{
+    AccountRulesPreview, AccountRulesView, RuleExemptionsInput, SettingOrigin, Template, UserSetting,
+};
+use posthouse_auth::Service;
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountOrigin, AccountSite, AffectedAccounts, Change,
+    DeliveryTarget, DocumentSpace, DomainId, GroupInfo, NodeInfo, Person, RetentionPolicy,
+    RetentionScope, Rights, RuleSubject, RuleValue, RuleWatch, SourceId, SourceKind, SourceSpec,
+    SourceState, StoreId, StoreInfo, SyncBatch, TimeRange, User, key, new_id,
+};
+use posthouse_testkit::{DOMAIN, TestNode, actor};
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+use super::{explain, get, preview, problems, set, set_exemptions};
+use crate::{
+    AdminContext, Administrator, account, restrictions,
+    sites::schedule::{due_moves, stranded},
+    templates,
+};
+
+const OTHER: DomainId = DomainId(Uuid::from_u128(99));
+
+fn id(number: u8) -> AccountId {
+    AccountId(Uuid::from_u128(number.into()))
+}
+
+fn rules(rules: &Value) -> AccountRulesView {
+    serde_json::from_value(json!({ "rules": rules })).unwrap()
+}
+
+struct Company {
+    node: TestNode,
+    admin: AdminContext,
+    source: SourceSpec,
+}
+
+impl Company {
+    async fn start() -> Self {
+        let node = TestNode::builder().start().await;
+        let kind = SourceKind::ActiveDirectory;
+        let source = SourceSpec {
+            directory_domain: "ad.test".into(),
+            bind_name: "reader@ad.test".into(),
+            ..SourceSpec::new(SourceId(new_id()), node.domain, "AD", kind)
+        };
+        node.change(Change::PutSource(Box::new(source.clone()))).await;
+        node.put_domain(OTHER, "other.test", &[]).await;
+        let admin = AdminContext {
+            directory: node.directory.clone(),
+            auth: node.auth.clone(),
+            stores: node.stores.clone(),
+            env: node.env.clone(),
+            caller: Administrator { actor: actor(), rights: Rights::Full, domain_scope: None },
+        };
+        Self { node, admin, source }
+    }
+
+    fn entry(&self, number: u8, name: &str, kind: AccountKind) -> Account {
+        let dn = format!("CN={name},OU=Staff,DC=ad,DC=test");
+        let origin = AccountOrigin::Mapped { source: self.source.id, key: vec![number], dn };
+        Account { origin, ..Account::new(id(number), self.node.domain, name, kind) }
+    }
+
+    /// Returns the entry of the user `u<number>`.
+    fn user(&self, number: u8, given: &str, surname: &str) -> Account {
+        let person =
+            Person { given_name: given.into(), surname: surname.into(), ..Person::default() };
+        let user = AccountKind::User(User { person, ..User::default() });
+        self.entry(number, &format!("u{number}"), user)
+    }
+
+    fn group(&self, number: u8, members: &[u8]) -> Account {
+        let members = members.iter().copied().map(id).collect();
+        let group = AccountKind::Group(GroupInfo { members, rights: Rights::None });
+        self.entry(number, &format!("g{number}"), group)
+    }
+
+    fn batch(&self, upserts: Vec<Account>, disables: Vec<(AccountId, String)>) -> Change {
+        let source = self.source.id;
+        Change::Sync(Box::new(SyncBatch { source, upserts, disables, watermark: None, problem: None }))
+    }
+
+    /// Stores entries and applies the rules, as a sync does.
+    async fn sync(&self, upserts: Vec<Account>) {
+        let (change, mut affected) = (self.batch(upserts, Vec::new()), AffectedAccounts::default());
+        self.node.directory.note_affected(&change, &mut affected);
+        self.node.change(change).await;
+        self.node.directory.apply_account_rules(affected).await.unwrap();
+    }
+
+    async fn set(&self, list: Value) {
+        set(&self.admin, &self.source, &rules(&list)).await.unwrap();
+    }
+
+    fn preview(&self, list: &Value) -> AccountRulesPreview {
+        preview(&self.admin, &self.source, &rules(list), 0, 100).unwrap()
+    }
+
+    async fn template(&self, template: Value) -> Uuid {
+        templates::create(&self.admin, serde_json::from_value(template).unwrap()).await.unwrap().0
+    }
+
+    async fn exempt(&self, number: u8, exempt: &[RuleValue]) {
+        let input = RuleExemptionsInput { exempt: exempt.to_vec() };
+        set_exemptions(&self.admin, id(number).0, &input).await.unwrap();
+    }
+
+    fn account(&self, number: u8) -> Account {
+        (*self.node.directory.account(id(number)).unwrap()).clone()
+    }
+
+    fn primary(&self, number: u8) -> String {
+        self.node.directory.address_of(&self.account(number)).unwrap()
+    }
+
+    fn reaches(&self, address: &str, number: u8) -> bool {
+        self.node.directory.resolve(address).targets == [DeliveryTarget::Mailbox(id(number))]
+    }
+
+    fn origin(&self, number: u8, value: RuleValue) -> (SettingOrigin, Option<usize>) {
+        let settings = explain(&self.admin, id(number).0).unwrap().settings;
+        let found = settings.iter().find(|one| one.effective.value() == value).unwrap();
+        (found.origin, found.rule)
+    }
+}
+
+fn address(local: &str) -> String {
+    format!("{local}@{DOMAIN}")
+}
+
+#[tokio::test]
+async fn namesakes_get_the_previewed_addresses_and_keep_them() {
+    let company = Company::start().await;
+    let listed = Account { addresses: vec![address("boss")], ..company.user(3, "Anna", "Berg") };
+    let users = [1, 2].map(|number| company.user(number, "Anna", "Berg"));
+    company.sync(users.into_iter().chain([listed]).collect()).await;
+    let list = json!([{"kind": "everyone", "addresses": ["{given}.{surname}"]}]);
+    let items = company.preview(&list).items;
+    let predicted: Vec<_> = items.iter().map(|item| item.changes[0].after.clone()).collect();
+    let expected = ["anna.berg", "anna.berg2", "anna.berg3"].map(address);
+    assert_eq!(predicted, expected.clone().map(|one| UserSetting::Addresses(vec![one])));
+
+    company.set(list.clone()).await;
+    assert!((1..).zip(&expected).all(|(number, one)| company.reaches(one, number)));
+    assert_eq!([2, 3].map(|one| company.primary(one)), ["anna.berg2", "boss"].map(address));
+    assert_eq!(company.preview(&list).total, 0);
+
+    company.sync(vec![company.user(1, "Anna", "Müller"), company.user(4, "Anna", "Berg")]).await;
+    let primaries = [1, 2, 4].map(|one| company.primary(one));
+    assert_eq!(primaries, ["anna.mueller", "anna.berg2", "anna.berg4"].map(address));
+    assert!(company.reaches(&address("anna.berg"), 1));
+}
+
+#[tokio::test]
+async fn address_of_a_removed_account_is_not_generated_again() {
+    let company = Company::start().await;
+    let former = company.node.add_user("anna.berg", User::default()).await;
+    company.node.change(Change::RemoveAccount(former)).await;
+    company.set(json!([{"kind": "everyone", "addresses": ["{given}.{surname}"]}])).await;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    assert_eq!(company.primary(1), address("anna.berg2"));
+}
+
+#[tokio::test]
+async fn addresses_of_a_template_do_not_become_primary() {
+    let company = Company::start().await;
+    let template = company.template(json!({"name": "t", "addresses": ["{g}{surname}"]})).await;
+    company.set(json!([{"kind": "everyone", "template": template}])).await;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    assert_eq!(company.primary(1), address("u1"));
+    assert!(company.reaches(&address("aberg"), 1));
+}
+
+#[tokio::test]
+async fn members_move_to_the_domain_of_their_group_unless_they_have_left_or_are_exempt() {
+    let company = Company::start().await;
+    let users = [1, 2, 3].map(|number| company.user(number, "Anna", "Berg"));
+    let groups = [company.group(20, &[]), company.group(21, &[1, 2, 3])];
+    company.sync(users.into_iter().chain(groups).collect()).await;
+    let leaver = (id(2), SourceState::Removed.reason().to_owned());
+    company.node.change(company.batch(Vec::new(), vec![leaver])).await;
+    company.exempt(3, &[RuleValue::Domain]).await;
+    company.set(json!([{"kind": "group", "value": id(20).0, "domain": OTHER.0}])).await;
+
+    company.sync(vec![company.group(20, &[21])]).await;
+    let home = company.node.domain;
+    assert_eq!([1, 2, 3].map(|one| company.account(one).domain), [OTHER, home, home]);
+    assert!(company.reaches("u1@other.test", 1) && company.reaches(&address("u1"), 1));
+    company.sync(vec![company.group(21, &[])]).await;
+    assert_eq!(company.account(1).domain, home);
+}
+
+#[tokio::test]
+async fn new_user_is_created_in_the_domain_of_the_listed_address() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    company.set(json!([{"kind": "everyone", "domain_from_address": true}])).await;
+    let account =
+        Account { addresses: vec!["anna@other.test".into()], ..company.user(1, "Anna", "Berg") };
+    let subject = RuleSubject { account: &account, groups: &[], site_attribute: "" };
+    let first = directory.initial_addressing(&directory.site_rules(company.source.id), subject);
+    let sync = company.batch(vec![account], Vec::new());
+    directory.change(actor(), Change::All(vec![first.unwrap(), sync])).await.unwrap();
+    assert_eq!(company.account(1).domain, OTHER);
+    assert!(!company.reaches(&address("u1"), 1));
+}
+
+#[tokio::test]
+async fn own_value_precedes_the_first_rule_that_sets_it_and_then_the_default() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    let users = [1, 2].map(|number| company.user(number, "Anna", "Berg"));
+    company.sync(users.into_iter().chain([company.group(20, &[1])]).collect()).await;
+    let global = RetentionPolicy { junk: Some(7), ..RetentionPolicy::default() };
+    company.node.change(global.set(RetentionScope::All)).await;
+    let small = json!({"name": "small", "quota_bytes": 1000, "quota_items": 10,
+        "own_domain_only": true, "max_message_bytes": 500});
+    let small = company.template(small).await;
+    let large = company.template(json!({"name": "large", "quota_bytes": 9000})).await;
+    let list = json!([
+        {"kind": "group", "value": id(20).0, "template": small},
+        {"kind": "everyone", "template": large, "retention": {"trash": 30},
+            "device_policy": {"pin_required": true}, "disclaimer": {"text": "Regards"}},
+        {"kind": "ou", "value": "OU=Gone,DC=ad,DC=test", "retention": {"trash": 1}},
+    ]);
+    let preview = company.preview(&list);
+    assert_eq!((preview.matches, preview.shorter_retention), (vec![1, 2, 0], 2));
+    company.set(list).await;
+    assert!(problems(directory, &company.source)[0].starts_with("rule 3: no account is in"));
+
+    let quotas = || [1, 2].map(|one| directory.quota(&company.account(one)));
+    assert_eq!(quotas(), [(Some(1000), Some(10)), (Some(9000), None)]);
+    assert_eq!(directory.outgoing_size_limit(&company.account(1)), Ok(Some(500)));
+    let mut targets = vec![DeliveryTarget::Remote("someone@remote.test".into())];
+    assert!(directory.apply_mail_limits(Some(id(1)), &mut targets).unwrap().sender);
+    let retention = directory.retention(id(1)).unwrap();
+    assert_eq!((retention.junk, retention.trash), (Some(7), Some(30)));
+    assert!(directory.device_policy(id(1)).pin_required);
+    assert_eq!(company.origin(1, RuleValue::QuotaBytes), (SettingOrigin::Rule, Some(1)));
+    assert_eq!(company.origin(1, RuleValue::Disclaimer), (SettingOrigin::Rule, Some(2)));
+    assert_eq!(company.origin(1, RuleValue::Site), (SettingOrigin::Default, None));
+
+    let before = company.account(1);
+    let mut unlimited = before.clone();
+    if let AccountKind::User(user) = &mut unlimited.kind {
+        user.quota_bytes = account::quota_bytes(&company.admin, 0);
+    }
+    account::replace(&company.admin, &before, unlimited).await.unwrap();
+    company.exempt(1, &[RuleValue::OwnDomainOnly, RuleValue::DevicePolicy]).await;
+    assert_eq!(quotas(), [(None, Some(10)), (Some(9000), None)]);
+    assert!(!directory.mail_limits(id(1)).unwrap().own_domain_only);
+    assert!(!directory.device_policy(id(1)).pin_required);
+    assert_eq!(company.origin(1, RuleValue::QuotaBytes), (SettingOrigin::Exception, Some(1)));
+}
+
+#[tokio::test]
+async fn protocol_that_a_rule_turns_off_can_be_turned_on_for_one_user() {
+    let company = Company::start().await;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    let template = company.template(json!({"name": "t", "protocols": {"pop3": false}})).await;
+    company.set(json!([{"kind": "everyone", "template": template}])).await;
+    for (is_on, origin) in [
+        (false, SettingOrigin::Rule),
+        (true, SettingOrigin::Exception),
+        (false, SettingOrigin::Rule),
+    ] {
+        let wanted = [("pop3".to_owned(), is_on)].into();
+        let changes = restrictions::protocol_changes(&company.admin, &company.account(1), &wanted);
+        for change in changes.unwrap() {
+            company.node.change(change).await;
+        }
+        assert_eq!(company.node.auth.disabled_services(id(1)).contains(Service::Pop3), !is_on);
+        assert_eq!(company.origin(1, RuleValue::Protocols).0, origin);
+    }
+}
+
+#[tokio::test]
+async fn invalid_rules_and_templates_are_refused() {
+    let company = Company::start().await;
+    let grouped = json!({"name": "t", "groups": [new_id()]});
+    let template = company.template(grouped.clone()).await;
+    for (rule, expected) in [
+        (json!({"kind": "everyone"}), "sets no value"),
+        (json!({"kind": "everyone", "template": template}), "cannot add users to groups"),
+        (json!({"kind": "everyone", "template": new_id()}), "template does not exist"),
+        (json!({"kind": "everyone", "domain": new_id()}), "domain does not exist"),
+        (json!({"kind": "everyone", "addresses": ["{sn}"]}), "not a valid address pattern"),
+        (json!({"kind": "everyone", "addresses": ["{name}@remote.test"]}), "hosted domain"),
+        (json!({"kind": "everyone", "retention": {"all": 1}}), "at least"),
+        (json!({"kind": "group", "value": new_id(), "domain": OTHER.0}), "group does not exist"),
+    ] {
+        let error = set(&company.admin, &company.source, &rules(&json!([rule]))).await.unwrap_err();
+        assert!(format!("{error:?}").contains(expected), "{error:?}");
+    }
+    let used = company.template(json!({"name": "used"})).await;
+    company.set(json!([{"kind": "everyone", "template": used}])).await;
+    let with_rights =
+        Template { name: "used".into(), rights: Rights::Full.into(), ..Template::default() };
+    assert!(templates::update(&company.admin, used, with_rights).await.is_err());
+    assert!(templates::remove(&company.admin, used).await.is_err());
+}
+
+#[tokio::test]
+async fn unreadable_rules_erase_nothing_and_lift_no_restriction() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    company.set(json!([{"kind": "everyone", "addresses": ["{given}"]}])).await;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    let (space, key) = (DocumentSpace::SiteRules, company.source.id.0.as_bytes().to_vec());
+    company.node.change(Change::PutDocument { space, key, value: Some("{".into()) }).await;
+    directory.apply_account_rules(AffectedAccounts::All).await.unwrap();
+    assert_eq!(company.primary(1), address("anna"));
+    assert!(get(directory, company.source.id).is_err());
+    assert!(directory.retention(id(1)).is_err() && directory.mail_limits(id(1)).is_err());
+    assert!(company.node.auth.disabled_services(id(1)).contains(Service::Imap));
+}
+
+#[tokio::test]
+async fn changed_group_affects_only_those_who_join_or_leave() {
+    let company = Company::start().await;
+    let users = [1, 2, 3].map(|number| company.user(number, "Anna", "Berg"));
+    let groups = [company.group(21, &[1, 2]), company.group(20, &[21])];
+    company.sync(users.into_iter().chain(groups).collect()).await;
+    let mut watch = RuleWatch::new(&company.node.directory);
+    assert_eq!(watch.take_affected(), AffectedAccounts::All);
+    company.set(json!([{"kind": "group", "value": id(20).0, "retention": {"junk": 9}}])).await;
+    assert_eq!(watch.take_affected(), AffectedAccounts::All);
+    company.sync(vec![company.group(21, &[2, 3])]).await;
+    assert_eq!(watch.take_affected(), AffectedAccounts::Only([1, 3, 21].map(id).into()));
+}
+
+#[tokio::test]
+async fn misplaced_mailboxes_move_only_within_the_schedule() {
+    let company = Company::start().await;
+    let (node, directory) = (&company.node, &company.node.directory);
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    node.change(Change::PutNode(NodeInfo {
+        id: 2,
+        host: "n2.example.test".into(),
+        site: "branch".into(),
+        level: posthouse_cluster::LEVEL,
+        key: vec![2; 32],
+        ..NodeInfo::default()
+    }))
+    .await;
+    let store = StoreInfo { id: StoreId(9), home: 2, replicas: vec![2], ..StoreInfo::default() };
+    node.change(Change::PutStore(store)).await;
+    node.change(Change::put(id(1), &AccountSite { site: "branch".into() })).await;
+    assert_eq!((due_moves(directory, &actor()).len(), stranded(directory)), (0, vec![id(1)]));
+
+    node.set(key::SITE_MOVE_SCHEDULE, "\"moves\"").await;
+    for (times, expected) in [("2001-01-01", 0), ("daily", 1)] {
+        let range = TimeRange { times: times.into(), ..TimeRange::default() };
+        node.change(TimeRange::set("moves", Some(&range))).await;
+        assert_eq!(due_moves(directory, &actor()).len(), expected, "{times}");
+        assert!(stranded(directory).is_empty());
+    }
+    node.change(Change::All(due_moves(directory, &actor()))).await;
+    assert!(due_moves(directory, &actor()).is_empty());
+}
