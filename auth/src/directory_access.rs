@@ -70,6 +70,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the users and groups that are delegates of a shared mailbox, according to the
     /// directory that defines the mailbox.
     fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
+    /// Returns the keywords of the protocols that the account rules turn off for a user.
+    fn protocols_disabled_by_rules(&self, user: AccountId) -> Vec<String>;
     /// See [`Directory::supports`].
     fn supports(&self, feature: Feature) -> bool;
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
@@ -109,6 +111,10 @@ impl dyn DirectoryAccess + '_ {
 }
 
 impl DirectoryAccess for Directory {
+    fn protocols_disabled_by_rules(&self, user: AccountId) -> Vec<String> {
+        self.protocols_disabled_by_rules(user, crate::Service::ALL.iter().map(|one| one.keyword()))
+    }
+
     fn environment(&self) -> &Environment {
         self.environment()
     }

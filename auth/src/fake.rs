@@ -176,6 +176,10 @@ impl MemoryDirectory {
 }
 
 impl DirectoryAccess for MemoryDirectory {
+    fn protocols_disabled_by_rules(&self, _: AccountId) -> Vec<String> {
+        Vec::new()
+    }
+
     fn environment(&self) -> &Environment {
         &self.env
     }

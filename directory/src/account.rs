@@ -234,10 +234,10 @@ impl User {
     /// always full.
     pub const UNLIMITED: u64 = i64::MAX as u64;
 
-    /// See [`crate::Directory::quota`].
-    pub(crate) fn quota(&self, default: u64) -> (Option<u64>, Option<u64>) {
+    /// See [`crate::Directory::quota`]. The arguments apply where the user has no limit.
+    pub(crate) fn quota(&self, bytes: u64, items: Option<u64>) -> (Option<u64>, Option<u64>) {
         let limit = |limit: u64| (1..Self::UNLIMITED).contains(&limit).then_some(limit);
-        (limit(self.quota_bytes.unwrap_or(default)), self.quota_items.and_then(limit))
+        (limit(self.quota_bytes.unwrap_or(bytes)), self.quota_items.or(items).and_then(limit))
     }
 }
 

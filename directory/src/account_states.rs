@@ -73,12 +73,17 @@ impl AccountStates {
 
     /// Records what the source reports.
     pub(crate) fn report(&mut self, source: SourceState) {
-        if source != SourceState::Unknown {
-            self.source = source;
+        if source == SourceState::Unknown {
+            return;
         }
-        // Nothing vouches for the account any more, so it takes an administrator to enable it.
+        let disconnected = LocalState::Disabled(SourceState::Disconnected.reason().to_owned());
+        if self.source == SourceState::Disconnected && self.local == disconnected {
+            self.local = LocalState::Enabled;
+        }
+        self.source = source;
+        // Nothing vouches for the account until an administrator or another source does.
         if source == SourceState::Disconnected && self.local == LocalState::Enabled {
-            self.local = LocalState::Disabled(source.reason().to_owned());
+            self.local = disconnected;
         }
     }
 

@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountState, Actor, AuditAction, AuditDetails, Document, DocumentKey,
-    DocumentSpace, Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove,
-    MembershipState, MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange,
-    SourceId, SourceSpec, StoreId, StoreInfo, StoreInfoV1, TrainingSample,
+    Account, AccountId, AccountMerge, AccountState, Actor, AuditAction, AuditDetails, Document,
+    DocumentKey, DocumentSpace, Domain, DomainId, HostedAddress, Invite, InviteId, JoinInfo,
+    JoinedNode, MailboxMove, ManualAddressing, MembershipState, MoveState, NodeInfo, NodeInfoV1,
+    PasswordVerifier, Rights, RuleAddressing, SettingChange, SourceId, SourceSpec, StoreId,
+    StoreInfo, StoreInfoV1, TrainingSample,
 };
 
 /// A change together with all inputs needed to apply it deterministically.
@@ -205,6 +206,25 @@ pub enum Change {
     /// A precondition that fails the enclosing [`Change::All`] unless this is the sequence number of
     /// the latest audit entry.
     IfLastAudit(u64),
+
+    /// Takes an address from an account, so that a later change can give it to another one. An
+    /// alias is removed, and a disabled user is renamed. See [`crate::AddressTenure::obstacle`].
+    ReleaseAddress { account: AccountId, address: HostedAddress },
+    /// Replaces what an administrator has chosen for a mapped account. The account must have the
+    /// primary address. It is refused if the account's name is taken in the domain.
+    SetManualAddressing { account: AccountId, manual: ManualAddressing },
+    /// Replaces what the rules have decided for a mapped account, which gains the generated
+    /// addresses. It is refused if one of them is taken. If the account's name is taken in the
+    /// domain, the account stays where it is, with a conflict. Before the [`Change::Sync`] that
+    /// creates the account, only the domain can be set.
+    SetRuleAddressing { account: AccountId, rules: RuleAddressing },
+    /// Merges pairs of accounts, none of which may occur twice. Each change reads all documents
+    /// once.
+    Merge(Vec<AccountMerge>),
+    /// Unlinks an account from its directory entry, which becomes a [`crate::FormerEntry`]. The
+    /// account loses its [`crate::SourceAttributes`] and its login names, has no password, and
+    /// stays disabled if it was.
+    MakeLocal(AccountId),
 }
 
 impl Change {
@@ -247,8 +267,8 @@ impl Change {
 ///
 /// **Collisions** never fail the batch. The account that already has a name or address keeps it,
 /// whether it is local or mapped. The upserted account is stored without the conflicting address,
-/// login name or principal. If its *name* is taken or invalid, it is stored disabled under a
-/// placeholder name such as `anna~5d41402a`. Each collision is listed in
+/// login name or principal. If its *name* is taken or invalid, it keeps its present name, or else is
+/// stored disabled under a placeholder name such as `anna~5d41402a`. Each collision is listed in
 /// [`ChangeOutcome::collisions`] and by [`crate::Directory::collisions`], and is resolved
 /// automatically as soon as the name is free.
 ///

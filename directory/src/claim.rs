@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Account, AccountKind, AccountOrigin, DomainId, name};
+use crate::{Account, AccountKind, AccountOrigin, DomainId, HostedAddress, ListFunction, name};
 
 /// A namespace within which claims are unique. The discriminants are stored in the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -11,8 +11,8 @@ use crate::{Account, AccountKind, AccountOrigin, DomainId, name};
 pub(crate) enum ClaimSpace {
     /// Local parts at which a user or contact receives mail.
     Mail = 1,
-    /// Local parts at which a group receives mail. A user and a group may share a local part, in
-    /// which case both receive the mail.
+    /// Local parts at which a group receives mail. Before [`crate::Feature::AddressOwners`], a user
+    /// could claim the same one.
     GroupMail = 2,
     /// Group names within a domain.
     GroupName = 3,
@@ -23,6 +23,9 @@ pub(crate) enum ClaimSpace {
     /// User names within a domain, regardless of which account owns the matching address. A mapped
     /// user receives mail at `name@domain` only if that address is not assigned to another account.
     UserName = 6,
+    /// The names of aliases. A key ends with a space and the id of the alias, because several
+    /// aliases could have one name before [`crate::Feature::AddressOwners`].
+    Alias = 7,
 }
 
 /// An account's exclusive claim to a name or address.
@@ -32,6 +35,17 @@ pub(crate) struct Claim {
     /// The key, unique within the namespace. It contains the domain's id rather than its name, so
     /// renaming a domain changes no claims.
     pub(crate) key: String,
+}
+
+impl Claim {
+    /// Returns the [`mail_key`] of the address that the claim assigns to its account, if any.
+    pub(crate) fn address_key(&self) -> Option<&str> {
+        match self.space {
+            ClaimSpace::Mail | ClaimSpace::GroupMail => Some(&self.key),
+            ClaimSpace::Alias => self.key.rsplit_once(' ').map(|(key, _)| key),
+            _ => None,
+        }
+    }
 }
 
 /// Returns the claim key of a local part in a domain.
@@ -187,9 +201,43 @@ pub(crate) fn claims(account: &Account, domains: &dyn DomainLookup) -> BTreeSet<
                 add(ClaimSpace::Principal, principal.clone());
             }
         }
-        AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {}
+        AccountKind::Alias(_) => {
+            let address = mail_key(account.domain, &account.name);
+            add(ClaimSpace::Alias, format!("{address} {}", account.id.0.simple()));
+        }
+        AccountKind::Contact(_) | AccountKind::Resource(_) => {}
     }
     claims
+}
+
+/// Returns the addresses that no other account may have, whatever the kind of `account`.
+pub(crate) fn claimed_addresses(
+    account: &Account,
+    is_mailing_list: bool,
+    domains: &dyn DomainLookup,
+) -> Vec<HostedAddress> {
+    let mut own = assigned_addresses(account, domains);
+    if matches!(account.kind, AccountKind::Alias(_)) {
+        own.push((account.domain, name::fold(account.name.trim())));
+    }
+    let suffixes = if is_mailing_list { &ListFunction::SUFFIXES[..] } else { &[] };
+    let functions = own.iter().flat_map(|(domain, local)| {
+        suffixes.iter().map(move |(suffix, _)| (*domain, format!("{local}-{suffix}")))
+    });
+    own.iter().cloned().chain(functions).map(HostedAddress::from).collect()
+}
+
+/// Names the owner of an address for `claimant`, with its kind where the name could mislead.
+pub(crate) fn owner_label(owner: &Account, claimant: &Account, qualified_name: String) -> String {
+    match (&owner.kind, &claimant.kind) {
+        (AccountKind::Alias(_), _) => format!("the alias {qualified_name}"),
+        (AccountKind::Group(_), AccountKind::Group(_)) => qualified_name,
+        (AccountKind::Group(_), _) => format!("the group {qualified_name}"),
+        (AccountKind::User(_), AccountKind::Alias(_) | AccountKind::Group(_)) => {
+            format!("the user {qualified_name}")
+        }
+        _ => qualified_name,
+    }
 }
 
 /// Returns whether the account is mapped from a source.

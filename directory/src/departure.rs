@@ -126,9 +126,8 @@ impl Departure {
     /// Returns the steps that apply. A policy can drop or postpone a step, but adding or advancing
     /// one needs a confirmation.
     pub fn schedule(&self, policy: &LeaverSteps) -> LeaverSchedule {
-        let later = |(step, days): (&LeaverStep, &u16)| {
-            Some((*step, *days.max(policy.days.get(step)?)))
-        };
+        let later =
+            |(step, days): (&LeaverStep, &u16)| Some((*step, *days.max(policy.days.get(step)?)));
         self.agreed.iter().filter_map(later).collect()
     }
 

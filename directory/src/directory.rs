@@ -1,6 +1,8 @@
 //! [`Directory`], the handle through which other crates read and change the directory.
 
+mod account_rules;
 mod address_book;
+mod address_owners;
 mod audit;
 mod bayes;
 mod client_names;
@@ -303,11 +305,16 @@ impl Directory {
         self.read(|index| index.leaver_mail(account))
     }
 
-    /// Returns the size and item limits of an account's mailbox: its own limits, or the default.
-    /// `None` means unlimited, and a stored value of 0 is returned as `None`.
+    /// Returns the size and item limits of an account's mailbox: its own limits, or else those of
+    /// the account rules, or else the default. `None` means unlimited.
     pub fn quota(&self, account: &Account) -> (Option<u64>, Option<u64>) {
         let default = self.integer(crate::key::QUOTA_BYTES);
-        account.user().map_or_else(|| User::default().quota(default), |user| user.quota(default))
+        // Unreadable rules may grant more than the default, and a lower quota would refuse mail.
+        let (outcome, default) = match self.rule_outcome(account.id) {
+            Ok(outcome) => (outcome, default),
+            Err(_) => (crate::RuleOutcome::default(), 0),
+        };
+        outcome.quota(account.user().unwrap_or(&User::default()), default)
     }
 
     /// Returns the mail limits set directly on an account, ignoring its groups.

@@ -24,7 +24,9 @@ impl Disclaimer {
     /// Returns the disclaimer of a user to whom a rule may give another one. The exempt senders
     /// stay exempt.
     pub fn replaced_by(self, ruled: Option<&RuleDisclaimer>) -> Self {
-        let Some(RuleDisclaimer { text, html, external_only }) = ruled.cloned() else { return self };
+        let Some(RuleDisclaimer { text, html, external_only }) = ruled.cloned() else {
+            return self;
+        };
         let enabled = !(text.is_empty() && html.is_empty());
         Self { enabled, text, html, external_only, ..self }
     }

@@ -11,8 +11,15 @@ use crate::{Account, Change, DocumentSpace, SourceTls, UpdateConfig, settings};
 /// state machine move to `machine::replay`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
+    /// An account can change its directory entry, and can lose its name to a later entry.
+    AccountLinks,
+    /// [`crate::AccountRules`] that set more than a site, [`crate::RuleExceptions`], and scheduled
+    /// moves.
+    AccountRules,
     /// [`crate::AccountStates`] of mapped accounts.
     AccountStates,
+    /// An address has one owner and follows renames; [`crate::Addressing`], [`crate::Forwarding`].
+    AddressOwners,
     /// The archive is searched in attachments.
     ArchiveAttachments,
     /// Old mail from a provider keeps its arrival time.
@@ -35,6 +42,8 @@ pub enum Feature {
     KerberosSealing,
     /// Scheduling messages that precede their event are kept.
     KeptSchedulingMessages,
+    /// [`crate::LeaverSteps`] and the [`crate::Departure`] records.
+    LeaverSteps,
     /// Backups contain the ledgers of migrations.
     LedgerBackups,
     /// The separate NTLM channel binding setting for mail clients.
@@ -106,10 +115,18 @@ impl Change {
                 (source.tls == SourceTls::Kerberos).then_some(Feature::KerberosSealing)
             }
             Self::Set(setting) => settings::required_feature(setting),
+            Self::ReleaseAddress { .. }
+            | Self::SetManualAddressing { .. }
+            | Self::SetRuleAddressing { .. } => Some(Feature::AddressOwners),
+            Self::Merge(_) | Self::MakeLocal(_) => Some(Feature::AccountLinks),
             Self::IfDocument { .. } | Self::IfLastAudit(_) => Some(Feature::DocumentConditions),
             Self::PutDocument { space: DocumentSpace::UpdateConfig, value: Some(json), .. } => {
                 let config: UpdateConfig = serde_json::from_str(json).ok()?;
                 config.index_url.is_empty().then_some(Feature::UpdateChecksOff)
+            }
+            Self::PutDocument { space: DocumentSpace::SiteRules, value: Some(json), .. } => {
+                let rules: crate::AccountRules = serde_json::from_str(json).ok()?;
+                rules.exceed_site_rules().then_some(Feature::AccountRules)
             }
             Self::PutDocument { space, .. } => space.required_feature(),
             _ => None,
@@ -129,7 +146,14 @@ impl DocumentSpace {
             Self::RemovedCollection => Some(Feature::RemovedCollections),
             Self::RequestReceipt => Some(Feature::RequestReceipts),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
+            Self::Addressing | Self::Forwarding => Some(Feature::AddressOwners),
+            Self::FormerEntry | Self::MergedAccount => Some(Feature::AccountLinks),
+            Self::DismissedMatch => Some(Feature::AccountLinks),
+            Self::RuleExceptions => Some(Feature::AccountRules),
             Self::Standby => Some(Feature::Standby),
+            Self::LeaverSteps | Self::LeaverExemption | Self::Departure => {
+                Some(Feature::LeaverSteps)
+            }
             Self::RemovedEvent => Some(Feature::PreservedItems),
             _ => None,
         }

@@ -49,6 +49,9 @@ pub struct FormerDomainName {
     pub allows_login: bool,
     /// The time at which the domain lost the name.
     pub released: Option<Timestamp>,
+    /// Whether a lost name had been the domain's own name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_own_name: bool,
 }
 
 impl Document for FormerDomainName {

@@ -1,10 +1,15 @@
 //! The in-memory index that serves all lookups. It mirrors the database and performs no validation.
 
+mod account_rules;
+mod address_owners;
 mod addresses;
 mod conflicts;
+mod departures;
 mod dynamic_groups;
 mod former_addresses;
 mod inheritance;
+mod link_evidence;
+mod links;
 mod mail_limits;
 mod mailing_lists;
 mod names;
@@ -32,7 +37,7 @@ use uuid::Uuid;
 
 use crate::{
     Account, AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin,
-    AccountOriginView, AccountStateView, AccountView, Collision, Document, DocumentKey,
+    AccountOriginView, AccountStateView, AccountView, Addressing, Collision, Document, DocumentKey,
     DocumentSpace, Domain, DomainId, DynamicGroup, Invite, MailboxMove, NodeInfo, Rights, Sid,
     SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
     account::own_rights,
@@ -41,6 +46,7 @@ use crate::{
     document::UnreadableDocuments,
     name, settings,
 };
+pub(crate) use account_rules::StoredRules;
 use addresses::qualified_addresses;
 pub use conflicts::SyncConflict;
 use names::{AccountMap, ByName, HashedNameMap, SortKey};
@@ -64,6 +70,8 @@ pub(crate) struct DirectoryConfig {
     pub(crate) cluster: Option<u128>,
     /// The collisions, sorted by account.
     pub(crate) collisions: Vec<Collision>,
+    /// The addresses that the entry of each account with a collision lists.
+    pub(crate) wanted_addresses: HashMap<AccountId, Vec<String>>,
 }
 
 impl DirectoryConfig {
@@ -125,6 +133,8 @@ pub(crate) struct Index {
     documents: BTreeMap<DocumentSpace, BTreeMap<Vec<u8>, Arc<str>>>,
     /// The addresses of mapped accounts that do not come from their source.
     pub(crate) extra_addresses: HashMap<AccountId, Vec<String>>,
+    /// The parsed documents of [`DocumentSpace::Addressing`].
+    addressing: HashMap<AccountId, Addressing>,
     /// The parsed documents of [`DocumentSpace::SourceAttributes`].
     source_attributes: HashMap<AccountId, SourceAttributes>,
     /// The accounts whose source attributes restrict senders or are unreadable.
@@ -133,7 +143,10 @@ pub(crate) struct Index {
     conditions: BTreeMap<AccountId, Option<DynamicGroup>>,
     /// The state from which the members of groups with a site condition were derived.
     sites: SiteLookup,
+    /// The parsed account rules and templates.
+    pub(crate) rules: StoredRules,
     sharing: SharingIndex,
+    departures: departures::DepartureIndex,
     unreadable: Arc<UnreadableDocuments>,
 }
 
@@ -200,17 +213,22 @@ impl Index {
         for (domain, local) in local_addresses {
             let namesakes = self.by_implicit_address.get((*domain, local.as_str())).to_vec();
             for id in namesakes.into_iter().filter(|id| *id != except) {
-                if let Some(account) = self.entries.get(&id).and_then(AccountEntry::account) {
-                    self.unlink(id);
-                    self.insert(account);
-                }
+                self.reindex(id);
             }
         }
     }
 
+    /// Indexes an account again, after a change of something on which its entry depends.
+    fn reindex(&mut self, id: AccountId) {
+        if let Some(account) = self.entries.get(&id).and_then(AccountEntry::account) {
+            self.unlink(id);
+            self.insert(account);
+        }
+    }
+
     /// Returns the accounts that receive mail at a local address: those to which it is assigned,
-    /// and the mapped user of that name unless it is assigned to another account. A local group
-    /// shares an address with the user of the same name.
+    /// and the mapped user of that name unless another account has it. Only a local group of an
+    /// earlier release shares an address with the user of the same name.
     pub(crate) fn recipients(
         &self,
         domain: DomainId,
@@ -221,6 +239,7 @@ impl Index {
             true => &[],
             false => self.by_implicit_address.get((domain, local)),
         };
+        let implicit = implicit.iter().filter(|user| !self.is_name_withheld(**user));
         assigned.iter().chain(implicit).copied()
     }
 
@@ -421,10 +440,8 @@ impl Index {
             };
             if indexed(before.as_ref()).unwrap_or_default()
                 != indexed(self.source_attributes.get(&id)).unwrap_or_default()
-                && let Some(account) = self.entries.get(&id).and_then(AccountEntry::account)
             {
-                self.unlink(id);
-                self.insert(account);
+                self.reindex(id);
             }
         }
         match space {
@@ -445,6 +462,19 @@ impl Index {
                 (Some(group), None) => drop(self.conditions.remove(&group)),
                 (None, _) => {}
             },
+            DocumentSpace::Addressing => {
+                if let Some(id) = AccountId::decode(&key) {
+                    match text.as_ref().and_then(|text| self.decode(&key, text).ok()) {
+                        Some(addressing) => drop(self.addressing.insert(id, addressing)),
+                        None => drop(self.addressing.remove(&id)),
+                    }
+                    self.reindex(id);
+                }
+            }
+            DocumentSpace::Departure => self.set_departure(&key, text.as_ref()),
+            DocumentSpace::SiteRules | DocumentSpace::Template => {
+                self.put_rules(space, &key, text.as_ref());
+            }
             DocumentSpace::Delegate => self.sharing.set_delegate(&key, text.as_deref()),
             _ => {}
         }

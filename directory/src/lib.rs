@@ -6,8 +6,11 @@
 #![forbid(unsafe_code)]
 
 mod account;
+mod account_rules;
 mod account_states;
 mod actor;
+mod address_owner;
+mod addressing;
 mod appearance;
 mod audit;
 mod bayes;
@@ -18,11 +21,13 @@ mod cluster;
 pub mod collection;
 mod delegates;
 mod deleted_device_user;
+mod departure;
 mod directory;
 mod disclaimer;
 pub mod dn;
 mod document;
 mod domain_limits;
+mod domain_renames;
 mod dynamic_group;
 mod entry;
 mod etrn;
@@ -30,12 +35,15 @@ mod feature;
 mod floating_address;
 mod forced_removal;
 mod former_address;
+mod forwarding;
 mod guarded_time;
 mod http_proxy;
 mod index;
 mod inheritance;
 mod leaver;
 mod linear_model;
+mod link;
+mod link_evidence;
 mod machine;
 mod mail_limits;
 mod mailing_list;
@@ -73,8 +81,17 @@ mod update;
 mod update_config;
 
 pub use account::*;
+pub use account_rules::{
+    AccountRule, AccountRules, AddressPattern, AffectedAccounts, DevicePolicy, NameParts,
+    RuleAttribute, RuleCondition, RuleDisclaimer, RuleDomain, RuleExceptions, RuleOutcome, RuleSet,
+    RuleSubject, RuleTemplate, RuleValue, RuleWatch, nested_members,
+};
 pub use account_states::{AccountStates, LocalState, SourceState};
 pub use actor::Actor;
+pub use address_owner::{AddressOwner, AddressTenure};
+pub use addressing::{
+    Addressing, FallbackPrimary, GeneratedAddress, HostedAddress, ManualAddressing, RuleAddressing,
+};
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use audit::{
     AuditAction, AuditDetails, AuditDraft, AuditObject, Difference, DocumentWrite,
@@ -86,6 +103,10 @@ pub use change::*;
 pub use cluster::*;
 pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use deleted_device_user::DeletedDeviceUser;
+pub use departure::{
+    Departure, DepartureState, LeaverExemption, LeaverRemoval, LeaverSchedule, LeaverStep,
+    LeaverSteps, Presence,
+};
 pub use directory::guard::ChangeGuard;
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery,
@@ -96,6 +117,7 @@ pub use directory::{
 pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
 pub use domain_limits::DomainLimits;
+pub use domain_renames::DomainRenames;
 pub use dynamic_group::DynamicGroup;
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
@@ -106,12 +128,15 @@ pub use feature::Feature;
 pub use floating_address::FloatingAddresses;
 pub use forced_removal::ForcedRemoval;
 pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddresses};
+pub use forwarding::Forwarding;
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use inheritance::{CopiedShares, Inheritance};
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use linear_model::{LinearModel, LinearTotals, LinearWeight};
+pub use link::{AccountMerge, FormerEntry, MergedAccount};
+pub use link_evidence::DismissedMatch;
 pub use machine::{
     BACKUP_FILE, PredictedSync, RestoredCluster, SyncDryRun, init_cluster_from_backup,
     lost_audit_entries, proposed_at, read_cluster_level,
@@ -141,10 +166,7 @@ pub use settings::*;
 pub use sharee::{ShareeError, ShareeScope};
 pub use shares::{MailboxAccess, Share, ShareAccess, ShareChange};
 pub use sid::Sid;
-pub use site::{
-    AccountSite, MailboxPlacer, SiteAssignment, SiteAttribute, SiteCondition, SiteReason, SiteRule,
-    SiteRules, SiteSubject,
-};
+pub use site::{AccountSite, MailboxPlacer, SiteAssignment, SiteReason};
 pub use source::{SourceKind, SourceSpec, SourceTls};
 pub use source_access::{PasswordSet, SourceAccess, SourcePassword};
 pub use source_attributes::{

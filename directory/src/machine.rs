@@ -3,19 +3,23 @@
 
 mod account_states;
 mod accounts;
+mod addressing;
 mod administrators;
 mod audit;
 mod backup;
 mod bayes;
 pub(crate) mod certificates;
+mod claims;
 mod config;
 mod context;
 mod documents;
+mod domain_renames;
 mod domains;
 mod dry_run;
 mod ephemerals;
 mod invites;
 mod linear_model;
+mod links;
 mod load;
 mod mailboxes;
 mod metadata;
@@ -301,6 +305,15 @@ impl CommandContext<'_> {
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
+            Change::ReleaseAddress { account, address } => self.release_address(account, &address),
+            Change::SetManualAddressing { account, manual } => {
+                self.set_manual_addressing(account, manual)
+            }
+            Change::SetRuleAddressing { account, rules } => {
+                self.set_rule_addressing(account, rules)
+            }
+            Change::Merge(pairs) => self.merge(&pairs),
+            Change::MakeLocal(account) => self.make_local(account),
             Change::SetPublished { account, published } => self.set_published(account, published),
             Change::PurgeExpired(before) => self.purge_expired(before, PURGE_BATCH_SIZE),
             Change::Train(samples) => self.train(samples),
@@ -376,6 +389,8 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::SetRights { .. }
         | Change::RemoveSource(_)
         | Change::EditMembers { .. }
+        | Change::Merge(_)
+        | Change::MakeLocal(_)
         | Change::Sync(_) => true,
         Change::PutDomain(_)
         | Change::RemoveDomain(_)
@@ -391,6 +406,9 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::PutDocument { .. }
         | Change::ReleaseDocuments { .. }
         | Change::SetPublished { .. }
+        | Change::ReleaseAddress { .. }
+        | Change::SetManualAddressing { .. }
+        | Change::SetRuleAddressing { .. }
         | Change::Train(_)
         | Change::CountSpamMarkings { .. }
         | Change::IfUnchanged { .. }

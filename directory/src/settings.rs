@@ -161,6 +161,7 @@ pub(crate) fn required_feature(change: &SettingChange) -> Option<Feature> {
         key::COUNTRY_CODE => Some(Feature::PersonDetails),
         key::NTLM_MAIL_REQUIRE_BINDING => Some(Feature::NtlmMailBinding),
         key::SYSLOG if change.value.as_deref()?.contains("tls://") => Some(Feature::SyslogTls),
+        key::SITE_MOVE_SCHEDULE => Some(Feature::AccountRules),
         key::TLS_TRUSTED_CAS => Some(Feature::TrustedCas),
         _ => None,
     }
@@ -718,6 +719,9 @@ settings! {
     QUOTA_WARNING_DAYS = "mailbox.quota_warning_days", integer(1, 365), "7";
     /// Local address that receives a copy of each quota warning. If empty, no copy is sent.
     QUOTA_WARNING_COPY = "mailbox.quota_warning_copy", SettingType::Text { max: 254 }, "\"\"";
+    /// Name of the schedule within which mailboxes are moved to the sites of their accounts. If
+    /// empty, they are moved only on request.
+    SITE_MOVE_SCHEDULE = "mailbox.site_move_schedule", SettingType::Text { max: 64 }, "\"\"";
     /// Whether users with full access to another mailbox manage its automatic reply, rules, sender
     /// lists and scheduled mail, and recover its deleted items.
     FULL_ACCESS_MANAGES = "mailbox.full_access_manages", SettingType::Bool, "true";

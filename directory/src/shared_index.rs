@@ -18,12 +18,19 @@ pub(crate) struct SharedIndex {
     pub(crate) updates: broadcast::Sender<DirectoryUpdate>,
     /// The record of unreadable documents, which outlives a rebuild of the index.
     pub(crate) unreadable: Arc<UnreadableDocuments>,
+    /// See [`crate::Directory::defer_account_rules`].
+    pub(crate) rule_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl SharedIndex {
     pub(crate) fn new() -> Self {
         let updates = broadcast::channel(UPDATE_CHANNEL_CAPACITY).0;
-        Self { index: RwLock::default(), updates, unreadable: Arc::default() }
+        Self {
+            index: RwLock::default(),
+            updates,
+            unreadable: Arc::default(),
+            rule_lock: Arc::default(),
+        }
     }
 
     /// Sends an update to the subscribers, if there are any.

@@ -42,7 +42,7 @@ pub struct SourceAttributes {
     /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
     #[serde(skip_serializing_if = "is_default")]
     pub outranked: Vec<String>,
-    /// The value of the attribute that the source's mapping reads for [`crate::SiteRules`].
+    /// The value of the attribute that the source's mapping reads for [`crate::AccountRules`].
     #[serde(skip_serializing_if = "is_default")]
     pub site_attribute: String,
     /// The person's manager, for the address book.

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, Actor, AliasInfo, Change, ChangeOutcome,
     ChangeRefusedError, DeliveryTarget, Domain, DomainId, GroupInfo, Proposal, Rights, SourceId,
-    SourceKind, SourceSpec, User,
+    SourceKind, SourceSpec, SyncBatch, User,
     machine::{DirectoryMachine, decode_response},
     shared_index::SharedIndex,
 };
@@ -55,6 +55,32 @@ impl TestDirectory {
     /// Like [`Self::new`], for tests of replay and of raising the level.
     pub(crate) fn at_level_1() -> Self {
         Self::empty().with_domains()
+    }
+
+    /// Like [`Self::new`], for states that only the previous release could store.
+    pub(crate) fn at_previous_level() -> Self {
+        let mut fixture = Self::empty();
+        fixture.ok(Change::SetLevel(LEVEL - 1));
+        fixture.with_domains()
+    }
+
+    pub(crate) fn with_source(mut self) -> Self {
+        self.ok(Change::PutSource(Box::new(source())));
+        self
+    }
+
+    /// Stores entries of [`SOURCE`], and removes the accounts with the given numbers from it.
+    pub(crate) fn sync(&mut self, upserts: Vec<Account>, removed: &[u128]) -> ChangeOutcome {
+        let cause = crate::SourceState::Removed.reason();
+        let disables = removed.iter().map(|number| (id(*number), cause.to_owned())).collect();
+        let batch = SyncBatch { source: SOURCE, upserts, disables, watermark: None, problem: None };
+        self.ok(Change::Sync(Box::new(batch)))
+    }
+
+    /// Returns the addresses of an account, the primary one first.
+    pub(crate) fn addresses(&self, number: u128) -> Vec<String> {
+        let index = self.shared.index.read();
+        index.view(id(number)).unwrap().addresses().map(str::to_owned).collect()
     }
 
     fn with_domains(mut self) -> Self {
@@ -165,4 +191,13 @@ pub(crate) fn source() -> SourceSpec {
         bind_name: "reader@ad.example.test".into(),
         ..SourceSpec::new(SOURCE, DOMAIN, "AD", SourceKind::ActiveDirectory)
     }
+}
+
+/// Returns a user of the test source whose key is the number of the account.
+pub(crate) fn entry(number: u8, name: &str, addresses: &[&str]) -> Account {
+    mapped(user(number.into(), name, addresses), number)
+}
+
+pub(crate) fn hosted(local: &str) -> crate::HostedAddress {
+    (DOMAIN, local.to_owned()).into()
 }

@@ -164,8 +164,8 @@ scene("sites", "sites come from a rule or the user, and misplaced mailboxes are 
   await choose(editor, "Match by", "Office");
   await choose(editor, "Site", "branch");
   await editor.getByLabel("Pattern").fill("ham*");
-  await editor.getByRole("button", { name: "Preview sites" }).click();
-  await rows(page, "Preview sites", /dora.*branch.*Rule 1.*hq.*wrong site/, 1);
+  await editor.getByRole("button", { name: "Preview the rules" }).click();
+  await rows(page, "Preview the rules", /dora.*Site.*branch.*Rule 1/, 1);
   await shot(page, "sites-rules");
   await editor.getByRole("button", { name: "Save" }).click();
   await editor.waitFor({ state: "hidden" });

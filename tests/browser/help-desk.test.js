@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, httpClient, launch, loaded, need, shot } from "./browser.js";
-import { openConsole } from "./console.js";
+import { api, openConsole } from "./console.js";
 import { newUser } from "./new-users.js";
 import { expect, scenario } from "./scenario.js";
 
@@ -57,4 +57,37 @@ scenario("a user's password is reset, and an administrator has no actions", asyn
   await page.getByRole("button", { name: "Hanna Example", exact: true }).click();
   await expect(page.getByText("The help desk cannot change an administrator.")).toBeVisible();
   await expect(page.getByRole("button", { name: "Reset password" })).toBeHidden();
+});
+
+scenario("each role is offered only the actions that it may take", async () => {
+  const [erik, fred] = [await newUser("erik"), await newUser("fred", { rights: "full" })];
+  await api("POST", "/groups", { name: "desks", rights: "help_desk", members: [fred] });
+  const details = ["Groups and access", "Mobile devices"];
+  const forms = ["Forwarding and out of office", "Rights and limits"];
+  let page;
+  for (const [rights, menus] of [
+    ["help_desk", { Erik: ["Reset password", ...details, "Forwarding and out of office", "Recoverable items"], Fred: details }],
+    ["read_only", { Erik: forms, Fred: forms }],
+    ["own_domain", { Erik: ["Reset password or disable", ...forms, "Sharing", "Delete user"], Fred: forms }],
+  ]) {
+    await newUser("hanna", { rights });
+    ({ page } = await openConsole(browser, { name: "hanna", path: "/users", title: "Users" }));
+    for (const [name, items] of Object.entries(menus)) {
+      await page.getByRole("button", { name: `More actions for ${name} Example` }).click();
+      await expect(page.getByRole("menuitem")).toHaveText(items);
+      await page.keyboard.press("Escape");
+      await expect(page.getByRole("menu")).toBeHidden();
+    }
+    await page.goto(`${URL}/admin/users/${fred}?tab=memberships`);
+    await expect(page.getByRole("row", { name: /desks.*Help desk/ })).toBeVisible();
+    await expect(page.getByRole("button", { name: /^(Save|Delete user|Reset password)$/ })).toHaveCount(0);
+    if (rights !== "help_desk") continue;
+    for (const [tab, text] of [["devices", "erik has no mobile devices"], ["forwarding", "Mail is forwarded to"], ["recoverable-items", "The mailbox has no recoverable items."]]) {
+      await page.goto(`${URL}/admin/users/${erik}?tab=${tab}`);
+      await expect(page.getByText(text)).toBeVisible();
+    }
+  }
+  await page.goto(`${URL}/admin/users/${erik}?tab=limits`);
+  await page.getByLabel("Admin role", { exact: true }).first().click();
+  await expect(page.getByRole("option")).toHaveText(["None", "Domain administrator"]);
 });

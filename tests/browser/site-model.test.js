@@ -4,7 +4,8 @@ import { test } from "node:test";
 
 import { importSource } from "./web-source.js";
 
-const { describeSite, moveUp, ruleKinds, select, siteChoices } = await importSource("admin/pages/sites/model");
+const { describeSite, select, siteChoices } = await importSource("admin/pages/sites/model");
+const { moveUp, ruleKinds } = await importSource("admin/pages/account-rules/model");
 
 test("a site without a store stays selectable and is marked", () => {
   for (const [current, labels] of [

@@ -40,6 +40,11 @@ impl Authenticator {
         DisabledServices::of(&*self.inner.directory, account)
     }
 
+    /// Works like [`Self::disabled_services`], but ignores the account rules.
+    pub fn own_disabled_services(&self, account: AccountId) -> DisabledServices {
+        DisabledServices::own(&*self.inner.directory, account)
+    }
+
     /// Returns the end of the lockout that wrong passwords or second-factor codes have caused.
     pub fn locked_until(&self, account: AccountId) -> Option<Timestamp> {
         let until = |subject| self.inner.lockout.locked_until(subject, self.inner.now());

@@ -21,8 +21,15 @@ impl Document for DisabledServices {
 }
 
 impl DisabledServices {
-    /// Returns the services of a user. An unreadable record disables all of them.
+    /// Returns the services that are turned off for a user directly or by the account rules.
     pub(crate) fn of(directory: &dyn DirectoryAccess, user: AccountId) -> Self {
+        let mut disabled = Self::own(directory, user);
+        disabled.disabled_protocols.extend(directory.protocols_disabled_by_rules(user));
+        disabled
+    }
+
+    /// Returns the record of a user. An unreadable one disables all services.
+    pub(crate) fn own(directory: &dyn DirectoryAccess, user: AccountId) -> Self {
         match directory.get::<Self>(user) {
             Ok(stored) => stored.unwrap_or_default(),
             Err(_) => Self {

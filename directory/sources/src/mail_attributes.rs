@@ -44,6 +44,8 @@ pub struct MailAttributes {
     pub purpose: Purpose,
     /// The SID by which the groups of other forests list this group.
     pub group_sid: Option<Sid>,
+    /// The SIDs that the user or group had in former domains.
+    pub sid_history: Vec<Sid>,
     /// The `targetAddress` of a contact, in lower case.
     pub target_address: Option<String>,
 }
@@ -202,6 +204,7 @@ impl MailAttributes {
             quota: size_limit(entry, "mdboverhardquotalimit").filter(|_| own_limits),
             max_send_size: size_limit(entry, "submissioncontlength"),
             group_sid: entry.bytes("objectsid").filter(|_| is_group).and_then(Sid::from_bytes),
+            sid_history: entry.sid_history(),
             target_address: contact_target(entry),
             ..facts
         }

@@ -2,6 +2,7 @@
 //! has no clock or randomness of its own.
 
 mod entry;
+mod known_entries;
 mod mail;
 mod precedence;
 mod removals;
@@ -15,10 +16,12 @@ use std::{
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, AccountState,
-    AccountStates, AccountView, DomainId, GroupInfo, LocalState, PasswordSet, ResourceInfo,
-    SourceAccess, SourceAttributes, SourceId, SourcePassword, SourceState, StoreId, User,
+    AccountStates, AccountView, DomainId, DomainRenames, GroupInfo, LocalState, PasswordSet,
+    ResourceInfo, SourceAccess, SourceAttributes, SourceId, SourcePassword, SourceState, StoreId,
+    User,
 };
 
+pub use known_entries::{KnownEntries, is_same_entry};
 pub use mail::MailChange;
 use precedence::AddressPrecedence;
 use removals::plan_removals;
@@ -63,6 +66,8 @@ pub struct PlanConfig {
     pub mail_domains: BTreeSet<String>,
     /// The main name of the domain for each domain alias.
     pub domain_aliases: HashMap<String, String>,
+    /// The renames that the addresses of entries follow.
+    pub renames: DomainRenames,
     /// The store for new users, or `None` to let the directory choose.
     pub store: Option<StoreId>,
     /// [`posthouse_directory::SourceSpec::removal_threshold_percent`].
@@ -79,6 +84,8 @@ pub struct PlanConfig {
     pub unseen: Option<HashSet<Vec<u8>>>,
     /// Whether all nodes can store [`SourceAccess`].
     pub stores_access: bool,
+    /// Whether all nodes can store [`SourceAttributes::sid_history`].
+    pub stores_sid_history: bool,
     pub now: Timestamp,
 }
 
@@ -96,6 +103,9 @@ pub struct KnownAccounts {
     pub collisions: HashMap<AccountId, Vec<String>>,
     /// The stored states of the accounts, or `None` until all nodes can store them.
     pub states: Option<HashMap<AccountId, AccountStates>>,
+    /// The domains that rules or an administrator have given to accounts.
+    pub domains: HashMap<AccountId, DomainId>,
+    pub entries: KnownEntries,
 }
 
 impl KnownAccounts {
@@ -201,10 +211,13 @@ pub fn plan_sync(
     let entries = deduplicate_by_key(&read.entries, &known, &mut plan.warnings);
     let rekeyed = rekeyed_accounts(config, previous, read, &entries, &known);
     known.extend(rekeyed.iter().copied());
+    known.extend(previous.entries.reconnected(&entries, &known));
+    let mut unlinked = previous.entries.unlinked_accounts(&entries);
+    unlinked.retain(|key, _| !known.contains_key(key));
     let rekeyed: HashSet<AccountId> = rekeyed.iter().map(|(_, account)| account.id()).collect();
     let existing = existing_keys(read, &entries);
     let members = MemberResolver::new(config, previous, &read.entries, &entries);
-    let entries = match &config.selected {
+    let mut entries = match &config.selected {
         None => entries,
         // An incremental sync keeps only the accounts that are already mapped, because only a full
         // sync reveals new members of a selected group.
@@ -212,6 +225,12 @@ pub fn plan_sync(
         Some(selected) => retain_selected(&read.entries, entries, selected, &members),
     };
     let mut ids: HashMap<&[u8], AccountId> = known.iter().map(|(key, a)| (*key, a.id())).collect();
+    entries.retain(|entry| !unlinked.contains_key(entry.header.key));
+    ids.extend(unlinked);
+    let leavers = &previous.entries.removed_leavers;
+    let returned = leavers.sort_out((&read.entries, &mut entries), &ids, config.now);
+    plan.new.extend(returned.iter().map(|(_, id)| *id));
+    ids.extend(returned);
     for EntryRef { header, .. } in &entries {
         ids.entry(header.key).or_insert_with(|| {
             let id = new_id();
@@ -449,6 +468,8 @@ impl<'a> MemberResolver<'a> {
             return members;
         }
         let read_keys: HashSet<&[u8]> = entries.iter().map(|entry| entry.header.key).collect();
+        let unlinked = previous.entries.unlinked_dns();
+        members.by_dn.extend(unlinked.filter_map(|(key, dn)| Some((dn::normalize(dn)?, key))));
         // Removed accounts are inserted first, so that an active account that has taken over the
         // name wins.
         let known = || previous.accounts.iter().map(AccountEntry::view);
@@ -718,6 +739,13 @@ fn sanitize_name(name: &str) -> String {
     name.trim().to_lowercase()
 }
 
+/// Returns whether an entry is that of a user who is disabled, or has expired by `now`.
+fn has_left(entry: &MappedEntry, now: Timestamp) -> bool {
+    let MappedKind::User(user) = &entry.kind else { return false };
+    source_state(entry) == SourceState::Disabled.encode()
+        || user.expires.is_some_and(|at| at <= now)
+}
+
 /// Returns the account state according to the source.
 fn source_state(entry: &MappedEntry) -> AccountState {
     match &entry.kind {
@@ -733,7 +761,7 @@ fn source_state(entry: &MappedEntry) -> AccountState {
 }
 
 /// Returns whether an upsert would change nothing. `extra_addresses` are the account's addresses
-/// that the source does not list. Photos and states are compared separately.
+/// that the source does not list. Photos, states and domains are compared separately.
 fn is_unchanged(before: &Account, desired: &Account, extra_addresses: &[String]) -> bool {
     let addresses = desired.addresses.iter().all(|a| before.addresses.contains(a))
         && before
@@ -759,7 +787,6 @@ fn is_unchanged(before: &Account, desired: &Account, extra_addresses: &[String])
     };
     addresses
         && kinds
-        && before.domain == desired.domain
         && before.name == desired.name
         && before.display_name == desired.display_name
         && before.origin == desired.origin

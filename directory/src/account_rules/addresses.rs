@@ -53,7 +53,8 @@ impl Planner {
         rules.generated.retain(|one| is_held_by(index, &one.address, user.id));
         let AccountOriginView::Mapped { source, .. } = user.origin else { return rules };
         let source = index.configuration.sources.iter().find(|one| one.id == source);
-        let Some(source) = source.filter(|_| user.user().is_some() && user.state.is_in_use()) else {
+        let Some(source) = source.filter(|_| user.user().is_some() && user.state.is_in_use())
+        else {
             return rules;
         };
         if !outcome.is_exempt(RuleValue::Domain) {

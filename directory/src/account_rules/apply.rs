@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{AffectedAccounts, RuleSet, RuleSubject, addresses::is_held_by, nested_members};
 use crate::{
-    AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin, Actor, Change, ChangeError, Directory, DocumentKey,
-    DocumentSpace, RuleAddressing,
+    AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin, Actor, Change,
+    ChangeError, Directory, DocumentKey, DocumentSpace, RuleAddressing,
 };
 
 /// The number of accounts that one directory change updates.
@@ -53,7 +53,9 @@ impl Directory {
             AffectedAccounts::All => {
                 self.sources().iter().flat_map(|source| self.accounts_of(source.id)).collect()
             }
-            AffectedAccounts::Only(ids) => ids.into_iter().filter_map(|id| self.entry(id)).collect(),
+            AffectedAccounts::Only(ids) => {
+                ids.into_iter().filter_map(|id| self.entry(id)).collect()
+            }
         };
         // Nothing changes for a user whose rules are unreadable.
         let evaluate = |entry: AccountEntry| {
@@ -65,7 +67,9 @@ impl Directory {
         let users: Vec<_> = entries.into_iter().filter_map(evaluate).collect();
         let planned = users.iter().map(|(entry, _)| entry).zip(self.plan_addressing(&users));
         let pending = planned.filter(|(entry, rules)| self.is_pending(entry, rules));
-        pending.map(|(entry, rules)| Change::SetRuleAddressing { account: entry.id(), rules }).collect()
+        pending
+            .map(|(entry, rules)| Change::SetRuleAddressing { account: entry.id(), rules })
+            .collect()
     }
 
     /// Returns whether the planned addressing of an active user differs from the stored one, or
@@ -74,7 +78,8 @@ impl Directory {
         let (user, mut generated) = (entry.view(), rules.generated.iter());
         user.state.is_in_use()
             && (self.addressing(user.id).rules != *rules
-                || self.read(|index| generated.any(|one| !is_held_by(index, &one.address, user.id))))
+                || self
+                    .read(|index| generated.any(|one| !is_held_by(index, &one.address, user.id))))
     }
 
     /// Returns the change that must precede the sync of a new user, so that the account is created
@@ -87,7 +92,8 @@ impl Directory {
         let matching = rules.matching(subject);
         let (_, domain) = self.read(|index| index.ruled_domain(account, rules, &matching))?;
         let rules = RuleAddressing { domain: Some(domain), generated: Vec::new() };
-        (domain != account.domain).then_some(Change::SetRuleAddressing { account: account.id, rules })
+        (domain != account.domain)
+            .then_some(Change::SetRuleAddressing { account: account.id, rules })
     }
 
     /// Adds the accounts for which the rules may decide differently once a source has committed
@@ -97,7 +103,9 @@ impl Directory {
             return;
         }
         match change {
-            Change::All(changes) => changes.iter().for_each(|one| self.note_affected(one, affected)),
+            Change::All(changes) => {
+                changes.iter().for_each(|one| self.note_affected(one, affected))
+            }
             Change::Sync(batch) => {
                 for account in &batch.upserts {
                     match &account.kind {

@@ -132,7 +132,9 @@ impl RuleOutcome {
     /// Returns the policy that a user's own one inherits from, given that of the domain.
     pub fn retention_over(&self, domain: RetentionPolicy) -> RetentionPolicy {
         match self.rule(RuleValue::Retention).and_then(|rule| rule.retention.clone()) {
-            Some(ruled) => RetentionPolicy { recoverable_items: None, ..ruled }.with_defaults(domain),
+            Some(ruled) => {
+                RetentionPolicy { recoverable_items: None, ..ruled }.with_defaults(domain)
+            }
             None => domain,
         }
     }

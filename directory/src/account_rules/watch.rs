@@ -116,7 +116,8 @@ impl RuleWatch {
         *known = present;
         self.track(toggled.clone());
         for member in toggled {
-            let direct = |group: AccountId| self.members.get(&group).map(|it| it.iter().copied().collect());
+            let direct =
+                |group: AccountId| self.members.get(&group).map(|it| it.iter().copied().collect());
             let nested = nested_members(member, direct);
             self.affected.extend(nested.into_iter().chain([member]));
         }

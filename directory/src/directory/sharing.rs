@@ -98,9 +98,10 @@ impl Directory {
     }
 
     /// Returns the publication of a calendar, or `None` if it is not published. An unreadable
-    /// publication grants no access.
+    /// publication grants no access, and the leaver policy can suspend one.
     pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
-        self.get(key_prefix(owner, folder)).ok().flatten()
+        let stored: Publication = self.get(key_prefix(owner, folder)).ok().flatten()?;
+        (!self.is_leaver_step_in_force(owner, crate::LeaverStep::EndShares)).then_some(stored)
     }
 
     /// Returns the users and groups that are configured locally as delegates of `owner`.
@@ -132,6 +133,7 @@ impl Directory {
     pub fn sees_private_items(&self, user: AccountId, owner: AccountId) -> bool {
         self.read(|index| {
             index.principals_of(user).into_iter().any(|one| index.permits_private(owner, one))
+                && !index.hides_private_items(user, owner)
         })
     }
 

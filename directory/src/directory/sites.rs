@@ -3,8 +3,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use crate::{
-    Account, AccountId, AccountOrigin, Directory, MailboxPlacer, RuleSet, SiteAssignment,
-    SourceId,
+    Account, AccountId, AccountOrigin, Directory, MailboxPlacer, RuleSet, SiteAssignment, SourceId,
 };
 
 impl Directory {

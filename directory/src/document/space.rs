@@ -201,7 +201,7 @@ document_spaces! {
     LostAddresses: "lost addresses", "list of former addresses", Nothing;
     /// The [`crate::AccountSite`] of a user or room. Key: account.
     AccountSite: "account site", "site assignment", Account;
-    /// The [`crate::SiteRules`] of a source. Key: source.
+    /// The [`crate::AccountRules`] of a source. Key: source.
     SiteRules: "site rules", "list of site rules", Source;
     /// A [`crate::StoreSite`]. Key: store.
     StoreSite: "store site", "site of a store", Nothing;
@@ -277,6 +277,24 @@ document_spaces! {
     RemovedCollection: "removed collection", "record of a removed collection account", Nothing;
     /// A request with an idempotency key. Key: account, then the hash of the request.
     RequestReceipt: "request receipt", "record of a request", Account;
+    /// The [`crate::Addressing`] of a mapped account. Key: account.
+    Addressing: "addressing", "choice of addresses", Account;
+    /// A user's [`crate::Forwarding`]. Key: account.
+    Forwarding: "forwarding", "forwarding", Account;
+    /// A [`crate::FormerEntry`]. Key: account id, then a hash of the source key, 16 bytes each.
+    FormerEntry: "former entry", "former directory entry", Account;
+    /// A [`crate::MergedAccount`]. Key: the former account id.
+    MergedAccount: "merged account", "record of a merged account", Nothing;
+    /// A user's [`crate::RuleExceptions`]. Key: account.
+    RuleExceptions: "rule exceptions", "list of exceptions from the account rules", Account;
+    /// A [`crate::DismissedMatch`]. Key: the ids of the new and of the existing account.
+    DismissedMatch: "dismissed match", "dismissed account match", Account;
+    /// The [`crate::LeaverSteps`] of a domain. Key: domain.
+    LeaverSteps: "leaver steps", "list of leaver steps", Nothing;
+    /// A [`crate::LeaverExemption`]. Key: account.
+    LeaverExemption: "leaver exemption", "exemption from the leaver policy", Account;
+    /// A [`crate::Departure`], which can outlive the user. Key: account.
+    Departure: "departure", "departure", Nothing;
 }
 
 impl DocumentSpace {

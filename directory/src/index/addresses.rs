@@ -30,7 +30,9 @@ pub(super) fn qualified_addresses(account: &Account, index: &Index) -> Vec<Strin
             let is_valid = name::local(&account.name).is_some();
             let is_without_mailbox = account.addresses.is_empty()
                 && index.source_attributes(account.id).is_some_and(|one| one.without_mailbox);
-            is_valid && !is_without_mailbox && !index.is_assigned(account.domain, &account.name)
+            let is_taken = index.is_assigned(account.domain, &account.name)
+                || index.is_name_withheld(account.id);
+            is_valid && !is_without_mailbox && !is_taken
         }
         AccountKind::User(_) => name::local(&account.name).is_some(),
         AccountKind::Alias(_) => !name::is_wildcard(&account.name),
@@ -39,5 +41,17 @@ pub(super) fn qualified_addresses(account: &Account, index: &Index) -> Vec<Strin
     if has_name_address {
         add(format!("{}@{}", account.name, domain.name));
     }
+    if let Some(position) = chosen_primary(account, &all, index) {
+        all[..=position].rotate_right(1);
+    }
     all
+}
+
+/// Returns the position in `all` of the address that [`crate::Addressing`] makes primary.
+fn chosen_primary(account: &Account, all: &[String], index: &Index) -> Option<usize> {
+    let extra = index.extra_addresses_of(account.id);
+    let candidates = index.addressing(account.id)?.primary_candidates(account, extra);
+    candidates.into_iter().map(Some).find_map(|wanted| {
+        all.iter().position(|one| index.hosted_address(one, account.domain) == wanted)
+    })
 }

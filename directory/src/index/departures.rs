@@ -103,9 +103,8 @@ impl Index {
         is_wanted: impl Fn(Timestamp) -> bool,
     ) -> Vec<AccountId> {
         let found = self.departures.all.iter().filter(|(id, departure)| {
-            let is_away = |view: AccountView<'_>| {
-                self.presence(&view, departure.since) != Presence::Present
-            };
+            let is_away =
+                |view: AccountView<'_>| self.presence(&view, departure.since) != Presence::Present;
             matches!(departure.state, DepartureState::Started | DepartureState::Waiting)
                 && is_wanted(departure.since)
                 && self.view(**id).is_some_and(is_away)

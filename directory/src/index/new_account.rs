@@ -2,7 +2,9 @@
 
 use super::Index;
 use crate::{
-    Account, AccountKind, ChangeRefusedError, claim::local_addresses, machine::check_account,
+    Account, ChangeRefusedError,
+    claim::{local_addresses, owner_label},
+    machine::check_account,
 };
 
 impl Index {
@@ -15,23 +17,16 @@ impl Index {
     ) -> Result<Vec<String>, ChangeRefusedError> {
         let mut account = account.clone();
         check_account(&mut account, self)?;
-        let mut addresses = Vec::new();
-        for (domain, local) in local_addresses(&account, self) {
-            let host = self.domain(domain).map_or("", |domain| domain.name.as_str());
-            let address = format!("{local}@{host}");
-            for id in &self.recipients(domain, &local).collect::<Vec<_>>() {
-                // An address that belongs to a group is not a conflict, because groups can share an
-                // address with other accounts.
-                let owner = self.entries.get(id).and_then(|entry| entry.account());
-                if let Some(owner) = owner.filter(|one| !matches!(one.kind, AccountKind::Group(_)))
-                {
-                    let host = self.domain(owner.domain).map_or("", |domain| domain.name.as_str());
-                    let owner = format!("{}@{host}", owner.name);
-                    return Err(ChangeRefusedError::AddressTaken { address, owner });
-                }
-            }
-            addresses.push(address);
+        if let Some(rival) = self.rival_owners(&account).first()
+            && let Some(owner) = self.entry(rival.account).and_then(|entry| entry.account())
+        {
+            let name = self.full_address(&(owner.domain, owner.name.clone()).into());
+            return Err(ChangeRefusedError::AddressTaken {
+                address: self.full_address(&rival.address),
+                owner: owner_label(&owner, &account, name),
+            });
         }
-        Ok(addresses)
+        let addresses = local_addresses(&account, self).into_iter();
+        Ok(addresses.map(|address| self.full_address(&address.into())).collect())
     }
 }

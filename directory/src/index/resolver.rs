@@ -57,7 +57,7 @@ struct Resolver<'a> {
     /// The groups already visited, and whether each produced a target.
     groups: HashMap<(PathFlags, AccountId), bool>,
     flags: PathFlags,
-    /// Whether forwards defined by a source are ignored, so that only address ownership counts.
+    /// Whether the forwarding of users is ignored, so that only address ownership counts.
     ignore_forwarding: bool,
     /// The number of targets found so far, including duplicates.
     deliveries: usize,

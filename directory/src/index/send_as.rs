@@ -142,9 +142,9 @@ mod tests {
     }
 
     /// Creates Anna, Bob and Carl. Anna and Bob are in `team`, which is nested in a group that
-    /// shares the address `carl` with Carl.
+    /// shares the address `carl` with Carl, as the previous release permitted.
     fn fixture() -> TestDirectory {
-        let mut fixture = TestDirectory::new();
+        let mut fixture = TestDirectory::at_previous_level();
         for account in [
             user(10, "anna", &["a-b"]),
             user(11, "bob", &["bob+own@example.test"]),

@@ -162,6 +162,7 @@ impl Index {
             let new = || MailboxAccess { owner, ..MailboxAccess::default() };
             found.entry(owner).or_insert_with(new).reads_default_calendar = true;
         }
+        self.apply_departures((user, only), &mut found);
         for (owner, folder) in unsubscribed {
             if let Some(mailbox) = found.get_mut(&owner) {
                 mailbox.unsubscribed.insert(folder);
@@ -169,7 +170,8 @@ impl Index {
         }
         found.retain(|owner, _| *owner != user && self.entry(*owner).is_some());
         for (owner, mailbox) in &mut found {
-            mailbox.sees_private = principals.iter().any(|one| self.permits_private(*owner, *one));
+            mailbox.sees_private = principals.iter().any(|one| self.permits_private(*owner, *one))
+                && !self.hides_private_items(user, *owner);
         }
         found.into_values().collect()
     }

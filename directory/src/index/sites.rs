@@ -57,11 +57,7 @@ impl Index {
     }
 
     /// See [`crate::Directory::site_under`].
-    pub(crate) fn site_under(
-        &self,
-        account: &Account,
-        rules: &RuleSet,
-    ) -> Option<SiteAssignment> {
+    pub(crate) fn site_under(&self, account: &Account, rules: &RuleSet) -> Option<SiteAssignment> {
         if let Ok(Some(AccountSite { site })) = self.get(account.id) {
             return Some(SiteAssignment { site, reason: SiteReason::Account });
         }

@@ -8,8 +8,9 @@ use crate::{
 };
 
 /// Creates the users Anna, Bob and Carl, a contact, and a variety of aliases, wildcards and groups.
+/// Some share an address, as the previous release permitted.
 fn fixture() -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_previous_level();
     let mut contact = account(13, "Pat Partner", AccountKind::Contact(Person::default()));
     contact.addresses = vec!["pat@example.test".into(), "Pat@Remote.test".into()];
     let mut off = alias(39, "off", &["anna"]);
@@ -39,6 +40,7 @@ fn fixture() -> TestDirectory {
     ] {
         fixture.put(account);
     }
+    fixture.ok(Change::SetLevel(posthouse_cluster::LEVEL));
     fixture
 }
 
@@ -85,7 +87,7 @@ fn resolves_users_aliases_and_groups_per_section_12_3() {
 
 #[test]
 fn alias_loop_delivers_to_last_mailbox_on_path() {
-    let mut fixture = TestDirectory::new();
+    let mut fixture = TestDirectory::at_previous_level();
     for account in [
         user(10, "anna", &[]),
         user(11, "bob", &[]),

@@ -1,18 +1,17 @@
 //! Applies changes to accounts.
 
-use posthouse_cluster::{MachineError, Timestamp};
+use posthouse_cluster::Timestamp;
 use rusqlite::params;
 
 use super::{
-    context::{CommandContext, CommandError, CommandResult},
+    context::{CommandContext, CommandResult},
     domains::qualified_name,
-    replay::Rule,
     rows, validate,
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
     DeletedDeviceUser, DocumentSpace, Feature, PasswordVerifier, Rights, audit,
-    claim::{Claim, ClaimSpace, assigned_addresses, is_mapped, local_addresses, mail_key},
+    claim::{is_mapped, mail_key},
 };
 
 fn not_found() -> ChangeRefusedError {
@@ -49,32 +48,8 @@ impl CommandContext<'_> {
         } else {
             self.assign_store(&mut account, site)?;
         }
-        self.check_implicit_addresses(before.as_ref(), &account)?;
+        self.check_gained_addresses(before.as_ref(), &account)?;
         self.write_account(before.as_ref(), account)
-    }
-
-    /// Refuses a new address that is the implicit address of a mapped user. A source may assign
-    /// such an address to another account, but a local edit may not.
-    fn check_implicit_addresses(
-        &self,
-        before: Option<&Account>,
-        account: &Account,
-    ) -> CommandResult<()> {
-        // A local group shares an address with the user of that name.
-        let is_local_group = matches!(account.kind, AccountKind::Group(_)) && !is_mapped(account);
-        if is_local_group || !self.has_rule(Rule::NameClaims)? {
-            return Ok(());
-        }
-        let previous = before.map(|before| assigned_addresses(before, self.db)).unwrap_or_default();
-        for address in assigned_addresses(account, self.db) {
-            let claim = Claim { space: ClaimSpace::UserName, key: mail_key(address.0, &address.1) };
-            let owner =
-                if previous.contains(&address) { None } else { rows::claimant(self.db, &claim)? };
-            if let Some(owner) = owner.filter(|owner| *owner != account.id) {
-                return Err(self.conflict_error(account, &claim, owner)?.into());
-            }
-        }
-        Ok(())
     }
 
     /// Applies [`crate::Change::IfUnchanged`].
@@ -157,10 +132,23 @@ impl CommandContext<'_> {
             true => before.name.clone(),
             false => qualified_name(self.db, before)?,
         };
-        if account.addresses.first().is_none_or(|first| *first == old) {
-            account.addresses.insert(0, account.name.clone());
+        let old_key = Some(mail_key(before.domain, &before.name));
+        let compares_keys = self.supports(Feature::AddressOwners)?;
+        let domain = account.domain;
+        let is_old = |text: &String| {
+            *text == old || (compares_keys && self.address_key(text, domain) == old_key)
+        };
+        let first = account.addresses.first();
+        if first.is_none_or(is_old) {
+            // A domain alias in the primary address is kept.
+            let host = first.and_then(|first| first.rsplit_once('@'));
+            let primary = match host.filter(|_| before.domain == domain) {
+                Some((_, host)) => format!("{}@{host}", account.name),
+                None => account.name.clone(),
+            };
+            account.addresses.insert(0, primary);
         }
-        if !account.addresses.contains(&old) {
+        if !account.addresses.iter().any(is_old) {
             account.addresses.push(old);
         }
         let mut seen = std::collections::BTreeSet::new();
@@ -185,6 +173,7 @@ impl CommandContext<'_> {
         mut account: Account,
     ) -> CommandResult<()> {
         self.update_claims(&account)?;
+        self.keep_name_primary(before, &account)?;
         self.put_photo(&mut account)?;
         super::certificates::store(self.db, before, &mut account)?;
         self.save_account(before, account)
@@ -234,63 +223,6 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Replaces the account's stored claims with its current ones.
-    fn update_claims(&mut self, account: &Account) -> CommandResult<()> {
-        let wanted = self.wanted_claims(account)?;
-        let present = claims_of(self, account.id)?;
-        self.note_owners(present.symmetric_difference(&wanted))?;
-        for stale in present.difference(&wanted) {
-            let sql = "delete from claim where space = ? and key = ?";
-            self.db.prepare_cached(sql)?.execute(params![stale.space as u8, stale.key])?;
-            self.effect.claims_released = true;
-        }
-        for new in wanted.difference(&present) {
-            if let Some(owner) = rows::claimant(self.db, new)? {
-                return Err(self.conflict_error(account, new, owner)?.into());
-            }
-            let sql = "insert into claim (space, key, account) values (?, ?, ?)";
-            self.db.prepare_cached(sql)?.execute(params![
-                new.space as u8,
-                new.key,
-                account.id.0.as_bytes()
-            ])?;
-        }
-        Ok(())
-    }
-
-    /// Builds the error for a claim that belongs to `owner`.
-    pub(super) fn conflict_error(
-        &self,
-        account: &Account,
-        claim: &Claim,
-        owner: AccountId,
-    ) -> CommandResult<ChangeRefusedError> {
-        let owner = match rows::account(self.db, owner)? {
-            Some(owner) => qualified_name(self.db, &owner)?,
-            None => "another account".into(),
-        };
-        Ok(ChangeRefusedError::AddressTaken {
-            address: self.describe_claim(account, claim)?,
-            owner,
-        })
-    }
-
-    /// Formats a claim as the name or address that users know.
-    fn describe_claim(&self, account: &Account, claim: &Claim) -> CommandResult<String> {
-        match claim.space {
-            ClaimSpace::Login | ClaimSpace::Principal => return Ok(claim.key.clone()),
-            ClaimSpace::GroupName => return Ok(account.name.clone()),
-            ClaimSpace::Mail | ClaimSpace::GroupMail | ClaimSpace::UserName => {}
-        }
-        for (domain, local) in local_addresses(account, self.db) {
-            if mail_key(domain, &local) == claim.key {
-                let host = rows::domain(self.db, domain)?.map(|d| d.name).unwrap_or_default();
-                return Ok(format!("{local}@{host}"));
-            }
-        }
-        Ok(account.name.clone())
-    }
-
     /// Applies [`crate::Change::RemoveAccount`].
     pub(super) fn remove_account(&mut self, id: AccountId) -> CommandResult<()> {
         let account = self.require_account(id)?;
@@ -301,8 +233,9 @@ impl CommandContext<'_> {
         }
         self.fail_open_move(id)?;
         self.retain_mailbox(&account)?;
-        let released = claims_of(self, id)?;
+        let released = self.claims_of(id)?;
         self.note_owners(&released)?;
+        self.forget_problems(id)?;
         rows::remove_account(self.db, id)?;
         self.drop_account_documents(&account, &name)?;
         self.effect.accounts.insert(id);
@@ -391,33 +324,4 @@ impl CommandContext<'_> {
         }
         self.write_account(Some(&before), account)
     }
-}
-
-/// Reads the stored claims of an account.
-fn claims_of(
-    context: &CommandContext<'_>,
-    id: AccountId,
-) -> CommandResult<std::collections::BTreeSet<Claim>> {
-    let sql = "select space, key from claim where account = ?";
-    let mut statement = context.db.prepare_cached(sql)?;
-    let mut found = statement.query([id.0.as_bytes()])?;
-    let mut claims = std::collections::BTreeSet::new();
-    while let Some(row) = found.next()? {
-        let number: u8 = row.get(0)?;
-        let space = match number {
-            1 => ClaimSpace::Mail,
-            2 => ClaimSpace::GroupMail,
-            3 => ClaimSpace::GroupName,
-            4 => ClaimSpace::Login,
-            5 => ClaimSpace::Principal,
-            6 => ClaimSpace::UserName,
-            _ => {
-                return Err(CommandError::Fatal(MachineError::Corrupt(format!(
-                    "unknown claim space {number}"
-                ))));
-            }
-        };
-        claims.insert(Claim { space, key: row.get(1)? });
-    }
-    Ok(claims)
 }

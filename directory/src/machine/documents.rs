@@ -40,6 +40,11 @@ impl CommandContext<'_> {
             Some(text) => {
                 if !present {
                     self.check_capacity(space)?;
+                    if let (DocumentSpace::MailingList, Some(group)) =
+                        (space, AccountId::decode(&key))
+                    {
+                        self.check_list_addresses(group)?;
+                    }
                 }
                 self.write_document(space, key, Some(text))?;
             }

@@ -49,6 +49,9 @@ impl CommandContext<'_> {
             self.note_domain_names(before, Some(&domain))?;
         }
         rows::put(self.db, "domain", domain.id.0.as_bytes(), &domain)?;
+        if let Some(before) = &before {
+            self.follow_domain(before, &domain)?;
+        }
         self.effect.domains = true;
         self.effect.claims_released = true;
         let text = match &before {

@@ -152,7 +152,8 @@ impl Contested {
                 contested.accounts.insert(identity);
             }
             let addresses = local_addresses(&account, db).into_iter();
-            let claimed = claims(&account, db).into_iter().map(|claim| claim.key);
+            let claimed = claims(&account, db).into_iter();
+            let claimed = claimed.map(|claim| claim.address_key().unwrap_or(&claim.key).to_owned());
             for key in addresses.map(|(domain, local)| mail_key(domain, &local)).chain(claimed) {
                 let first =
                     *first_claimants.entry(contested.hasher.hash_one(key)).or_insert(identity);

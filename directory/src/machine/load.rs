@@ -26,13 +26,13 @@ pub(super) fn build_index(db: &Connection, shared: &SharedIndex) -> Result<Index
         })?;
         index.put_document(space, row.get(1)?, Some(row.get(2)?));
     }
+    index.extra_addresses = rows::all_extra_addresses(db)?;
     let mut statement = db.prepare("select data from account order by id")?;
     let mut found = statement.query([])?;
     while let Some(row) = found.next()? {
         let data = row.get_ref(0)?.as_blob().unwrap_or_default();
         index.put_account(super::schema::decode::<Account>("account", data)?);
     }
-    index.extra_addresses = rows::all_extra_addresses(db)?;
     index.set_configuration(load_config(db)?);
     index.build_dynamic_groups();
     index.moves =
@@ -75,6 +75,9 @@ fn load_config(db: &Connection) -> Result<DirectoryConfig> {
         invites: rows::all(db, "invite")?,
         level: metadata::level(db)?,
         cluster: metadata::get(db, metadata::MetadataKey::ClusterId)?,
+        wanted_addresses: (degraded.iter())
+            .map(|one| (one.collision.account, one.incoming.addresses.clone()))
+            .collect(),
         collisions: degraded.into_iter().map(|d| d.collision).collect(),
     })
 }
@@ -116,7 +119,8 @@ pub(super) fn update_index(
     Ok(())
 }
 
-/// Returns the dynamic groups whose members have changed, and the users who have another manager.
+/// Returns the dynamic groups whose members have changed, and the users who have another manager
+/// or for whom the account rules may decide differently.
 fn update_incrementally(
     db: &Connection,
     shared: &SharedIndex,
@@ -168,7 +172,11 @@ fn update_incrementally(
         let person = AccountId::decode(&key).filter(|_| space == DocumentSpace::SourceAttributes);
         let manager = |index: &Index| index.source_attributes(person?)?.manager;
         let before = manager(&index);
-        index.put_document(space, key, text);
+        let rule_input = index.rule_input(space, &key);
+        index.put_document(space, key.clone(), text);
+        if index.rule_input(space, &key) != rule_input {
+            affected.extend(AccountId::decode(&key));
+        }
         affected.extend(person.filter(|_| manager(&index) != before));
     }
     for (id, item) in moves {

@@ -19,7 +19,8 @@ use super::{
     rows,
 };
 use crate::{
-    AccountId, AddressHistory, Domain, DomainId, FormerDomainName, FormerOwner, LostAddresses,
+    AccountId, AddressHistory, Domain, DomainId, Feature, FormerDomainName, FormerOwner,
+    LostAddresses,
     claim::{
         Claim, ClaimSpace, is_mapped, listed_addresses, mail_key, name_address, parse_mail_key,
     },
@@ -35,6 +36,18 @@ pub(crate) struct AddressChanges {
     /// The owners before the command, by claim key.
     previous_owners: BTreeMap<String, Vec<AccountId>>,
     released_domain_names: BTreeMap<String, DomainId>,
+    /// The accounts into which others were merged.
+    successors: BTreeSet<AccountId>,
+}
+
+impl AddressChanges {
+    /// Counts the addresses of a merged account as having belonged to its successor all along.
+    pub(super) fn merge(&mut self, twin: AccountId, keep: AccountId) {
+        self.successors.insert(keep);
+        for owner in self.previous_owners.values_mut().flatten().filter(|owner| **owner == twin) {
+            *owner = keep;
+        }
+    }
 }
 
 /// Returns the accounts that receive mail at the address with this claim key, as
@@ -47,6 +60,11 @@ pub(super) fn owners(db: &Connection, key: &str) -> CommandResult<Vec<AccountId>
         let group = group.map(|id| rows::account(db, id)).transpose()?.flatten();
         if !group.as_ref().is_some_and(is_mapped) {
             owner = claimant(ClaimSpace::UserName)?;
+        }
+        if let Some(user) = owner
+            && super::addressing::load(db, user)?.is_name_withheld
+        {
+            owner = None;
         }
     }
     Ok(owner.into_iter().chain(group).collect())
@@ -99,7 +117,16 @@ impl CommandContext<'_> {
                 continue;
             }
             let released = (!is_alias).then_some(self.at);
-            let record = FormerDomainName { domain: before.id, allows_login: is_alias, released };
+            let known = self.load_document::<FormerDomainName>(name.clone())?;
+            let was_own_name = !is_alias
+                && known.is_some_and(|known| known.allows_login && known.domain == before.id)
+                && self.supports(Feature::AddressOwners)?;
+            let record = FormerDomainName {
+                domain: before.id,
+                allows_login: is_alias,
+                released,
+                was_own_name,
+            };
             self.save_document(name.clone(), Some(&record))?;
             if !is_alias {
                 self.effect.addresses.released_domain_names.insert(name.clone(), before.id);
@@ -112,7 +139,7 @@ impl CommandContext<'_> {
     pub(super) fn follow_addresses(&mut self) -> CommandResult<()> {
         let changes = std::mem::take(&mut self.effect.addresses);
         let mut moved = BTreeMap::new();
-        let mut new_owners = BTreeSet::new();
+        let mut new_owners = changes.successors;
         for (key, before) in changes.previous_owners {
             let after = owners(self.db, &key)?;
             new_owners.extend(after.iter().copied().filter(|id| !before.contains(id)));
@@ -154,7 +181,7 @@ impl CommandContext<'_> {
             self.index_lost_address(former.account, key)?;
         }
         self.save_document(key.to_owned(), (!history.owners.is_empty()).then_some(&history))?;
-        Ok(match current_address(self.db, former.account)? {
+        Ok(match self.replacement_address(former.account)? {
             Some(address) if before.is_some() => Some(address),
             None if reused.is_some() && !is_regained => {
                 parse_mail_key(key).map(|(domain, _)| (domain, placeholder(former.account)))
@@ -163,6 +190,16 @@ impl CommandContext<'_> {
             // account to be restored.
             Some(_) | None => None,
         })
+    }
+
+    /// Returns the address to which references follow an account. A user who is being removed has
+    /// none, so references stay with an address that is kept as an alias.
+    fn replacement_address(&self, account: AccountId) -> CommandResult<Option<LocalAddress>> {
+        let is_being_removed = self.load_document::<crate::MailboxTransfer>(account)?.is_some();
+        match is_being_removed && self.supports(Feature::AddressOwners)? {
+            true => Ok(None),
+            false => current_address(self.db, account),
+        }
     }
 
     pub(super) fn index_lost_address(
@@ -186,7 +223,7 @@ impl CommandContext<'_> {
     ) -> CommandResult<BTreeMap<String, LocalAddress>> {
         let mut moved = BTreeMap::new();
         let Some(lost) = self.load_document::<LostAddresses>(account)? else { return Ok(moved) };
-        let Some(address) = current_address(self.db, account)? else { return Ok(moved) };
+        let Some(address) = self.replacement_address(account)? else { return Ok(moved) };
         for key in lost.keys {
             let Some((domain, _)) = parse_mail_key(&key) else { continue };
             let history = self.load_document::<AddressHistory>(key.clone())?.unwrap_or_default();

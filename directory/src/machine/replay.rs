@@ -19,8 +19,9 @@ use super::{
     metadata, rows,
 };
 use crate::{
-    Account, AccountKind, ChangeOutcome, ChangeRefusedError, Collision, NodeInfo, NodeInfoV1,
-    claim::{Claim, ClaimSpace, claims},
+    Account, AccountKind, ChangeOutcome, ChangeRefusedError, Collision, Feature, NodeInfo,
+    NodeInfoV1,
+    claim::{Claim, ClaimSpace, assigned_addresses, claims, is_mapped, mail_key},
     name,
 };
 
@@ -83,7 +84,12 @@ impl CommandContext<'_> {
 
     /// Returns the claims of an account. Before [`Rule::NameClaims`], a name was an address.
     pub(super) fn wanted_claims(&self, account: &Account) -> CommandResult<BTreeSet<Claim>> {
-        let wanted = claims(account, self.db);
+        let mut wanted = claims(account, self.db);
+        if matches!(account.kind, AccountKind::Alias(_))
+            && !self.supports(Feature::AddressOwners)?
+        {
+            wanted.clear();
+        }
         if self.has_rule(Rule::NameClaims)? {
             return Ok(wanted);
         }
@@ -92,6 +98,29 @@ impl CommandContext<'_> {
             _ => claim,
         };
         Ok(wanted.into_iter().map(as_address).collect())
+    }
+
+    /// Checks a local edit before [`Feature::AddressOwners`], when aliases and local groups could
+    /// have the address of a user.
+    pub(super) fn check_old_implicit_addresses(
+        &self,
+        before: Option<&Account>,
+        account: &Account,
+    ) -> CommandResult<()> {
+        let is_local_group = matches!(account.kind, AccountKind::Group(_)) && !is_mapped(account);
+        if is_local_group || !self.has_rule(Rule::NameClaims)? {
+            return Ok(());
+        }
+        let previous = before.map(|before| assigned_addresses(before, self.db)).unwrap_or_default();
+        for address in assigned_addresses(account, self.db) {
+            let claim = Claim { space: ClaimSpace::UserName, key: mail_key(address.0, &address.1) };
+            let owner =
+                if previous.contains(&address) { None } else { rows::claimant(self.db, &claim)? };
+            if let Some(owner) = owner.filter(|owner| *owner != account.id) {
+                return Err(self.conflict_error(account, &claim, owner)?.into());
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn check_old_alias_name(&self, account: &Account) -> CommandResult<()> {

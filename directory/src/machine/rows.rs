@@ -226,7 +226,6 @@ pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> 
         "delete from photo where account = ?",
         "delete from certificate where account = ?",
         "delete from kept where account = ?",
-        "delete from degraded where account = ?",
     ] {
         db.prepare_cached(sql)?.execute([account.0.as_bytes()])?;
     }

@@ -7,7 +7,7 @@ use super::{
     replay::Rule,
     rows,
 };
-use crate::{DocumentSpace, NodeInfo, SiteRules};
+use crate::{AccountRules, DocumentSpace, NodeInfo};
 
 impl CommandContext<'_> {
     /// Called after a node has changed its site. If it was the last node of the site `from`, that
@@ -18,7 +18,7 @@ impl CommandContext<'_> {
         if still_exists || !self.has_rule(Rule::AccountSites)? {
             return Ok(());
         }
-        for (source, before) in self.load_documents::<SiteRules>()? {
+        for (source, before) in self.load_documents::<AccountRules>()? {
             let mut rules = before.clone();
             rules.rename_site(from, to);
             if rules != before {

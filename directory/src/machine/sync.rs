@@ -3,12 +3,16 @@
 //! when a name or address becomes free.
 
 mod addresses;
+mod names;
 
 use std::collections::BTreeMap;
 
 use rusqlite::{OptionalExtension, params};
 
+pub(super) use names::placeholder_name;
+
 use super::{
+    addressing,
     context::{CommandContext, CommandResult},
     domains::qualified_name,
     replay::Rule,
@@ -18,11 +22,8 @@ use super::{
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError, Collision,
-    DomainId, SourceId, SourceState, SyncBatch,
-    claim::{
-        Claim, ClaimSpace, ParsedAddress, assigned_addresses, implicit_address, is_mapped,
-        mail_key, parse_address,
-    },
+    DomainId, Feature, FormerEntry, SourceId, SourceState, SyncBatch,
+    claim::{Claim, ClaimSpace, assigned_addresses, implicit_address, is_mapped, mail_key},
     name,
 };
 
@@ -82,7 +83,7 @@ impl CommandContext<'_> {
                     account.id = known;
                 }
                 Some(_) => {}
-                None if self.has_new_key(source, account.id)? => {}
+                None if self.has_new_entry(source, key, account.id)? => {}
                 None if rows::account(self.db, account.id)?.is_some() => {
                     let text =
                         "an account in the synchronisation batch has the ID of another account";
@@ -101,22 +102,44 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Returns whether `id` is an existing account of this source whose key has changed, which
-    /// happens when the bind account sees a different key attribute.
-    fn has_new_key(&self, source: SourceId, id: AccountId) -> CommandResult<bool> {
-        let known = rows::account(self.db, id)?;
-        let is_from_source = |account: &Account| matches!(account.origin, AccountOrigin::Mapped { source: account_source, .. } if account_source == source);
-        Ok(self.has_rule(Rule::NameClaims)? && known.as_ref().is_some_and(is_from_source))
+    /// Returns whether a sync may give the existing account `id` this entry. Either the bind account
+    /// sees another key attribute, or the entry was known through a source that has been removed.
+    fn has_new_entry(&self, source: SourceId, key: &[u8], id: AccountId) -> CommandResult<bool> {
+        let origin = rows::account(self.db, id)?.map(|account| account.origin);
+        let Some(known) = origin.as_ref().and_then(FormerEntry::of) else { return Ok(false) };
+        // The sync was planned before the account was linked to another entry.
+        if self.load_document::<FormerEntry>(FormerEntry::document_key(id, key))?.is_some() {
+            return Ok(false);
+        }
+        Ok(match known.source == source {
+            true => self.has_rule(Rule::NameClaims)?,
+            false => {
+                known.key == key
+                    && rows::source(self.db, known.source)?.is_none()
+                    && self.supports(Feature::AccountLinks)?
+            }
+        })
     }
 
     /// Creates or updates one mapped account, and degrades it if necessary.
-    fn upsert(&mut self, incoming: Account) -> CommandResult<()> {
+    pub(super) fn upsert(&mut self, incoming: Account) -> CommandResult<()> {
         if rows::domain(self.db, incoming.domain)?.is_none() {
             return Err(ChangeRefusedError::NotFound("domain".into()).into());
         }
         let mut problems = Vec::new();
         let mut account = incoming.clone();
+        if !matches!(account.kind, AccountKind::Contact(_)) {
+            self.domain_renames()?.apply(&mut account.addresses);
+        }
+        if let AccountKind::Group(group) = &mut account.kind {
+            self.follow_merges(&mut group.members)?;
+        }
         validate::sanitise(&mut account, self.db, &mut problems);
+        if let Some(domain) = addressing::load(self.db, account.id)?.domain()
+            && rows::domain(self.db, domain)?.is_some()
+        {
+            account.domain = domain;
+        }
         let before = rows::account(self.db, account.id)?;
         if let Some(before) = &before
             && self.has_rule(Rule::LocalOverrides)?
@@ -132,7 +155,7 @@ impl CommandContext<'_> {
         if let Some(before) = &before {
             account.state = self.reported_state(before, account.state)?;
         }
-        self.choose_name(&mut account, &mut problems)?;
+        self.choose_name(before.as_ref(), &mut account, &mut problems)?;
         validate::validate_fields(&mut account, self.db)?;
         let assigned = assigned_addresses(&account, self.db);
         if let Some(before) = &before {
@@ -145,8 +168,12 @@ impl CommandContext<'_> {
             self.assign_store(&mut account, None)?;
         }
         self.drop_conflicts(&mut account, &assigned, &mut problems)?;
-        self.reclaim_from_groups(before.as_ref(), &account, &assigned)?;
+        self.withhold_name_address(before.as_ref(), &account, &mut problems)?;
         self.write_account(before.as_ref(), account)?;
+        // A returning leaver has the former id, and thereby the retained mailbox.
+        if before.is_none() && self.retained_store(incoming.id)?.is_some() {
+            self.release_retained(incoming.id)?;
+        }
         if self.has_rule(Rule::NameClaims)? {
             self.report_shadowed_users(&assigned, incoming.id)?;
         }
@@ -170,49 +197,16 @@ impl CommandContext<'_> {
         })
     }
 
-    /// Normalises the name from the source, or substitutes a placeholder if the name is invalid or
-    /// taken.
-    fn choose_name(&self, account: &mut Account, problems: &mut Vec<String>) -> CommandResult<()> {
-        let problem = match validate::normalised_name(account) {
-            None => Some(format!("{:?} is not a valid name", account.name)),
-            Some(normal) => {
-                account.name = normal;
-                self.name_conflict(account)?
-            }
-        };
-        let Some(problem) = problem else { return Ok(()) };
-        account.name = placeholder_name(account);
-        if account.state == AccountState::Enabled {
-            account.state = AccountState::Disabled(problem.clone());
-        }
-        problems.push(problem);
-        Ok(())
-    }
-
-    /// Returns an error text if another account has this account's name.
-    fn name_conflict(&self, account: &Account) -> CommandResult<Option<String>> {
-        let space = match account.kind {
-            AccountKind::User(_) if self.has_rule(Rule::NameClaims)? => ClaimSpace::UserName,
-            AccountKind::User(_) => ClaimSpace::Mail,
-            AccountKind::Group(_) => ClaimSpace::GroupName,
-            AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {
-                return Ok(None);
-            }
-        };
-        let claim = Claim { space, key: mail_key(account.domain, &account.name) };
-        match rows::claimant(self.db, &claim)? {
-            Some(owner) if owner != account.id => {
-                Ok(Some(self.conflict_text(account, &claim, owner)?))
-            }
-            _ => Ok(None),
-        }
-    }
-
     /// Preserves the data that the source does not provide, and keeps former addresses working.
     /// Returns whether the account gained extra addresses.
     fn merge_local_data(&mut self, before: &Account, account: &mut Account) -> CommandResult<bool> {
         let known = rows::extra_addresses(self.db, account.id)?;
-        let mut extra = known.clone();
+        // Local parts would otherwise move to the new domain, and stop working in the old one.
+        let mut extra =
+            match before.domain != account.domain && self.supports(Feature::AddressOwners)? {
+                true => self.qualified(&known, before.domain)?,
+                false => known.clone(),
+            };
         let has_name_claims = self.has_rule(Rule::NameClaims)?;
         if let Some(old) = renamed_from(before, account)
             && self.had_name_address(before)?
@@ -226,6 +220,7 @@ impl CommandContext<'_> {
         if first != account.addresses.first()
             && let Some(old) = first
             && !account.addresses.contains(old)
+            && !known.contains(old)
             && self.keeps_former_address(account, old)?
         {
             extra.push(old.clone());
@@ -286,15 +281,17 @@ impl CommandContext<'_> {
         let has_valid_name =
             !matches!(account.kind, AccountKind::User(_)) || name::local(&account.name).is_some();
         for claim in self.wanted_claims(account)? {
-            let Some(owner) = rows::claimant(self.db, &claim)?.filter(|o| *o != account.id) else {
+            let Some(owner) = self.rival(account.id, &claim)? else { continue };
+            if has_valid_name && self.reclaim_login(owner, &claim)? {
                 continue;
-            };
+            }
             let is_assigned =
                 assigned.iter().any(|(domain, local)| mail_key(*domain, local) == claim.key);
             if has_name_claims
                 && has_valid_name
                 && is_assigned
                 && self.reclaim_address(owner, &claim, account)?
+                && self.rival(account.id, &claim)?.is_none()
             {
                 continue;
             }
@@ -335,7 +332,7 @@ impl CommandContext<'_> {
     }
 
     /// Returns the account to which an address is assigned, which denies the address to the user of
-    /// that name. A local group does not count, because it shares the address with the user.
+    /// that name. For aliases and local groups, see [`crate::Addressing::is_name_withheld`].
     fn assigned_owner(
         &self,
         (domain, local): &(DomainId, String),
@@ -376,14 +373,6 @@ impl CommandContext<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Returns the claim key of an address in a local domain.
-    fn address_key(&self, address: &str, domain: DomainId) -> Option<String> {
-        match parse_address(address, domain, self.db)? {
-            ParsedAddress::Local(domain, local) => Some(mail_key(domain, &local)),
-            ParsedAddress::External(_) => None,
-        }
     }
 
     /// Takes an address away from a mapped account that has it only as an extra address, or that
@@ -433,9 +422,7 @@ impl CommandContext<'_> {
         let known = self.known_problems(id)?;
         if problems.is_empty() {
             if !known.is_empty() {
-                let sql = "delete from degraded where account = ?";
-                self.db.prepare_cached(sql)?.execute([id.0.as_bytes()])?;
-                self.effect.configuration = true;
+                self.forget_problems(id)?;
                 self.audit(format!(
                     "resolved the conflicts of synchronised account {}",
                     incoming.name
@@ -464,15 +451,30 @@ impl CommandContext<'_> {
         Ok(())
     }
 
+    /// Ends the retries of a degraded account.
+    pub(super) fn forget_problems(&mut self, id: AccountId) -> CommandResult<()> {
+        let sql = "delete from degraded where account = ?";
+        self.effect.configuration |= self.db.prepare_cached(sql)?.execute([id.0.as_bytes()])? > 0;
+        Ok(())
+    }
+
     pub(super) fn known_problems(&self, id: AccountId) -> CommandResult<Vec<String>> {
+        Ok(self.degraded(id)?.map(|degraded| degraded.collision.problems).unwrap_or_default())
+    }
+
+    /// Returns a degraded account as its source defines it.
+    pub(super) fn degraded_entry(&self, id: AccountId) -> CommandResult<Option<Account>> {
+        Ok(self.degraded(id)?.map(|degraded| degraded.incoming))
+    }
+
+    fn degraded(&self, id: AccountId) -> CommandResult<Option<DegradedAccount>> {
         let sql = "select data from degraded where account = ?";
         let row: Option<Vec<u8>> = self
             .db
             .prepare_cached(sql)?
             .query_row([id.0.as_bytes()], |row| row.get(0))
             .optional()?;
-        let Some(row) = row else { return Ok(Vec::new()) };
-        Ok(decode::<DegradedAccount>("degraded", &row)?.collision.problems)
+        Ok(row.map(|row| decode("degraded", &row)).transpose()?)
     }
 
     /// Disables an account that has been removed from its source. The account itself is kept.
@@ -491,7 +493,7 @@ impl CommandContext<'_> {
         let is_local_decision = states.is_none()
             && before.state.is_disabled_locally(&self.known_problems(id)?)
             && self.has_rule(Rule::LocalOverrides)?;
-        self.db.execute("delete from degraded where account = ?", [id.0.as_bytes()])?;
+        self.forget_problems(id)?;
         if is_local_decision {
             return Ok(());
         }
@@ -527,7 +529,7 @@ impl CommandContext<'_> {
 pub(crate) struct DegradedAccount {
     pub(crate) collision: Collision,
     /// The account as the source defines it.
-    incoming: Account,
+    pub(super) incoming: Account,
 }
 
 impl Row for DegradedAccount {}
@@ -551,17 +553,6 @@ fn merge_state(before: &AccountState, incoming: AccountState, problems: &[String
     let (before, incoming) = (without_problem(before.clone()), without_problem(incoming));
     let is_local_decision = before.is_disabled_locally(&[]) || incoming.is_disabled_locally(&[]);
     if is_local_decision { before } else { incoming }
-}
-
-/// Returns a placeholder name that no account can claim, because `~` is not allowed in names.
-fn placeholder_name(account: &Account) -> String {
-    let tail = account.id.0.simple().to_string().split_off(24);
-    let mut name: String = name::fold(&account.name)
-        .chars()
-        .map(|c| if c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_') { c } else { '_' })
-        .collect();
-    name.truncate(48);
-    format!("{name}~{tail}")
 }
 
 /// Returns the previous version of a user whose name or domain has changed, unless the old name was

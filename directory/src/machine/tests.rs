@@ -8,11 +8,14 @@ use crate::{
 };
 
 mod account_states;
+mod address_owners;
+mod addressing;
 mod audit;
 mod bayes;
 mod cluster;
 mod conflicts;
 mod groups;
+mod links;
 mod moves;
 mod names;
 mod person_details;
@@ -45,11 +48,12 @@ fn names_and_addresses_are_unique() {
         (user(20, "bob", &["A.Smith@EXAMPLE.org"]), Some("a.smith@example.test")),
         (other_domain_user, Some("anna@other.test")),
         (user(20, "bob", &["b"]), None),
-        (group(21, "anna", &["anna"], &[]), None),
+        (group(21, "anna", &["team"], &[]), None),
         (group(22, "anna", &[], &[]), Some("anna")),
         (group(22, "others", &["anna"], &[]), Some("anna@example.test")),
-        (alias(23, "anna", &["anna", "bob"]), None),
-        (alias(24, "anna", &["elsewhere@remote.test"]), None),
+        (alias(23, "anna", &["anna", "bob"]), Some("anna@example.test")),
+        (alias(24, "info*", &["anna"]), None),
+        (alias(25, "info*", &["bob"]), Some("info*@example.test")),
     ] {
         let text = format!("{} {:?}", account.name, account.addresses);
         let result = fixture.run(Change::PutAccount(Box::new(account)));

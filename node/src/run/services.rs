@@ -195,6 +195,9 @@ fn start_jobs(
     };
     posthouse_maintenance::start(parts, mta, queue, components.folder_cache.clone(), tasks);
     tasks.spawn_job("internet-calendars", &api.internet_calendars, |service| service.run());
+    tasks.spawn_job("leavers", &(parts.clone(), api.calendar.clone()), |(parts, calendar)| {
+        posthouse_accounts::leavers::run(parts, calendar)
+    });
     tasks.spawn_job("ews-properties", parts, posthouse_ews::run_property_cleanup);
     posthouse_certificates::start_acme(parts, node.tls.clone(), tasks);
     let host = node.config.host.clone();

@@ -208,6 +208,11 @@ fn administrator_creates_and_revokes_an_api_token() -> Result<()> {
 }
 
 #[test]
+fn account_rule_is_previewed_saved_and_explained() -> Result<()> {
+    run_console_scenarios("account-rules.test.js")
+}
+
+#[test]
 fn help_desk_sees_only_what_its_role_allows() -> Result<()> {
     run_console_scenarios("help-desk.test.js")
 }

@@ -209,6 +209,8 @@ fn update_scope(update: Result<DirectoryUpdate, RecvError>) -> Option<UpdateScop
             | DocumentSpace::Delegate
             | DocumentSpace::DisabledServices
             | DocumentSpace::Proxy
+            | DocumentSpace::SiteRules
+            | DocumentSpace::Template
             | DocumentSpace::SourceAttributes,
         ))
         | Err(RecvError::Lagged(_)) => UpdateScope::All,

@@ -31,7 +31,7 @@ pub(crate) enum Reference {
 /// The cluster as one source sees it.
 pub(crate) struct ClusterAccounts<'a> {
     /// `None` before the cluster has been set up.
-    directory: Option<&'a Directory>,
+    pub(crate) directory: Option<&'a Directory>,
     source: SourceId,
     /// The other Active Directory connections.
     other_sources: Vec<SourceId>,

@@ -59,7 +59,11 @@ impl<'a> EntryPlanner<'a> {
             return;
         }
         let collided = previous.collisions.contains_key(&id);
-        let outranked = self.precedence.outranked(&entry);
+        let mut outranked = self.precedence.outranked(&entry);
+        if !matches!(entry.kind, MappedKind::Contact(_)) {
+            self.builder.config.renames.apply(&mut entry.addresses);
+            self.builder.config.renames.apply(&mut outranked);
+        }
         // Sort last the addresses to which another entry has a stronger claim, because the account
         // name may be derived from an address and should not use one of those.
         entry.addresses.sort_by_key(|address| outranked.contains(address));
@@ -85,7 +89,12 @@ impl<'a> EntryPlanner<'a> {
         self.plan.mapped.push(id);
         let extra_addresses =
             previous.extra_addresses.get(&id).map(Vec::as_slice).unwrap_or_default();
-        let is_same = |before| keeps_state && is_unchanged(before, &account, extra_addresses);
+        let domain = previous.domains.get(&id).copied().unwrap_or(account.domain);
+        let is_same = |before: &Account| {
+            keeps_state
+                && before.domain == domain
+                && is_unchanged(before, &account, extra_addresses)
+        };
         if (collided || !before.is_some_and(is_same)) && self.plan.changed.push(&account).is_err() {
             self.plan.warnings.push(format!("{} is too large and was not updated", entry.dn));
         }
@@ -127,6 +136,15 @@ impl<'a> EntryPlanner<'a> {
             _ => (entry.mail.group_sid.clone(), SourceAccess::default()),
         };
         let source_mail = SourceAttributes { sid, access, outranked, ..source_mail };
+        // Leaver scripts clear the manager, whom the leaver policy still needs.
+        let has_left = super::has_left(entry, self.builder.config.now);
+        let former = self.previous.source_mail.get(&id).filter(|_| has_left);
+        let manager = source_mail.manager.or(former.and_then(|former| former.manager));
+        let source_mail = SourceAttributes { manager, ..source_mail };
+        let source_mail = match self.builder.config.stores_sid_history {
+            true => SourceAttributes { sid_history: entry.mail.sid_history.clone(), ..source_mail },
+            false => source_mail,
+        };
         if !complete {
             self.plan.unresolved.push(key.to_vec());
         }

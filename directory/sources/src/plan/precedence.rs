@@ -72,7 +72,8 @@ fn is_group(entry: &MappedEntry) -> bool {
 impl PlanConfig {
     /// Returns the address with the main name of its domain, or `None` if the domain is not hosted here.
     fn canonical(&self, address: &str) -> Option<String> {
-        let (local, host) = name::split(address)?;
+        let (local, host) =
+            name::split(self.renames.renamed(address).as_deref().unwrap_or(address))?;
         let host = self.domain_aliases.get(&host).unwrap_or(&host);
         self.mail_domains.contains(host).then(|| format!("{local}@{host}"))
     }

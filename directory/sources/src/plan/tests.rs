@@ -5,6 +5,8 @@ use super::*;
 use crate::mapped::{AddressKind, MailAttributes};
 
 mod access;
+mod known_entries;
+mod removed_leavers;
 
 const DISABLED_IN_SOURCE: &str = SourceState::Disabled.reason();
 const DELETED_IN_SOURCE: &str = SourceState::Removed.reason();
@@ -23,6 +25,7 @@ fn mapping() -> PlanConfig {
         verified_deleted: HashSet::new(),
         mail_domains: ["example.test".to_owned()].into(),
         domain_aliases: HashMap::new(),
+        renames: DomainRenames::default(),
         store: Some(StoreId(7)),
         removal_threshold_percent: 10,
         removals_confirmed: false,
@@ -30,6 +33,7 @@ fn mapping() -> PlanConfig {
         since_failover: None,
         unseen: None,
         stores_access: true,
+        stores_sid_history: true,
         now: NOW,
     }
 }
@@ -935,5 +939,21 @@ fn unreadable_state_neither_enables_nor_disables_a_user() {
         let plan =
             plan_sync(&mapping(), &previous, &full(vec![unreadable()]), &mut AccountId::default);
         assert!(plan.mail[0].source_mail.access.is_state_unreadable);
+    }
+}
+
+#[test]
+fn sid_history_is_stored_once_all_nodes_can_read_it() {
+    let sid = posthouse_directory::Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x07\0\0\0");
+    for stores_sid_history in [false, true] {
+        let mut entry = user(1, "anna");
+        entry.mail.sid_history.extend(sid.clone());
+        let config = PlanConfig { stores_sid_history, ..mapping() };
+        let mut next_id = || AccountId(posthouse_directory::new_id());
+        let plan =
+            plan_sync(&config, &KnownAccounts::default(), &incremental(vec![entry]), &mut next_id);
+        let is_stored =
+            plan.mail.iter().any(|one| one.source_mail.sid_history.first() == sid.as_ref());
+        assert_eq!(is_stored, stores_sid_history);
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AffectedAccounts, Change, Directory, MailLimits,
-    Person, SourceSpec, SyncBatch,
+    Account, AccountId, AccountKind, AccountOrigin, AffectedAccounts, Change, Directory,
+    MailLimits, Person, SourceSpec, SyncBatch,
 };
 
 use super::{actor, placement::Placement};

@@ -22,7 +22,7 @@ use crate::{
     entry_access::look_up_users,
     options::EffectiveOptions,
     plan::{
-        self, KnownAccounts, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
+        self, KnownAccounts, KnownEntries, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
         WithheldRemovals,
     },
     reader::SourceReader,
@@ -228,14 +228,15 @@ impl SyncerInner {
         }
         let watermark = reader.watermark();
         let mut proposer = BatchProposer::new(&self.directory, spec);
+        let deferred_rules = self.directory.defer_account_rules().await;
         let mut new_mailboxes = NewMailboxes::new(&self.directory, spec.id, &plan);
         let mut mail: HashMap<_, _> = plan.mail.into_iter().map(|m| (m.account, m)).collect();
         for mut account in plan.changed.drain() {
             let mail = mail.remove(&account.id);
             if plan.new.contains(&account.id)
-                && let Some(store) = new_mailboxes.place(&account, mail.as_ref())
+                && let Some(placement) = new_mailboxes.place(&account, mail.as_ref())
             {
-                proposer.set_store(&mut account, store);
+                proposer.place(&mut account, placement);
             }
             proposer.upsert(account, mail).await?;
         }
@@ -246,6 +247,7 @@ impl SyncerInner {
             proposer.disable(id, cause).await?;
         }
         proposer.flush().await?;
+        drop(deferred_rules);
         let since = match mode {
             SyncMode::Incremental { since, .. } => Some(since),
             SyncMode::Full | SyncMode::Skip => None,
@@ -278,6 +280,7 @@ impl SyncerInner {
                 .iter()
                 .flat_map(|d| d.aliases.iter().map(|alias| (alias.clone(), d.name.clone())))
                 .collect(),
+            renames: self.directory.domain_renames(),
             store: None,
             removal_threshold_percent: spec.removal_threshold_percent,
             removals_confirmed: state.removals_confirmed,
@@ -288,6 +291,7 @@ impl SyncerInner {
                 .filter(|ago| *ago < MAX_REPLICATION_LAG),
             unseen: state.unseen.clone(),
             stores_access: self.directory.supports(Feature::SourceAccess),
+            stores_sid_history: self.directory.supports(Feature::AccountLinks),
             now: self.directory.environment().clock.now(),
         }
     }
@@ -329,6 +333,8 @@ impl SyncerInner {
         let has_states = self.directory.supports(Feature::AccountStates);
         KnownAccounts {
             states: has_states.then(|| self.directory.get_all().into_iter().collect()),
+            domains: self.directory.assigned_domains(),
+            entries: KnownEntries::load(&self.directory, spec.id),
             accounts: self.directory.accounts_of(spec.id),
             source_mail: self.directory.all_source_attributes(),
             extra_addresses: self.directory.all_extra_addresses(),

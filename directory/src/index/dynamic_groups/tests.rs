@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Account, AccountKind, AccountSite, AccountState, Change, DocumentSpace, DynamicGroup, Rights,
-    SiteCondition, SiteRule, SiteRules,
+    Account, AccountKind, AccountRule, AccountRules, AccountSite, AccountState, Change,
+    DocumentSpace, DynamicGroup, Rights, RuleCondition,
     machine::DirectoryMachine,
     shared_index::SharedIndex,
     testing::{NOW, OTHER, SOURCE, TestDirectory, group, id, mapped, source, user},
@@ -97,8 +97,8 @@ fn members_follow_sites() {
     fixture.put(mapped(user(12, "carl", &[]), 1));
     fixture.put(mapped(user(13, "dora", &[]), 2));
     fixture.put(group(21, "Branch", &[], &[12]));
-    let rule = SiteRule { condition: SiteCondition::Group(id(21)), site: "berlin".into() };
-    let rules = SiteRules { default_site: None, rules: vec![rule] };
+    let rule = AccountRule::for_site(RuleCondition::Group(id(21)), "berlin");
+    let rules = AccountRules { default_site: None, rules: vec![rule] };
     let steps: [(&str, Change, &[&str]); 4] = [
         ("own site", Change::put(id(10), &AccountSite { site: "berlin".into() }), &["anna"]),
         ("rule", Change::put(SOURCE, &rules), &["anna", "carl"]),

@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use super::{LocalAddress, PathFlags, Resolver};
 use crate::{
-    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, Forwarding, LeaverMail, LeaverPolicy,
-    LeaverStep, QueuedRecipientFlags, Resolution, UnreadableDocument,
+    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, Forwarding, LeaverMail,
+    LeaverPolicy, LeaverStep, QueuedRecipientFlags, Resolution, UnreadableDocument,
     claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,

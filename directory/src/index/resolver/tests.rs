@@ -23,7 +23,10 @@ fn set_policy(fixture: &mut TestDirectory, mail: LeaverMail, outside: bool) {
 /// Creates the active user Ben and the leavers Anna, Carl, Dora and Emil. The group `team` contains
 /// everyone except Emil.
 fn fixture() -> TestDirectory {
-    let mut fixture = TestDirectory::new();
+    populate(TestDirectory::new())
+}
+
+fn populate(mut fixture: TestDirectory) -> TestDirectory {
     fixture.put(user(10, "ben", &[]));
     for (number, name) in [(11, "anna"), (12, "carl"), (13, "dora"), (14, "emil")] {
         fixture.put(disabled_user(number, name));
@@ -127,7 +130,7 @@ fn external_forward_requires_every_policy_on_path_to_allow_it() {
 
 #[test]
 fn alias_with_the_address_of_a_leaver_is_suspended_like_any_forward() {
-    let mut fixture = fixture();
+    let mut fixture = populate(TestDirectory::at_previous_level());
     fixture.put(alias(33, "anna", &["anna", "anna@remote.test"]));
     fixture.put(alias(34, "carl", &["friend"]));
     fixture.put(alias(35, "dora", &["ben", "dora@remote.test"]));
@@ -159,7 +162,7 @@ fn user_becomes_leaver_at_expiry_time() {
 
 #[test]
 fn queued_mail_is_not_alias_expanded_again() {
-    let mut fixture = fixture();
+    let mut fixture = populate(TestDirectory::at_previous_level());
     fixture.put(alias(34, "ben", &["ben", "pal@remote.test"]));
     let index = fixture.shared.index.read();
     let ben = [DeliveryTarget::Mailbox(id(10))];

@@ -36,6 +36,7 @@ use Step::{Each, Field, Where};
 /// The fields that name a recipient or the holder of a right.
 const FIELDS: &[(DocumentSpace, &[&[Step]])] = &[
     (DocumentSpace::LeaverPolicy, &[&[Field("to")]]),
+    (DocumentSpace::Forwarding, &[&[Field("to"), Each]]),
     (DocumentSpace::MailingList, &[&[Field("moderators"), Each], &[Field("reply_address")]]),
     (DocumentSpace::AlertChannel, &[&[Field("addresses"), Each]]),
     (

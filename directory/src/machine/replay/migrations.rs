@@ -6,11 +6,11 @@ use serde::Deserialize;
 
 use super::Rule;
 use crate::{
-    Account, AccountStates, AddressHistory, CopiedShares, DocumentSpace, Feature, FormerOwner,
-    RetainedMailbox, SourceKind, SourceSpec, SourceState,
+    Account, AccountStates, AddressHistory, CopiedShares, DocumentSpace, Feature, FormerDomainName,
+    FormerOwner, RetainedMailbox, SourceKind, SourceSpec, SourceState,
     claim::{
-        ClaimSpace, ParsedAddress, assigned_addresses, implicit_address, mail_key, name_address,
-        parse_address,
+        ClaimSpace, DomainLookup, ParsedAddress, assigned_addresses, implicit_address, mail_key,
+        name_address, parse_address,
     },
     machine::{
         context::{CommandContext, CommandResult},
@@ -37,6 +37,10 @@ impl CommandContext<'_> {
         if gains(Feature::AccountStates) {
             self.migrate_scim_states()?;
             self.migrate_disconnected_states()?;
+        }
+        if gains(Feature::AddressOwners) {
+            self.migrate_alias_claims()?;
+            self.migrate_former_domain_names()?;
         }
         if gains(Feature::InheritedShares) {
             self.mark_copied_shares()?;
@@ -100,6 +104,27 @@ impl CommandContext<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Gives each alias its claim, even if another account has the address.
+    fn migrate_alias_claims(&mut self) -> CommandResult<()> {
+        for alias in rows::aliases(self.db)? {
+            for claim in self.wanted_claims(&alias)?.difference(&self.claims_of(alias.id)?) {
+                self.insert_claim(alias.id, claim)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Updates the addresses that were left behind when a domain was renamed or lost an alias.
+    fn migrate_former_domain_names(&mut self) -> CommandResult<()> {
+        let mut renames = self.domain_renames()?;
+        for (name, record) in self.load_documents::<FormerDomainName>()? {
+            if self.db.domain_by_name(&name).is_none() {
+                renames.0.extend(rows::domain(self.db, record.domain)?.map(|one| (name, one.name)));
+            }
+        }
+        self.follow_renames(&renames)
     }
 
     /// Settles the accounts of removed sources, whose state in the source can never be read again.

@@ -1,14 +1,14 @@
 //! The rules of a sync for former addresses, and for the hosted addresses of contacts.
 
-use super::{CommandContext, CommandResult, rows};
+use super::{CommandContext, CommandResult, addressing, rows};
 use crate::{
-    Account, AccountId, AccountKind, ChangeRefusedError, DomainId, Feature, SourceAttributes,
-    claim::{Claim, ClaimSpace, assigned_addresses, is_mapped, mail_key},
+    Account, AccountId, AccountKind, ChangeRefusedError, Feature, SourceAttributes,
+    claim::{Claim, ClaimSpace, is_mapped, mail_key, name_address},
 };
 
 impl CommandContext<'_> {
-    /// Returns whether `account` keeps its former primary address. A group shares its addresses
-    /// with users, so it must not keep one that is now a user's. A group that has lost all its
+    /// Returns whether `account` keeps its former primary address. A group must not keep one
+    /// that is now a user's. A group that has lost all its
     /// addresses is meant to receive no mail.
     pub(super) fn keeps_former_address(&self, account: &Account, old: &str) -> CommandResult<bool> {
         if !matches!(account.kind, AccountKind::Group(_)) {
@@ -24,30 +24,39 @@ impl CommandContext<'_> {
     }
 
     /// Returns whether the user received mail under its name, so that a rename must keep it.
-    pub(super) fn had_name_address(&self, user: &Account) -> CommandResult<bool> {
+    pub(in crate::machine) fn had_name_address(&self, user: &Account) -> CommandResult<bool> {
+        if addressing::load(self.db, user.id)?.is_name_withheld {
+            return Ok(false);
+        }
         let attributes = self.load_document::<SourceAttributes>(user.id)?;
         Ok(!user.addresses.is_empty() || attributes.is_none_or(|one| !one.without_mailbox))
     }
 
-    /// Takes the addresses that the source has just assigned to a user or room away from the groups
-    /// that have merely kept them. Otherwise the members would receive that user's mail.
-    pub(super) fn reclaim_from_groups(
+    /// Denies a user the address of a new name if an alias, a local group or a mailing list has it.
+    pub(super) fn withhold_name_address(
         &mut self,
         before: Option<&Account>,
         account: &Account,
-        assigned: &[(DomainId, String)],
+        problems: &mut Vec<String>,
     ) -> CommandResult<()> {
-        if !matches!(account.kind, AccountKind::User(_) | AccountKind::Resource(_)) {
+        let Some(address) = name_address(account) else { return Ok(()) };
+        let is_new = before.is_none_or(|before| name_address(before).as_ref() != Some(&address));
+        let was_withheld = addressing::load(self.db, account.id)?.is_name_withheld;
+        if !(is_new || was_withheld) || !self.supports(Feature::AddressOwners)? {
             return Ok(());
         }
-        let known = before.map(|before| assigned_addresses(before, self.db)).unwrap_or_default();
-        for (domain, local) in assigned.iter().filter(|address| !known.contains(address)) {
-            let claim = Claim { space: ClaimSpace::GroupMail, key: mail_key(*domain, local) };
-            if let Some(group) = rows::claimant(self.db, &claim)?
-                && self.supports(Feature::SyncAddressRules)?
-            {
-                self.reclaim_address(group, &claim, account)?;
-            }
+        let claim = Claim { space: ClaimSpace::UserName, key: mail_key(address.0, &address.1) };
+        let owner = match self.assigned_owner(&address, account.id)? {
+            Some(_) => None,
+            None => self.assignee(&claim.key, account.id)?,
+        };
+        if let Some(owner) = owner {
+            let problem = self.conflict_text(account, &claim, owner)?;
+            problems.extend(Some(problem).filter(|problem| !problems.contains(problem)));
+        }
+        if was_withheld != owner.is_some() {
+            self.note_owners(&self.claims_of(account.id)?)?;
+            self.edit_addressing(account.id, |one| one.is_name_withheld = owner.is_some())?;
         }
         Ok(())
     }

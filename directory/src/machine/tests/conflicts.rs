@@ -1,27 +1,9 @@
 //! Tests the conflict reports, and logins with names that are not valid in an address.
 
 use crate::{
-    Account, AccountKind, AccountState, Change, DocumentSpace, SourceState, SyncBatch,
-    SyncConflict,
-    testing::{DOMAIN, OTHER, SOURCE, TestDirectory, id, mapped, source, user},
+    Account, AccountKind, AccountState, Change, DocumentSpace, SourceState, SyncConflict,
+    testing::{DOMAIN, OTHER, SOURCE, TestDirectory, entry, id, user},
 };
-
-fn fixture() -> TestDirectory {
-    let mut fixture = TestDirectory::new();
-    fixture.ok(Change::PutSource(Box::new(source())));
-    fixture
-}
-
-fn sync(fixture: &mut TestDirectory, upserts: Vec<Account>, removed: &[u128]) {
-    let cause = SourceState::Removed.reason();
-    let disables = removed.iter().map(|number| (id(*number), cause.to_owned())).collect();
-    let batch = SyncBatch { source: SOURCE, upserts, disables, watermark: None, problem: None };
-    fixture.ok(Change::Sync(Box::new(batch)));
-}
-
-fn entry(number: u8, name: &str, addresses: &[&str]) -> Account {
-    mapped(user(number.into(), name, addresses), number)
-}
 
 fn conflicts(fixture: &TestDirectory) -> Vec<SyncConflict> {
     fixture.shared.index.read().conflicts(SOURCE)
@@ -29,9 +11,9 @@ fn conflicts(fixture: &TestDirectory) -> Vec<SyncConflict> {
 
 #[test]
 fn recreated_user_is_reported_until_the_former_account_is_deleted() {
-    let mut fixture = fixture();
-    sync(&mut fixture, vec![entry(20, "leaver", &["leaver@example.test"])], &[]);
-    sync(&mut fixture, vec![entry(21, "leaver", &["leaver@example.test"])], &[20]);
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.sync(vec![entry(20, "leaver", &["leaver@example.test"])], &[]);
+    fixture.sync(vec![entry(21, "leaver", &["leaver@example.test"])], &[20]);
     let [conflict] = &conflicts(&fixture)[..] else { panic!("{:?}", conflicts(&fixture)) };
     assert!(conflict.message.starts_with("leaver is disabled as leaver~"), "{conflict:?}");
     assert!(conflict.remedy.contains("user remove leaver@example.test"), "{conflict:?}");
@@ -46,9 +28,9 @@ fn recreated_user_is_reported_until_the_former_account_is_deleted() {
 
 #[test]
 fn local_user_never_passes_for_a_removed_one() {
-    let mut fixture = fixture();
+    let mut fixture = TestDirectory::new().with_source();
     fixture.put(Account { state: SourceState::Removed.encode(), ..user(10, "leaver", &[]) });
-    sync(&mut fixture, vec![entry(21, "leaver", &[])], &[]);
+    fixture.sync(vec![entry(21, "leaver", &[])], &[]);
     let [conflict] = &conflicts(&fixture)[..] else { panic!("{:?}", conflicts(&fixture)) };
     assert!(conflict.remedy.contains("other account"), "{conflict:?}");
     assert_eq!(fixture.shared.index.read().login_conflict(id(10)), None);
@@ -56,7 +38,7 @@ fn local_user_never_passes_for_a_removed_one() {
 
 #[test]
 fn only_current_conflicts_of_accounts_in_use_are_listed() {
-    let mut fixture = fixture();
+    let mut fixture = TestDirectory::new().with_source();
     fixture.put(user(10, "info", &[]));
     let disabled = SourceState::Disabled.encode();
     let entries = vec![
@@ -66,9 +48,9 @@ fn only_current_conflicts_of_accounts_in_use_are_listed() {
         entry(23, "hans", &["a@example.test"]),
         entry(24, "petra", &["b@example.test"]),
     ];
-    sync(&mut fixture, entries, &[]);
+    fixture.sync(entries, &[]);
     let swapped = [(23, "hans", "b@example.test"), (24, "petra", "a@example.test")];
-    sync(&mut fixture, swapped.map(|(n, name, address)| entry(n, name, &[address])).into(), &[]);
+    fixture.sync(swapped.map(|(n, name, address)| entry(n, name, &[address])).into(), &[]);
     fixture.ok(Change::PutDocument {
         space: DocumentSpace::SourceAttributes,
         key: id(23).0.as_bytes().to_vec(),
@@ -86,13 +68,13 @@ fn only_current_conflicts_of_accounts_in_use_are_listed() {
         assert!(conflict.message.contains(message), "{conflict:?}");
         assert!(conflict.remedy.contains(remedy), "{conflict:?}");
     }
-    sync(&mut fixture, Vec::new(), &[20, 21, 23]);
+    fixture.sync(Vec::new(), &[20, 21, 23]);
     assert_eq!(conflicts(&fixture), []);
 }
 
 #[test]
 fn unqualified_source_login_name_identifies_its_user() {
-    let mut fixture = fixture();
+    let mut fixture = TestDirectory::new().with_source();
     let users = [(20, "zoe", "zoë"), (21, "anne.marie", "anne marie"), (22, "obrien", "o'brien")];
     let accounts = users.map(|(number, name, login)| {
         let mut account = entry(number, name, &[]);
@@ -101,7 +83,7 @@ fn unqualified_source_login_name_identifies_its_user() {
         }
         account
     });
-    sync(&mut fixture, accounts.into(), &[]);
+    fixture.sync(accounts.into(), &[]);
     let index = fixture.shared.index.read();
     for (name, expected) in [
         ("zoë", Some(20)),

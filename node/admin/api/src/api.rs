@@ -1,6 +1,9 @@
 //! The handlers of the admin API, one module per resource.
 
+mod account_links;
+mod account_rules;
 mod accounts;
+mod address_conflicts;
 mod alerts;
 mod aliases;
 mod antivirus;
@@ -60,6 +63,7 @@ mod outlook;
 pub(crate) mod passkeys;
 mod password_expiry;
 mod performance;
+mod permissions;
 mod photos;
 mod procedures;
 mod proxy_auth;
@@ -74,6 +78,7 @@ mod resources;
 mod restores;
 mod retained_mailboxes;
 mod retention;
+mod rule_summary;
 mod rule_targets;
 pub(crate) mod schema_limits;
 mod search_index;

@@ -289,7 +289,8 @@ mod tests {
             ("a=b", &["a=1", "ben"], &["a=b"], &["a=1", "ben"]),
             ("anna", &["ben"], &["anna", "ben"], &[]),
         ] {
-            let arguments = SetArguments { name: name.to_owned(), fields: texts(rest), take_over: false };
+            let arguments =
+                SetArguments { name: name.to_owned(), fields: texts(rest), take_over: false };
             let (found, left) = arguments.names_and_fields();
             assert_eq!((found, left), (texts(names), &texts(fields)[..]));
         }

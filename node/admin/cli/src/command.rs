@@ -28,6 +28,9 @@ pub enum ApiCommand {
     /// Manage users.
     #[command(subcommand)]
     User(users::UserCommand),
+    /// Review and confirm the departures of users whom the directory has disabled or deleted.
+    #[command(subcommand)]
+    Leavers(crate::leavers::departures::LeaversCommand),
     /// Open, transfer, restore or delete the retained mailboxes of removed users.
     #[command(subcommand)]
     #[command(name = "retained-mailbox")]
@@ -250,6 +253,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         }
         ApiCommand::Domain(command) => domains::domain(&session()?, command).await,
         ApiCommand::User(command) => users::user(&session()?, command).await,
+        ApiCommand::Leavers(command) => crate::leavers::departures::run(&session()?, command).await,
         ApiCommand::Kept(command) => retained_mailboxes::run(&session()?, command).await,
         ApiCommand::Keeping(command) => retention::run_command(&session()?, command).await,
         ApiCommand::Export(command) => export::export(&session()?, command).await,

@@ -49,6 +49,12 @@ Examples:
     /// Probe a directory without signing in: domain controllers, clock and certificate.
     #[command(name = "discover")]
     Look(DirectoryConnection),
+    /// Pair the contacts, old accounts and new accounts of people who move to another directory,
+    /// and link the pairs that are certain. Run it again as more people move.
+    #[command(
+        after_help = "Example:\n  posthouse directory acquire --from acquired.test --into ad.example.test --dry-run"
+    )]
+    Acquire(super::account_links::AcquireArguments),
     /// List the machine accounts of this cluster.
     List,
     /// Change the password of the machine account. Tickets for the previous key remain valid for a
@@ -78,7 +84,7 @@ Examples:
         names: Vec<String>,
     },
     /// Leave the directory and remove the machine account, keys and directory connection.
-    /// Synchronised accounts are disabled but keep their mail.
+    /// Synchronised accounts are disabled but keep their mail, and return if you join again.
     Leave {
         #[command(flatten)]
         which: MembershipSelector,
@@ -211,6 +217,9 @@ pub struct MembershipSelector {
 pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -> Result<()> {
     match command {
         DirectoryCommand::Join(arguments) => join(session, arguments).await,
+        DirectoryCommand::Acquire(arguments) => {
+            super::account_links::acquire(session, arguments).await
+        }
         DirectoryCommand::Look(connection) => session
             .print_object(&session.post("directories/discover", &connection.to_location()?).await?),
         DirectoryCommand::List => {

@@ -55,6 +55,8 @@ pub enum DomainCommand {
         #[arg(long)]
         force: bool,
     },
+    /// Show or set the steps that follow when the directory disables or deletes a user.
+    LeaverPolicy(leavers::policy::PolicyArguments),
     /// Show or set how mail for a domain's disabled or expired users is handled.
     #[command(
         after_help = "Examples:\n  posthouse domain leaver-mail example.com\n  posthouse domain leaver-mail example.com reject\n  posthouse domain leaver-mail example.com --outside true"
@@ -111,6 +113,7 @@ pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Resu
         DomainCommand::RemoveAlias { name, alias, force } => {
             remove_alias(session, &name, &alias, force).await
         }
+        DomainCommand::LeaverPolicy(arguments) => leavers::policy::run(session, &arguments).await,
         DomainCommand::LeaverMail { name, mail, outside } => {
             leavers::mail(session, "domains", &name, mail, outside).await
         }

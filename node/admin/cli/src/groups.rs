@@ -185,7 +185,8 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let members = session.group_member_ids(&members).await?;
-            let account = AccountInput { domain, addresses, take_over, ..AccountInput::named(&name) };
+            let account =
+                AccountInput { domain, addresses, take_over, ..AccountInput::named(&name) };
             let body = GroupInput { account, members, ..GroupInput::default() };
             let created = session.post("groups", &body).await?;
             session.print_success(&format!("The group {name} was added."), &created)

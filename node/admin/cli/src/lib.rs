@@ -19,12 +19,16 @@ macro_rules! say {
     };
 }
 
+mod account_links;
+mod account_rules;
 mod accounts;
+mod address_conflicts;
 mod alerts;
 mod aliases;
 mod antivirus;
 mod api_tokens;
 mod appearance;
+mod applied_rules;
 mod archive;
 mod audit;
 mod auth;

@@ -46,6 +46,9 @@ pub enum MailingListCommand {
     Add {
         /// Address of the list, or its local part in the primary domain.
         name: String,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
         /// Options, as for `set`.
         #[arg(value_name = "OPTION=VALUE")]
         options: Vec<String>,
@@ -133,10 +136,10 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
             session.print_rows(&page.json, &page.items, Some(page.total), LISTS)
         }
         Show { name } => session.print_object(&session.find(KIND, &name).await?),
-        Add { name, options } => {
+        Add { name, take_over, options } => {
             let (local, host) = name.split_once('@').map_or((&*name, None), |(l, h)| (l, Some(h)));
             let domain = session.optional_uuid("domains", host).await?;
-            let account = AccountInput { domain, ..AccountInput::named(local) };
+            let account = AccountInput { domain, take_over, ..AccountInput::named(local) };
             let mut input =
                 serde_json::to_value(MailingListInput { account, options: Default::default() })?;
             set_options(&mut input, &options)?;

@@ -32,6 +32,7 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
             ForwardSource::AdministratorScript => "the administrator's script for",
             ForwardSource::MailFlowRule => "a mail flow rule for",
             ForwardSource::Offboarding => "the offboarding policy of",
+            ForwardSource::UserForwarding => "the forwarding of",
             ForwardSource::Alias => "the alias",
             ForwardSource::Directory => "the directory entry of",
         };

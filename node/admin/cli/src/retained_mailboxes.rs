@@ -96,6 +96,9 @@ pub enum RetainedMailboxCommand {
         /// are restored if the name and the domain stay the same.
         #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         same_person: Option<bool>,
+        /// Take the name from the account that has it.
+        #[arg(long)]
+        take_over: bool,
         #[command(flatten)]
         password: PasswordSource,
     },
@@ -189,7 +192,14 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             );
             session.print_success(&done, &given.json)
         }
-        RetainedMailboxCommand::Revive { name, new_name, domain, same_person, password } => {
+        RetainedMailboxCommand::Revive {
+            name,
+            new_name,
+            domain,
+            same_person,
+            take_over,
+            password,
+        } => {
             let mailbox = find(session, &name).await?;
             let name = new_name.unwrap_or_else(|| sanitized(&mailbox.name));
             if name.is_empty() {
@@ -201,6 +211,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             let account = AccountInput {
                 domain,
                 display_name: mailbox.display_name,
+                take_over,
                 ..AccountInput::named(name)
             };
             let user = UserInput {

@@ -164,6 +164,9 @@ pub enum SharedMailboxCommand {
     Add {
         /// Name or address of the mailbox.
         name: String,
+        /// Take the address from the account that has it.
+        #[arg(long)]
+        take_over: bool,
         /// Users and groups who may open the mailbox and send as it.
         members: Vec<String>,
         /// Display name.
@@ -394,10 +397,11 @@ pub(super) async fn shared_mailbox(
                 format!("{name} is a disabled user now. Set a password, and enable the user.");
             session.print_success(&text, &response)
         }
-        SharedMailboxCommand::Add { name, members, display_name } => {
+        SharedMailboxCommand::Add { name, take_over, members, display_name } => {
             let (local, host) = name.split_once('@').map_or((&*name, None), |(a, b)| (a, Some(b)));
             let domain = Some(domain(session, host).await?);
-            let account = AccountInput { domain, display_name, ..AccountInput::named(local) };
+            let account =
+                AccountInput { domain, display_name, take_over, ..AccountInput::named(local) };
             let body = SharedMailboxInput { account, members };
             let created = session.post_as::<SharedMailboxView>("shared-mailboxes", &body).await?;
             session.print_success(&format!("{} was added.", created.account.mail), &created.json)

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use super::{
     CliSession,
+    account_rules::{self, AccountRulesArguments},
     accounts::{set_fields, verify_fields_changed},
     input_file::{read_json_file, read_toml_file},
     output::{TableColumn, sanitized},
@@ -137,6 +138,15 @@ Examples:
   posthouse source sites office --default berlin --dry-run \\
       --rule hamburg ou OU=Hamburg,DC=ad,DC=example,DC=test --rule hamburg office 'Hamburg*'")]
     Sites(SiteRulesArguments),
+    /// Show or change the rules that give a connection's users their template, mail domain,
+    /// addresses, retention, device policy, disclaimer and site.
+    #[command(after_help = "\
+Examples:
+  posthouse source rules office
+  posthouse source rules office --add group sales --template sales --dry-run
+  posthouse source rules office --add everyone --address '{given}.{surname}' --with retention.trash=30
+  posthouse source rules office --set rules.toml")]
+    Rules(Box<AccountRulesArguments>),
     /// Remove a directory connection. Its accounts are disabled but keep their mail.
     Remove {
         /// Name of the directory connection.
@@ -209,6 +219,7 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             };
             session.print_success(text, &view.json)
         }
+        SourceCommand::Rules(arguments) => account_rules::rules(session, *arguments).await,
         SourceCommand::Sites(arguments) => sites::rules(session, arguments).await,
         SourceCommand::Remove { name } => {
             let id = source_id(session, &name).await?;

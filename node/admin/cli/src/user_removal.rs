@@ -8,8 +8,9 @@ use super::{CliSession, cluster_status::format_size, prompt::confirm_erasure};
 
 #[derive(Debug, Args)]
 pub struct RemoveUser {
-    /// Login name or address.
-    name: String,
+    /// Login names or addresses. With `--json`, each user gives one value.
+    #[arg(required = true, value_name = "NAME")]
+    names: Vec<String>,
     /// Also delete the mailbox permanently.
     #[arg(long, conflicts_with = "mail_to")]
     with_mailbox: bool,
@@ -28,10 +29,25 @@ pub struct RemoveUser {
 }
 
 pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Result<()> {
-    let RemoveUser { name, with_mailbox, mail_to, keep_addresses, dry_run, yes } = arguments;
-    let id = session.id("users", &name).await?;
+    // A mistyped name stops the command before anybody is removed.
+    let mut users = Vec::new();
+    for name in &arguments.names {
+        users.push((name.clone(), session.id("users", name).await?));
+    }
+    for user in users {
+        remove_one(session, &arguments, user).await?;
+    }
+    Ok(())
+}
+
+async fn remove_one(
+    session: &CliSession,
+    arguments: &RemoveUser,
+    (name, id): (String, String),
+) -> Result<()> {
+    let &RemoveUser { with_mailbox, keep_addresses, dry_run, yes, .. } = arguments;
     let mut path = format!("users/{id}?remove_mailbox={with_mailbox}&dry_run={dry_run}");
-    if let Some(transfer_target) = &mail_to {
+    if let Some(transfer_target) = &arguments.mail_to {
         path += &format!("&mail_to={}", session.id("users", transfer_target).await?);
     }
     if keep_addresses {

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
+    applied_rules::{self, AppliedRulesArguments},
     cluster_status::format_size,
     format_utc,
     input_file::read_bytes,
@@ -171,6 +172,11 @@ Examples:
         /// Login name or address.
         name: String,
     },
+    /// Show which account rule, exception or default has set each value of a user.
+    #[command(
+        after_help = "Examples:\n  posthouse user applied-rules anna\n  posthouse user applied-rules anna --exempt device_policy\n  posthouse user applied-rules anna --follow quota_bytes"
+    )]
+    AppliedRules(AppliedRulesArguments),
     /// Show a user's groups, and the other mailboxes in which the user has rights.
     Memberships {
         /// Login name or address.
@@ -194,6 +200,8 @@ Examples:
                             posthouse user remove anna --mail-to ben --dry-run\n  posthouse user remove anna --with-mailbox"
     )]
     Remove(RemoveUser),
+    #[command(flatten)]
+    Links(super::account_links::LinkCommand),
 }
 
 #[derive(Debug, Args)]
@@ -282,6 +290,7 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             session.print_success(&format!("{name} is not locked out."), &Value::Null)
         }
         UserCommand::Reindex { name } => reindex(session, &name).await,
+        UserCommand::AppliedRules(arguments) => applied_rules::show(session, arguments).await,
         UserCommand::Memberships { name } => {
             let id = session.id("users", &name).await?;
             session.print_object(&session.get(&format!("users/{id}/memberships")).await?)
@@ -289,6 +298,7 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
         UserCommand::Secure(arguments) => procedures::secure(session, arguments).await,
         UserCommand::Offboard(arguments) => procedures::offboard(session, arguments).await,
         UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
+        UserCommand::Links(command) => super::account_links::run(session, command).await,
     }
 }
 

@@ -41,6 +41,8 @@ pub enum AccessKind {
     MailRule,
     /// A hand-written script, which is deactivated.
     SieveScript,
+    /// The forwarding that an administrator has set, which is turned off.
+    Forwarding,
     /// An alias that has one of the user's addresses, which is removed. Only for offboarding.
     ForwardingAlias,
     /// The forward that the external directory defines, which is stopped. Only for offboarding.

@@ -9,7 +9,10 @@
 #![forbid(unsafe_code)]
 
 mod access_review;
+mod account_links;
+mod account_rules;
 mod accounts;
+mod addresses;
 mod aliases;
 mod antivirus;
 mod api_tokens;
@@ -42,6 +45,7 @@ mod leavers;
 mod login_failures;
 mod mail;
 mod mail_statistics;
+mod mailbox_summaries;
 mod mailing_lists;
 mod mapping;
 mod memberships;
@@ -51,6 +55,7 @@ mod newsgroups;
 mod notice_languages;
 mod outlook;
 mod performance;
+mod permissions;
 mod proxy_auth;
 mod quarantine;
 mod queue;
@@ -60,6 +65,7 @@ mod resolve;
 mod resources;
 mod retained_mailboxes;
 mod rule_targets;
+mod saved_rules;
 mod search_index;
 mod settings;
 mod sharing;
@@ -83,7 +89,21 @@ pub use access_review::{
     AccessEntry, AccessFailure, AccessKind, AccessReview, OffboardInput, Procedure,
     ProcedureResult, SecureAccountInput, SignInSummary, UncheckedPart,
 };
+pub use account_links::{
+    AccountMatch, AccountMatches, ConvertedSetting, DismissMatchInput, DismissedMatchView,
+    FormerEntryId, FormerEntryView, LinkAccountView, LinkCaveat, LinkInput, LinkPair, LinkResult,
+    MakeLocalInput, MakeLocalResult, MatchEvidence, RelinkInput,
+};
+pub use account_rules::{
+    AccountRuleChanges, AccountRuleView, AccountRulesPreview, AccountRulesView, ExplainedSetting,
+    RuleChangeCount, RuleExemptionsInput, RuleRetention, SettingOrigin, UserRulesView, UserSetting,
+    UserSettingChange,
+};
 pub use accounts::{AccountInput, AccountView, AdminRole, PersonView};
+pub use addresses::{
+    AddressConflictList, AddressConflictView, AddressOwnerInput, AddressOwnerView, AliasConversion,
+    AliasConversionInput, AliasConversionList,
+};
 pub use aliases::{AliasInput, AliasPage, AliasView, UnresolvedTarget};
 pub use antivirus::{
     AntivirusRequirement, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
@@ -133,7 +153,7 @@ pub use etrn::{EtrnServerInput, EtrnServerView};
 pub use floating_address::{
     FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
 };
-pub use forwards::{ForwardList, ForwardSource, ForwardView};
+pub use forwards::{ForwardList, ForwardSource, ForwardView, UserForwarding};
 pub use group_activity::{GroupActivity, GroupActivityKind, GroupActivityReport, RecordingPeriod};
 pub use groups::{
     ConditionMatches, GroupCondition, GroupInput, GroupKind, GroupPage, GroupView, Member,
@@ -146,13 +166,21 @@ pub use imports::{
 };
 pub use internet_calendars::{InternetCalendarInput, InternetCalendarView};
 pub use jobs::{BackgroundJob, BackgroundJobList, BackgroundJobState};
-pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
+pub use leavers::{
+    DomainLeaverPolicy, LeaverChoice, LeaverConfirmation, LeaverExemptionInput, LeaverMailInput,
+    LeaverMailView, LeaverPage, LeaverStatus, LeaverStepKind, LeaverStepState, LeaverStepView,
+    LeaverView, ScheduledLeaverStep,
+};
 pub use login_failures::{FailureList, FailureView};
 pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
     MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
 };
 pub use mail_statistics::{MailStatistics, MailTotals, StatisticsInterval};
+pub use mailbox_summaries::{
+    RecoverableItemSummary, RecoverableItemsSummary, RuleActionSummary, RuleSummary,
+    UserRulesSummary,
+};
 pub use mailing_lists::{
     GroupFolderForm, ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView,
     MailingListInput, MailingListPage, MailingListView, MemberImportPreview, MemberImportRow,
@@ -172,6 +200,7 @@ pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
 pub use notice_languages::NoticeLanguageView;
 pub use outlook::{ClientSetupView, DEFAULT_OUTLOOK_PROFILE_PATH, FreeBusyView};
 pub use performance::{NodePerformance, PerformanceHistory, PerformancePeriod, PerformancePoint};
+pub use permissions::AccountPermissions;
 pub use proxy_auth::{ProxyInput, ProxyView};
 pub use quarantine::{
     DigestResult, HeldMessageList, HeldMessagePreview, HeldMessageView, HoldReasonKind,
@@ -195,6 +224,7 @@ pub use resolve::{DeliveryTargetView, ResolutionStepView, ResolutionView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
 pub use rule_targets::RuleTarget;
+pub use saved_rules::SavedAccountRules;
 pub use search_index::SearchIndexRebuild;
 pub use settings::{SettingInput, SettingView};
 pub use sharing::{

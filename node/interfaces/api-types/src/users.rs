@@ -89,7 +89,7 @@ pub struct UserView {
     /// The storage quota in bytes that applies, which is the user's own or the default; null means
     /// unlimited.
     pub effective_quota_bytes: Option<u64>,
-    /// The maximum number of items; null means unlimited.
+    /// The maximum number of items; 0 means unlimited. If null, only an account rule can limit it.
     pub quota_items: Option<u64>,
     /// Whether the user can exchange mail only within the user's own domain.
     pub own_domain_only: bool,

@@ -23,6 +23,7 @@ mod renew;
 mod reply;
 mod state;
 mod status;
+pub mod suspension;
 pub mod withdrawn;
 
 #[cfg(test)]

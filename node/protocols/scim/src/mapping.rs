@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Domain, GroupInfo, Person, SourceState,
-    User, name,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Domain, GroupInfo, Person,
+    SourceState, User, name,
 };
 use serde_json::Value;
 

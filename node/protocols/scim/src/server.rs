@@ -255,9 +255,15 @@ impl Server {
             let tenant = self.tenant(source).await?;
             let actor = Actor::System(format!("SCIM client of {}", tenant.source.name));
             let change = plan(&tenant)?;
+            let mut affected = posthouse_directory::AffectedAccounts::default();
+            tenant.directory.note_affected(&change, &mut affected);
             match tenant.directory.change(actor, change).await {
                 Err(ChangeError::Refused(ChangeRefusedError::ConcurrentModification)) => {}
-                result => return Ok(result.map(|()| tenant)?),
+                result => {
+                    result?;
+                    tenant.directory.follow_account_rules(affected).await;
+                    return Ok(tenant);
+                }
             }
         }
         Err(ScimError::unavailable("too many requests are changing this directory"))

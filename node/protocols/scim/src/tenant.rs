@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, Directory, Document, DocumentSpace,
-    SiteSubject, SourceSpec, SourceState, StoreId, SyncBatch, name::fold, new_id,
+    RuleSubject, SourceSpec, SourceState, StoreId, SyncBatch, name::fold, new_id,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -110,7 +110,7 @@ impl Tenant<'_> {
         let before = before.map(|before| self.to_account(kind, id, before)).transpose()?;
         let mut account = self.to_account(kind, id, &attributes)?;
         self.check(before.as_ref(), &mut account)?;
-        let store = before.is_none().then(|| self.store_for(&account)).flatten();
+        let (store, domain) = if before.is_none() { self.place(&account) } else { (None, None) };
         if let AccountKind::User(user) = &mut account.kind {
             user.store = store;
         }
@@ -118,15 +118,20 @@ impl Tenant<'_> {
             attributes.retain(|name, _| !["id", "schemas", "meta", "members"].contains(&&**name));
         }
         let stored = StoredResource { kind, modified: account.changed, attributes };
-        Ok(self.transaction(vec![account], Vec::new(), Change::put(id, &stored)))
+        let write = self.transaction(vec![account], Vec::new(), Change::put(id, &stored));
+        Ok(match domain {
+            Some(domain) => Change::All(vec![domain, write]),
+            None => write,
+        })
     }
 
-    /// Returns the store for a new user. A client adds a user to groups only after creating it, so
-    /// no group rule matches yet.
-    fn store_for(&self, account: &Account) -> Option<StoreId> {
+    /// Returns the store for a new user, and the change that selects its domain. A client adds a
+    /// user to groups only after creating it, so no group rule matches yet.
+    fn place(&self, account: &Account) -> (Option<StoreId>, Option<Change>) {
         let rules = self.directory.site_rules(self.source.id);
-        let subject = SiteSubject { account, groups: &[], site_attribute: "" };
-        self.directory.mailbox_placer().place_mapped(&rules, subject)
+        let subject = RuleSubject { account, groups: &[], site_attribute: "" };
+        let store = self.directory.mailbox_placer().place_mapped(&rules, subject);
+        (store, self.directory.initial_addressing(&rules, subject))
     }
 
     /// Checks that the required attribute is present and that no other resource has its value.

@@ -352,7 +352,7 @@ pub(crate) fn send_as_changes(
 /// configured.
 pub(crate) fn quota_bytes(context: &AdminContext, given: u64) -> Option<u64> {
     match (given, context.directory.integer(key::QUOTA_BYTES)) {
-        (0, 0) => None,
+        (0, 0) if !crate::rules::uses_templates(context) => None,
         (0, _) => Some(User::UNLIMITED),
         (given, _) => Some(given.min(User::UNLIMITED)),
     }
@@ -406,7 +406,10 @@ pub(crate) fn with_members(group: &Account, add: &[AccountId], remove: &[Account
 }
 
 /// Stores a new account.
-pub async fn put(context: &AdminContext, account: impl Into<Draft>) -> Result<Arc<Account>, AccountError> {
+pub async fn put(
+    context: &AdminContext,
+    account: impl Into<Draft>,
+) -> Result<Arc<Account>, AccountError> {
     put_with(context, account, Vec::new()).await
 }
 

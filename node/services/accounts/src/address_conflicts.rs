@@ -13,8 +13,7 @@ use posthouse_directory::{
 };
 
 use crate::{
-    AccountError, AdminContext, account, address_claims, aliases, forwards, user_forwarding,
-    users,
+    AccountError, AdminContext, account, address_claims, aliases, forwards, user_forwarding, users,
 };
 
 /// The aliases of a user's addresses, and the forwarding that replaces them.

@@ -167,9 +167,9 @@ fn edit_mapped(
 /// not recorded, so that the account keeps following them.
 fn moved(directory: &Directory, account: &Account, domain: DomainId) -> ManualAddressing {
     let addressing = directory.addressing(account.id);
-    let source = directory.sources().into_iter().find(|one| {
-        matches!(account.origin, AccountOrigin::Mapped { source, .. } if source == one.id)
-    });
+    let source = directory.sources().into_iter().find(
+        |one| matches!(account.origin, AccountOrigin::Mapped { source, .. } if source == one.id),
+    );
     let assigned = addressing.rules.domain.or(source.map(|source| source.domain));
     let hosted = |address: &String| directory.hosted_address(address, account.domain);
     let of_entry = directory.entry_addresses(account).first().and_then(hosted);

@@ -130,10 +130,16 @@ impl DemoGenerator {
     /// names that are taken.
     fn free_number(&self, number: u32) -> u32 {
         let mut number = self.first + number;
-        while self.context.directory.user_by_login(&self.address(number)).is_some() {
+        while self.is_taken(number) {
             number += self.total;
         }
         number
+    }
+
+    fn is_taken(&self, number: u32) -> bool {
+        let address = (self.domain.id, name(number).to_lowercase()).into();
+        self.context.directory.user_by_login(&self.address(number)).is_some()
+            || crate::address_claims::check_free(&self.context, &address).is_err()
     }
 
     fn address(&self, number: u32) -> String {

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{
-    Account, AccountFilter, AccountKind, AccountOrigin, Directory, Domain, FormerDomainName, Forwarding, name,
+    Account, AccountFilter, AccountKind, AccountOrigin, Directory, Domain, FormerDomainName,
+    Forwarding, name,
 };
 
 use crate::{AccountError, Conflict, account};

@@ -135,7 +135,8 @@ fn cross_domain_members_error() -> AccountError {
     )
 }
 
-/// Returns whether the group confers rights, mail limits or send-as permission on its members.
+/// Returns whether the group confers rights, mail limits, send-as permission or the values of an
+/// account rule on its members.
 fn confers_privileges(context: &AdminContext, group: &Account) -> bool {
     let rights = match &group.kind {
         AccountKind::Group(info) => info.rights,
@@ -144,6 +145,9 @@ fn confers_privileges(context: &AdminContext, group: &Account) -> bool {
     rights > Rights::None
         || context.directory.own_mail_limits(group.id) != Ok(MailLimits::default())
         || context.directory.send_as(group.id) != SendAs::default()
+        || context
+            .directory
+            .has_account_rule(|rule| rule.group() == Some(group.id) && rule.sets_user_values())
 }
 
 /// Returns the direct and nested members that belong to other domains.

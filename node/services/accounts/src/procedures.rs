@@ -105,6 +105,7 @@ impl<'a> Case<'a> {
         review.found.extend(self.devices().await);
         review.found.extend(self.granted_rights().await);
         review.add(UncheckedPart::Mailbox, self.mail_settings().await);
+        review.found.extend(self.user_forwarding());
         self.review_rules_elsewhere(&mut review).await;
         self.review_outgoing_mail(&mut review).await;
         if self.procedure == Procedure::Offboard {

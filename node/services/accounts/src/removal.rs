@@ -300,8 +300,7 @@ async fn unused_folder_name(
     if let Some(ongoing) = ongoing.filter(|ongoing| ongoing.to == target) {
         return Ok(ongoing.folder);
     }
-    let mut name = format!("Deleted mailbox - {}", owner_name.replace('/', "-"));
-    name.truncate(name.floor_char_boundary(MAX_FOLDER_NAME_BYTES));
+    let name = transfer_folder_name("Deleted mailbox", owner_name);
     let folders = context.stores.mailbox(MailboxId(target.0)).folders().await?;
     let is_free = |name: &String| folders.iter().all(|folder| folder.name != *name);
     let numbered = (2..).map(|number| format!("{name} ({number})"));
@@ -374,4 +373,11 @@ pub async fn remove_and_retain(
     let rights = effective_rights(context, account);
     let change = retained::removal_change(&context.directory, account, rights);
     Ok(context.directory.change(context.caller.actor.clone(), change).await?)
+}
+
+/// Returns a valid name for the folder that receives a mailbox.
+pub(crate) fn transfer_folder_name(prefix: &str, owner_name: &str) -> String {
+    let mut name = format!("{prefix} - {}", owner_name.replace('/', "-"));
+    name.truncate(name.floor_char_boundary(MAX_FOLDER_NAME_BYTES));
+    name
 }

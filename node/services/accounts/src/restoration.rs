@@ -9,9 +9,7 @@ use posthouse_directory::{
 use posthouse_documents::MailboxDocuments;
 use posthouse_retention::retained;
 
-use crate::{
-    AccountError, AdminContext, account, address_claims, rights::effective_rights, users,
-};
+use crate::{AccountError, AdminContext, account, address_claims, rights::effective_rights, users};
 
 /// Creates the user, and returns the former addresses and groups that were not restored.
 ///

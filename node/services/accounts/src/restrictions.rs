@@ -27,7 +27,7 @@ pub fn last_sign_ins(auth: &Authenticator, user: AccountId) -> BTreeMap<String, 
     Service::ALL.iter().filter_map(last).collect()
 }
 
-fn parse_service(keyword: &str) -> Result<Service, AccountError> {
+pub(crate) fn parse_service(keyword: &str) -> Result<Service, AccountError> {
     Service::from_keyword(keyword).ok_or_else(|| {
         let known: Vec<_> = Service::ALL.iter().map(|one| one.keyword()).collect();
         InvalidField::new("protocols", format!("there is no protocol {keyword:?}"))
@@ -43,7 +43,8 @@ pub(crate) fn protocol_changes(
     user: &Account,
     wanted: &BTreeMap<String, bool>,
 ) -> Result<Vec<Change>, AccountError> {
-    let mut disabled = context.auth.disabled_services(user.id);
+    let disabled = context.auth.disabled_services(user.id);
+    let mut switched = Vec::new();
     let mut changes = Vec::new();
     for (keyword, &is_enabled) in wanted {
         let service = parse_service(keyword)?;
@@ -53,13 +54,13 @@ pub(crate) fn protocol_changes(
         if service == Service::Http && !is_enabled {
             check_administrator_remains(context, user.id, "protocols")?;
         }
-        disabled.set_enabled(service, is_enabled);
+        switched.push((service, is_enabled));
         let name = account::qualified_name(&context.directory, user);
         let state = if is_enabled { "on" } else { "off" };
         changes.push(Change::Audit(format!("turned {state} {} for {name}", service.title())));
     }
     if !changes.is_empty() {
-        changes.insert(0, disabled.put(user.id));
+        changes.splice(..0, crate::rules::switch_protocols(context, user.id, &switched)?);
     }
     Ok(changes)
 }

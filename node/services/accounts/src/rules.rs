@@ -63,8 +63,12 @@ pub fn explain(context: &AdminContext, user: Uuid) -> Result<UserRulesView, Acco
     let rules = source.map(|source| directory.account_rules(source)).transpose()?;
     let outcome = directory.outcome_under(&account, &rules.unwrap_or_default())?;
     let generated = directory.addressing(account.id).rules.generated;
-    let case =
-        Case { account: &account, domain: account.domain, outcome: &outcome, generated: &generated };
+    let case = Case {
+        account: &account,
+        domain: account.domain,
+        outcome: &outcome,
+        generated: &generated,
+    };
     let mut settings = Settings::new(context);
     let explained = RuleValue::ALL.into_iter().map(|value| settings.explain(case, value));
     Ok(UserRulesView {

@@ -50,7 +50,10 @@ pub fn validate(
     for target in account::normalise_addresses(directory, user.domain, "to", &input.to)? {
         let mut to = account::qualified(directory, user.domain, &target);
         if name::split(&to).is_none() || name::is_wildcard(&to) {
-            return Err(AccountError::invalid("to", format!("{to:?} is not a valid email address")));
+            return Err(AccountError::invalid(
+                "to",
+                format!("{to:?} is not a valid email address"),
+            ));
         }
         if directory.hosted_address(&to, user.domain).is_some() {
             to = to.to_lowercase();

@@ -90,7 +90,7 @@ impl UserChange {
             user.quota_bytes = account::quota_bytes(context, bytes);
         }
         if let Some(items) = self.quota_items {
-            user.quota_items = (items > 0).then_some(items);
+            user.quota_items = crate::rules::own_item_quota(context, Some(items));
         }
         user.rights = self.rights.map_or(user.rights, Into::into);
         Ok(())

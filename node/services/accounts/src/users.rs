@@ -14,7 +14,9 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Draft, account, restrictions, sites, templates, user_state};
+use crate::{
+    AccountError, AdminContext, Draft, account, restrictions, sites, templates, user_state,
+};
 
 fn mail_limits(input: &UserInput) -> MailLimits {
     MailLimits {
@@ -89,6 +91,9 @@ fn apply_template(
     input.quota_bytes = input.quota_bytes.or(template.quota_bytes);
     input.quota_items = input.quota_items.or(template.quota_items);
     input.own_domain_only |= template.own_domain_only;
+    for (keyword, is_enabled) in &template.protocols {
+        input.protocols.entry(keyword.clone()).or_insert(*is_enabled);
+    }
     input.max_message_bytes = input.max_message_bytes.or(template.max_message_bytes);
     input.site = input.site.take().filter(|site| !site.is_empty()).or(template.site.clone());
     if Rights::from(input.rights) == Rights::None {
@@ -181,7 +186,7 @@ pub async fn plan(
         person: account::validate_person(&input.person)?,
         rights: input.rights.into(),
         quota_bytes: input.quota_bytes.and_then(|bytes| account::quota_bytes(context, bytes)),
-        quota_items: input.quota_items.filter(|items| *items > 0),
+        quota_items: crate::rules::own_item_quota(context, input.quota_items),
         store: Some(sites::new_store(context, input.site.as_deref())?),
         ..User::default()
     };
@@ -319,7 +324,7 @@ pub async fn update(
         person: account::validate_person(&input.person)?,
         rights: input.rights.into(),
         quota_bytes: input.quota_bytes.and_then(|bytes| account::quota_bytes(context, bytes)),
-        quota_items: input.quota_items.filter(|items| *items > 0),
+        quota_items: crate::rules::own_item_quota(context, input.quota_items),
         ..known
     };
     let mut draft =

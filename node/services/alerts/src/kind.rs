@@ -161,7 +161,7 @@ kinds! {
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
     RULE_TARGET_MISSING: "rule_target_missing", "A mail flow rule has no recipient", "/mail-flow-rules",
         Warning, Shared, QUARTER_HOUR, &[];
-    ADDRESS_TAKEN: "address_taken", "An alias takes the mail of a new account", "/aliases",
+    ADDRESS_TAKEN: "address_taken", "An address has several owners", "/aliases",
         Warning, Shared, QUARTER_HOUR, &[];
     COLLECTION_FAILED: "collection_failed", "Mail collection failed", "/collection",
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
@@ -207,8 +207,16 @@ kinds! {
         Critical, Shared, QUARTER_HOUR, &[];
     DIRECTORY_CONFLICT: "directory_conflict", "Directory account conflict", "/sources",
         Warning, Shared, HOUR, &[];
+    ACCOUNT_MATCHES: "account_matches", "Account matches are waiting", "/account-matches",
+        Warning, Shared, HOUR, &[];
     DIRECTORY_GROUP_INCOMPLETE: "directory_group_incomplete", "Directory group is incomplete", "/sources",
         Warning, Shared, HOUR, &[];
+    LEAVERS_UNCONFIRMED: "leavers_unconfirmed", "Departures wait for confirmation", "/leavers",
+        Warning, Shared, AT_ONCE, &[];
+    ACCOUNT_RULE_FAULTY: "account_rule_faulty", "Account rule cannot apply", "/sources",
+        Warning, Shared, HOUR, &[];
+    MAILBOX_MISPLACED: "mailbox_misplaced", "Mailboxes are in the wrong site", "/cluster",
+        Warning, Shared, DAY, &[];
     BLOCK_PENDING: "block_pending", "User is blocked on some nodes only", "/users",
         Warning, Local, AT_ONCE, &[];
     DOMAIN_MEMBERSHIP: "domain_membership", "Active Directory check failed", "/membership",

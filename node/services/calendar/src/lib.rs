@@ -63,6 +63,7 @@ pub use error::CalendarError;
 pub use folder_changes::{FolderActor, NewFolder};
 pub use forward::ForwardRequest;
 pub use free_busy::MAX_FREE_BUSY_RANGE;
+pub use future_meetings::ChangedMeetings;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
 pub use incoming::{
     BookingResult, Invitation, ItipReceiver, KeptMessage, MessageOrigin, MtaHooks, unchanged_note,

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     AccountId, Change, ChangeError, DeletedDeviceUser, DirectoryUpdate, DocumentKey, DocumentSpace,
-    key,
+    LeaverExemption, LeaverStep, key,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
 
@@ -33,6 +33,7 @@ impl DeviceService {
         let mut job = Job::every(LEAVER_INTERVAL, &self.env)
             .wake_on(self.directory.updates(), |update| {
                 matches!(update, DirectoryUpdate::Account(_))
+                    || *update == DirectoryUpdate::Document(DocumentSpace::Departure)
             })
             .only_on_leader(Leadership::WithQuorum, &self.directory, self.node.0);
         while job.next_run().await {
@@ -67,7 +68,8 @@ impl DeviceService {
             if status.is_paused() { status.clock.min(status.guarded_time()) } else { status.clock };
         let has_left = |id, now| self.directory.account(id).is_none_or(|user| user.has_left(now));
         for (account, options) in self.directory.get_all::<UserOptions>() {
-            if options.leaver_wipe_requested && !has_left(account, status.stamp()) {
+            let is_exempt = self.directory.contains::<LeaverExemption>(account);
+            if options.leaver_wipe_requested && (is_exempt || !has_left(account, status.stamp())) {
                 self.cancel_leaver_wipes(account).await?;
             }
         }
@@ -79,6 +81,8 @@ impl DeviceService {
             let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
             accounts.extend(keys.map(|key| device_key(key).0));
         }
+        accounts.retain(|id| !self.directory.defers_leaver_actions(*id));
+        accounts.extend(self.directory.leavers_with_step(LeaverStep::WipeDevices));
         for account in accounts {
             if has_left(account, earliest) && !self.user_options(account).leaver_wipe_requested {
                 self.request_leaver_wipes(account).await?;
@@ -126,7 +130,9 @@ impl DeviceService {
             }
         }
         let user = self.user_name(account);
-        let text = format!("cancelled the automatic device wipes of {user}, who is enabled again");
+        let text = format!(
+            "cancelled the automatic device wipes of {user}, who is enabled again or exempt"
+        );
         self.apply_audited(system_actor(), changes, text).await
     }
 

@@ -1,6 +1,8 @@
 //! The list of findings, which the dashboard, `posthouse status`, the alerts and the gauge
 //! `posthouse_alert` all render. Computing it does not wait for a node that is known to be down.
 
+mod account_rules;
+mod addresses;
 mod antivirus;
 mod backup;
 mod certificate;
@@ -40,6 +42,7 @@ const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlar
 #[derive(Default)]
 pub struct SlowChecks {
     clock: Mutex<Option<TimeSync>>,
+    account_rules: Mutex<Vec<Finding>>,
     mailboxes: Mutex<BTreeMap<GroupId, Vec<Finding>>>,
 }
 
@@ -80,7 +83,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(directory::findings(health));
     all.extend(mail_flow::filters_and_dns(health));
     all.extend(mail_flow::dead_rule_targets(&health.directory));
-    all.extend(mail_flow::taken_addresses(&health.directory));
+    all.extend(addresses::conflicts(&health.directory));
     all.extend(mail_flow::collection(health));
     all.extend(antivirus::findings(health));
     all.extend(health.queue_backlog.finding());
@@ -90,6 +93,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(backup::alerts(health));
     all.extend(backup::missing(health).await);
     all.extend(mailboxes::findings(health));
+    all.extend(health.checks.account_rules.lock().clone());
     all.extend(local_alerts(health));
     all.extend(unreadable_documents(health));
     all.extend(expiry_paused(health));

@@ -54,7 +54,8 @@ pub(super) async fn move_mailboxes(parts: NodeState) {
         match tokio::task::spawn_blocking(move || due_moves(&directory, &by)).await {
             Ok(moves) if moves.is_empty() => job.keep_last_result(),
             Ok(moves) => {
-                if let Err(error) = parts.directory.change(actor.clone(), Change::All(moves)).await {
+                if let Err(error) = parts.directory.change(actor.clone(), Change::All(moves)).await
+                {
                     fail_run(error);
                 }
             }

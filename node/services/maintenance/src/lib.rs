@@ -1,6 +1,7 @@
 //! The periodic upkeep of a node's stores, keys and mailboxes. Each module is one job.
 #![forbid(unsafe_code)]
 
+mod account_rules;
 mod birthdays;
 mod dkim_keys;
 mod documents;
@@ -11,6 +12,7 @@ mod machine_accounts;
 mod old_forwards;
 mod private_meetings;
 mod quota_warnings;
+mod reconnected_accounts;
 mod scrubber;
 mod snooze;
 mod spam_retraining;
@@ -53,11 +55,14 @@ pub fn start(
             .spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
         tasks.spawn_job("inherited-shares", &context, |it| inherited_shares::run(it.parts, it.mta));
     });
+    tasks.spawn_job("account-rules", parts, account_rules::apply);
+    tasks.spawn_job("site-moves", parts, account_rules::move_mailboxes);
     tasks.spawn_job("spam-retraining", parts, spam_retraining::run);
     tasks.spawn_job("team-assignments", parts, team_inboxes::release_assignments);
     tasks.spawn_job("team-notes", parts, team_inboxes::erase_notes);
     tasks.spawn_job("old-forwards", &context, |it| old_forwards::run(it.parts, it.mta));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
+    tasks.spawn_job("reconnected-accounts", parts, reconnected_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
         dkim_keys::run(it.parts, it.queue, stop)
     });

@@ -36,7 +36,10 @@ async fn read_settings(
     let lists = documents.load_cached(DocumentSpace::SenderList).await?;
     let list = lists.get::<SenderList>(mailbox.0).ok().flatten();
     let list = list.and_then(|list| list.resolved(directory).ok());
-    Ok((mailbox, has_rules(directory, documents).await?, list))
+    // The reply of the leaver policy runs with the scripts.
+    let reply = posthouse_directory::LeaverStep::Reply;
+    let replies = directory.is_leaver_step_in_force(AccountId(mailbox.0), reply);
+    Ok((mailbox, replies || has_rules(directory, documents).await?, list))
 }
 
 /// The author of a message, as this server recorded it in the header.

@@ -3,6 +3,7 @@
 //! To add a text, add a row to the table in `notices/texts.rs`. To use it, call
 //! [`Catalogue::for_account`] and then [`Catalogue::format`].
 
+mod leaver_reply;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -15,6 +16,8 @@ use posthouse_store::{MailboxId, Stores};
 
 use crate::template;
 
+pub use leaver_reply::check_leaver_reply;
+pub(crate) use leaver_reply::leaver_reply;
 pub use texts::Text;
 pub use translation::parse_translation;
 

@@ -108,6 +108,7 @@ impl PushService {
 
 fn is_relevant(update: &DirectoryUpdate) -> bool {
     match update {
+        DirectoryUpdate::Document(DocumentSpace::Departure) => true,
         DirectoryUpdate::Document(space) => SPACES.contains(space),
         DirectoryUpdate::Ephemeral(_) => false,
         _ => true,

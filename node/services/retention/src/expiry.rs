@@ -95,12 +95,11 @@ impl ExpiryRunner<'_> {
 
     /// Returns whether a run is due and at least one rule expires mail.
     pub fn is_due(&self) -> bool {
+        let directory = self.directory;
         self.last_run().at.abs_diff(self.now.0) >= RUN_INTERVAL_MS
-            && self
-                .directory
-                .get_all::<RetentionPolicy>()
-                .iter()
-                .any(|(_, rules)| expires_mail(rules))
+            && (directory.get_all::<RetentionPolicy>().iter().any(|(_, rules)| expires_mail(rules))
+                || directory
+                    .has_account_rule(|rule| rule.retention.as_ref().is_some_and(expires_mail)))
     }
 
     fn save_run(&self, run: &ExpiryRun) -> Change {
@@ -154,7 +153,9 @@ impl ExpiryRunner<'_> {
 
     fn rules(&self, account: &Account) -> Result<RetentionPolicy, UnreadableDocument> {
         let own = self.directory.configured_retention(RetentionScope::User(account.id))?;
-        Ok(effective_policy(account, own, self.directory.domain_retention(account.domain)?))
+        let of_domain = self.directory.domain_retention(account.domain)?;
+        let general = self.directory.rule_outcome(account.id)?.retention_over(of_domain);
+        Ok(effective_policy(account, own, general))
     }
 
     async fn expire_mailbox(

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod browse;
+mod empty;
 
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{
@@ -17,16 +18,22 @@ pub use browse::{
     RetainedFolder, RetainedMailboxReader, RetainedMessage, RetainedMessagePage,
     RetainedMessageSummary,
 };
+pub use empty::discard_if_empty;
 
 /// Returns the change that removes an account and retains its mailbox.
 pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) -> Change {
+    record(directory, account, rights).remove_user(account.id)
+}
+
+/// Returns the record of the mailbox of an account that is about to be removed.
+pub fn record(directory: &Directory, account: &Account, rights: Rights) -> RetainedMailbox {
     let mut addresses: Vec<String> = directory.address_of(account).into_iter().collect();
     for address in directory.addresses_of(account.id) {
         if !addresses.iter().any(|known| known.eq_ignore_ascii_case(&address)) {
             addresses.push(address);
         }
     }
-    let retained = RetainedMailbox {
+    RetainedMailbox {
         name: account.name.clone(),
         display_name: account.display_name.clone(),
         domain: Some(account.domain),
@@ -37,8 +44,7 @@ pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) 
         assigned_addresses: account.addresses.clone(),
         groups: local_groups_of(directory, account.id),
         person: account.user().map(|user| user.person.clone()).unwrap_or_default(),
-    };
-    retained.remove_user(account.id)
+    }
 }
 
 /// Returns the local static groups that list the account as a member.

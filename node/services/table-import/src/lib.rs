@@ -20,9 +20,7 @@ mod table;
 mod user_rows;
 
 use posthouse_accounts::{AccountError, AdminContext, users};
-use posthouse_api_types::{
-    ImportInput, ImportReport, ImportRow, InvalidField, RowState,
-};
+use posthouse_api_types::{ImportInput, ImportReport, ImportRow, InvalidField, RowState};
 use posthouse_import::csv;
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};

@@ -10,7 +10,9 @@ use posthouse_accounts::{AccountError, AdminContext, Draft, account, aliases, us
 use posthouse_api_types::{
     AccountInput, ImportRow, ImportSettings, RowKind, RowState, UserForwarding,
 };
-use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, HostedAddress, name};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, HostedAddress, name,
+};
 use posthouse_import::accounts::ImportedList;
 
 use super::{
@@ -255,7 +257,8 @@ impl ListImporter<'_> {
         let Some(user) = owners.iter().find_map(|owner| find(owner.account)) else {
             return Ok(None);
         };
-        let qualify = |to: &String| if to.contains('@') { to.clone() } else { format!("{to}@{host}") };
+        let qualify =
+            |to: &String| if to.contains('@') { to.clone() } else { format!("{to}@{host}") };
         let input = UserForwarding { to: list.members.iter().map(qualify).collect(), copy: false };
         let wanted = user_forwarding::validate(context, &user, &input).map_err(describe)?;
         let primary = directory.address_of(&user).unwrap_or_default();

@@ -3,6 +3,7 @@ import { createRootRoute, createRoute, createRouter, lazyRouteComponent, Outlet 
 import { Shell } from "./parts/shell";
 import { AccessPage } from "./pages/access";
 import { AccountPage } from "./pages/account";
+import { AccountMatchesPage } from "./pages/account-matches";
 import { SharingPage } from "../shared/account/sharing";
 import { AdminAccessPage } from "./pages/admin-access";
 import { AlertsPage } from "./pages/alerts/alerts";
@@ -42,6 +43,7 @@ import { JoinPage } from "./pages/join";
 import { KeepingPage } from "./pages/keeping";
 import { KeptPage } from "./pages/kept/kept";
 import { KerberosPage } from "./pages/kerberos";
+import { LeaversPage } from "./pages/leavers";
 import { LogPage } from "./pages/log";
 import { MailingListsPage } from "./pages/mailing-lists/mailing-lists";
 import { MessageRemovalsPage } from "./pages/message-removals/page";
@@ -96,7 +98,9 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/mailing-lists", component: MailingListsPage }),
   createRoute({ getParentRoute: () => shell, path: "/shared-mailboxes", component: SharedMailboxesPage }),
   createRoute({ getParentRoute: () => shell, path: "/public-folders", component: PublicFoldersPage }),
+  createRoute({ getParentRoute: () => shell, path: "/leavers", component: LeaversPage }),
   createRoute({ getParentRoute: () => shell, path: "/kept", component: KeptPage }),
+  createRoute({ getParentRoute: () => shell, path: "/account-matches", component: AccountMatchesPage }),
   createRoute({ getParentRoute: () => shell, path: "/devices", component: DevicesPage }),
   createRoute({ getParentRoute: () => shell, path: "/outlook", component: OutlookPage }),
   createRoute({ getParentRoute: () => shell, path: "/keeping", component: KeepingPage }),

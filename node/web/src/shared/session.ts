@@ -1,4 +1,5 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { createContext, useContext } from "react";
 
 import { api, Problem, type Schemas } from "./api/client";
 import { t } from "./language";
@@ -26,16 +27,20 @@ export function useSession() {
   });
 }
 
+/** What may be done with the account that the enclosing page or dialog shows. */
+export const PermissionsContext = createContext({ change: true });
+
 /** What the pages offer. The server decides; this only hides what it would refuse. */
 export function useRights() {
   const session = useSession().data;
   const rights = session?.rights ?? "none";
+  const { change } = useContext(PermissionsContext);
   return {
     anyRole: rights !== "none",
     seeAccounts: rights !== "none" && rights !== "help_desk",
     /** Message tracking, the queue and failed sign-ins. */
     diagnose: rights === "help_desk" || rights === "read_only" || rights === "full",
-    changeAccounts: rights === "own_domain" || rights === "full",
+    changeAccounts: change && (rights === "own_domain" || rights === "full"),
     read: rights === "read_only" || rights === "full",
     full: rights === "full",
     searchArchive: Boolean(session?.searches_archive),

@@ -8,9 +8,10 @@ use std::{path::Path, sync::Arc};
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::{Environment, LEVEL, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
-    Domain, DomainId, NodeInfo, SiteAttribute, SiteCondition, SiteReason, SiteRule, SiteRules,
-    SourceId, SourceKind, SourceSpec, SourceState, SourceTls, StoreId, StoreInfo, new_id,
+    Account, AccountKind, AccountRule, AccountRules, AccountState, Actor, Change, DeliveryTarget,
+    Directory, DirectoryOptions, Domain, DomainId, NodeInfo, RuleAttribute, RuleCondition,
+    SiteReason, SourceId, SourceKind, SourceSpec, SourceState, SourceTls, StoreId, StoreInfo,
+    new_id,
 };
 use posthouse_sources::{
     SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, Watermark, preview,
@@ -940,12 +941,12 @@ fn site_rules_select_the_stores_of_new_users_and_rooms() {
 
         let berlin = format!("OU=Berlin,{}", fixture.lab.base_dn);
         let conditions = [
-            SiteCondition::OrganisationalUnit(berlin),
-            SiteCondition::Group(find("staff")?.id),
-            SiteCondition::Attribute { attribute: SiteAttribute::Custom, pattern: "HAM".into() },
+            RuleCondition::OrganisationalUnit(berlin),
+            RuleCondition::Group(find("staff")?.id),
+            RuleCondition::Attribute { attribute: RuleAttribute::Custom, pattern: "HAM".into() },
         ];
-        let rules = conditions.map(|condition| SiteRule { condition, site: "branch".into() });
-        let rules = SiteRules { default_site: None, rules: rules.into() };
+        let rules = conditions.map(|condition| AccountRule::for_site(condition, "branch"));
+        let rules = AccountRules { default_site: None, rules: rules.into() };
         let attributes = [("site_attribute", "employeeType"), ("resource", "title=Room")];
         let attributes = attributes.map(|(field, name)| (field.to_owned(), vec![name.to_owned()]));
         let options = SourceOptions { attributes: attributes.into(), ..SourceOptions::default() };

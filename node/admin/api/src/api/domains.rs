@@ -166,6 +166,9 @@ async fn remove_domain(
         domain_names::check_removal(&context.directory, &domain)?;
     }
     let mut changes = vec![Change::RemoveDomain(domain.id)];
+    if context.directory.contains::<posthouse_directory::LeaverSteps>(domain.id) {
+        changes.push(Change::remove::<posthouse_directory::LeaverSteps>(domain.id));
+    }
     if context.directory.leaver_policy(domain.id) != Ok(LeaverPolicy::default()) {
         changes.push(LeaverPolicy::set(domain.id, None));
     }

@@ -13,10 +13,7 @@ use posthouse_api_types::{
     HeldMessageList, HeldMessagePreview, MailingListInput, MailingListPage, MailingListView,
     ModerationInput,
 };
-use posthouse_directory::{
-    Account, Change, MailingList, MemberStatus, ReplyToMode,
-    name,
-};
+use posthouse_directory::{Account, Change, MailingList, MemberStatus, ReplyToMode, name};
 use posthouse_mta::{List, ListError, MailingLists, Requester};
 use posthouse_store::HeldMessage;
 use uuid::Uuid;

@@ -75,7 +75,8 @@ impl RetentionTarget {
         context: &HttpContext,
         account: &posthouse_directory::Account,
     ) -> Result<Self, Problem> {
-        let mut inherited = context.directory.domain_retention(account.domain)?;
+        let of_domain = context.directory.domain_retention(account.domain)?;
+        let mut inherited = context.directory.rule_outcome(account.id)?.retention_over(of_domain);
         if account.is_public() {
             inherited = RetentionPolicy {
                 recoverable_items: inherited.recoverable_items,

@@ -29,6 +29,7 @@ const LINE_FIELDS: &[(&str, &[&str])] = &[
 const TEXT_FIELDS: &[(&str, &[&str])] = &[
     ("AccountInput", &["description"]),
     ("DomainInput", &["description"]),
+    ("DomainLeaverPolicy", &["reply_text"]),
     ("UpdateDownloadInput", &["url"]),
     ("JoinInput", &["base", "user_filter"]),
     ("RelayInput", &["ca"]),

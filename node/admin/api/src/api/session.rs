@@ -8,7 +8,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_accounts::user_state;
+use posthouse_accounts::{permissions, user_state};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AdminRole, FailureView};
 use posthouse_auth::{
@@ -66,6 +66,8 @@ pub(crate) struct CurrentUser {
     domain: Option<Uuid>,
     /// The caller's administrative rights.
     rights: AdminRole,
+    /// The roles that the caller may give to users and groups.
+    grantable_roles: Vec<AdminRole>,
     /// The authentication mechanism.
     mechanism: String,
     /// Whether the password is stored locally and can be changed here.
@@ -114,6 +116,7 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> CurrentUser {
         domain: account.map(|account| account.domain.0),
         // The admin console offers its pages for repairs only to a user with rights.
         rights: caller.rights.max(caller.repair_rights).into(),
+        grantable_roles: permissions::grantable_roles(&caller.administrator()),
         mechanism: caller.mechanism.clone(),
         local_password: user.is_some_and(|user| user.password.is_some()),
         can_change_password: account.is_some_and(|one| context.auth.can_change_password(one)),

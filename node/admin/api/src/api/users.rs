@@ -19,7 +19,8 @@ use posthouse_accounts::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    MailboxPurpose, Memberships, PersonView, RemovalView, UserForwarding, UserInput, UserPage, UserView,
+    MailboxPurpose, Memberships, PersonView, RemovalView, UserForwarding, UserInput, UserPage,
+    UserView,
 };
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{Account, AccountId, MailLimits, User};
@@ -81,7 +82,10 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         effective_rights: context.directory.rights(account.id).into(),
         quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
         effective_quota_bytes: context.directory.quota(account).0,
-        quota_items: user.quota_items.filter(|items| *items > 0),
+        quota_items: user
+            .quota_items
+            .filter(|items| *items > 0)
+            .map(|items| if items < User::UNLIMITED { items } else { 0 }),
         own_domain_only: limits.own_domain_only,
         effective_own_domain_only: effective.own_domain_only,
         max_message_bytes: limits.message_bytes,

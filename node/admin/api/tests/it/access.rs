@@ -146,6 +146,7 @@ async fn help_desk_reaches_only_its_operations() {
     let node = TestNode::start().await;
     let id = node.user("desk", Rights::HelpDesk, node.domain).await;
     let expected = [
+        "GET /accounts/{id}/permissions",
         "GET /api-tokens",
         "GET /domains",
         "GET /failures",
@@ -157,13 +158,18 @@ async fn help_desk_reaches_only_its_operations() {
         "GET /sites",
         "GET /users",
         "GET /users/{id}",
+        "GET /users/{id}/applied-rules",
+        "GET /users/{id}/devices",
+        "GET /users/{id}/memberships",
         "PUT /users/{id}/must-change-password",
         "PUT /users/{id}/password",
+        "GET /users/{id}/recoverable-items/summary",
+        "GET /users/{id}/rules/summary",
         "POST /users/{id}/sign-out",
         "POST /users/{id}/unlock",
     ];
     let mut with_session = expected.to_vec();
-    with_session.splice(1..1, ["POST /api-tokens", "DELETE /api-tokens/{id}"]);
+    with_session.splice(2..2, ["POST /api-tokens", "DELETE /api-tokens/{id}"]);
     for (mut client, expected) in [
         (session(&node, "desk").await, with_session),
         (token_client(&node, id, "help_desk").await, expected.to_vec()),

@@ -82,7 +82,11 @@ async fn primary_address_changes_only_on_request() {
         (json!({"primary_address": "aide"}), "aide", json!(["aide", "help"])),
         (json!({"addresses": ["help"]}), "support", json!(["help"])),
         (json!({"name": "desk"}), "desk", json!(["help", "support"])),
-        (json!({"name": "x", "primary_address": "desk"}), "desk", json!(["desk", "help", "support"])),
+        (
+            json!({"name": "x", "primary_address": "desk"}),
+            "desk",
+            json!(["desk", "help", "support"]),
+        ),
     ] {
         let user = edit(&mut admin, &path, fields.clone(), 200).await;
         assert_eq!(user["mail"], format!("{primary}@example.test"), "{fields}");
@@ -111,7 +115,11 @@ async fn primary_address_of_a_mapped_user_follows_the_directory_unless_it_is_cho
         (json!({"primary_address": ""}), "", "anna.berg@example.test"),
     ] {
         let user = edit(&mut admin, "users/anna", fields.clone(), 200).await;
-        assert_eq!(json!([user["primary_address"], user["mail"]]), json!([chosen, mail]), "{fields}");
+        assert_eq!(
+            json!([user["primary_address"], user["mail"]]),
+            json!([chosen, mail]),
+            "{fields}"
+        );
     }
 }
 

@@ -40,7 +40,8 @@ async fn run_job(node: &TestNode) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn policy_is_validated() {
     let node = TestNode::start().await;
-    let (mut admin, path) = (node.command_line(), format!("domains/{}/leaver-policy", node.domain.0));
+    let (mut admin, path) =
+        (node.command_line(), format!("domains/{}/leaver-policy", node.domain.0));
     let step = |step: &str, days: u32| json!({"step": step, "after_days": days});
     for (steps, text) in [
         (vec![step("remove", 0)], ""),

@@ -2,7 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod access;
+mod account_links;
+mod account_rules;
 mod activesync_login;
+mod addresses;
 mod admin_factor;
 mod admin_networks;
 mod administration;
@@ -20,6 +23,7 @@ mod domain_isolation;
 mod forwards;
 mod groups;
 mod jobs;
+mod leavers;
 mod limits;
 mod mail_flow;
 mod mail_settings;
@@ -32,6 +36,7 @@ mod password_resets;
 mod persistent_sessions;
 mod procedures;
 mod relay;
+mod roles;
 mod scripting;
 mod secrets;
 mod session;

@@ -172,7 +172,11 @@ async fn valid_rows_are_imported_and_errors_name_their_column() {
             "from the template: anna.berg@example.test is already used in line 2",
         ),
         ("carl;;;anna;;", "bad", "E-Mail: anna@example.test is already used in line 2"),
-        ("dora;;;info;;", "bad", "E-Mail: info@example.test belongs to the contact desk@example.test"),
+        (
+            "dora;;;info;;",
+            "bad",
+            "E-Mail: info@example.test belongs to the contact desk@example.test",
+        ),
         ("emil;;;e@other.test;;", "bad", "E-Mail: e@other.test is not in a local domain"),
         (
             "fritz@other.test;;;;;",

@@ -31,7 +31,7 @@ use posthouse_directory::{
 use posthouse_http::Peer;
 use posthouse_jobs::NodeState;
 use posthouse_mta::Mta;
-use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
+use posthouse_store::{DeletedItemRetention, MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
 use tower::ServiceExt;
 
@@ -120,6 +120,10 @@ impl TestNode {
     }
 
     pub async fn start_in(folder: &Path) -> Self {
+        Self::start_with_retention(folder, DeletedItemRetention::default()).await
+    }
+
+    pub async fn start_with_retention(folder: &Path, retention: DeletedItemRetention) -> Self {
         let env = Environment::real();
         let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
@@ -149,7 +153,7 @@ impl TestNode {
             rcgen::CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
         let certificate = certificate.self_signed(&key).unwrap().pem();
         let tls = ServerTls::new(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
-        let stores = Stores::single(store);
+        let stores = Stores::single_with_retention(store, retention);
         let calendar = Arc::new(CalendarService {
             directory: directory.clone(),
             stores: stores.clone(),

@@ -80,7 +80,8 @@ pub(crate) async fn run(session: &CliSession, command: LeaversCommand) -> Result
             let path = format!("users/{}/leaver-exemption", session.id("users", &name).await?);
             let response = session.put(&path, &LeaverExemptionInput { exempt: !off }).await?;
             let verb = if off { "is not" } else { "is" };
-            session.print_success(&format!("{name} {verb} exempt from the leaver policy."), &response)
+            session
+                .print_success(&format!("{name} {verb} exempt from the leaver policy."), &response)
         }
     }
 }

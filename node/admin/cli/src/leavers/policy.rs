@@ -21,7 +21,9 @@ struct Period(Option<u16>);
 fn parse_period(text: &str) -> Result<Period, &'static str> {
     match text {
         "off" => Ok(Period(None)),
-        days => days.parse().map(|days| Period(Some(days))).or(Err("expected a number of days, or off")),
+        days => {
+            days.parse().map(|days| Period(Some(days))).or(Err("expected a number of days, or off"))
+        }
     }
 }
 
@@ -80,7 +82,10 @@ impl PolicyArguments {
             policy.steps.retain(|other| other.step != step);
             policy.steps.extend(days.map(|after_days| ScheduledLeaverStep { step, after_days }));
         }
-        DomainLeaverPolicy { reply_text: self.reply_text.clone().unwrap_or(policy.reply_text), ..policy }
+        DomainLeaverPolicy {
+            reply_text: self.reply_text.clone().unwrap_or(policy.reply_text),
+            ..policy
+        }
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
     {
         return Err(Error::Status(status::DEVICE_INFORMATION_REQUIRED));
     }
-    let policy = Policy::load(&session.server.directory);
+    let policy = Policy::load(&session.server.directory, key.0);
     let step = next_step(&policy, key, wanted)?;
     if let Step::Acknowledged { stage, refusal } = step {
         // The record only informs administrators, so a device can provision without a quorum.

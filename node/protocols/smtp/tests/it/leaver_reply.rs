@@ -1,8 +1,8 @@
 //! Tests the automatic reply of the leaver policy.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, Change, Departure, DepartureState, LeaverSchedule,
-    LeaverStep, LeaverSteps, Rights, SourceId, SourceState, User, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, Change, Departure, DepartureState,
+    LeaverSchedule, LeaverStep, LeaverSteps, Rights, SourceId, SourceState, User, new_id,
 };
 use posthouse_filter::rules::StoredScript;
 
@@ -18,7 +18,8 @@ async fn deliver(site: &TestServer, sender: &str, fields: &str) {
 async fn anna_leaves(site: &TestServer) -> AccountId {
     let anna = site.directory.replicated_account(AccountId(site.mailbox("anna").0)).unwrap();
     let (id, since) = (anna.id, site.directory.environment().clock.now());
-    let origin = AccountOrigin::Mapped { source: SourceId(new_id()), key: vec![1], dn: "cn=a".into() };
+    let origin =
+        AccountOrigin::Mapped { source: SourceId(new_id()), key: vec![1], dn: "cn=a".into() };
     let kind = AccountKind::User(User::default());
     site.change(Change::PutAccount(Box::new(Account { origin, kind, ..anna }))).await;
     site.change(Change::SetState { account: id, state: SourceState::Disabled.encode() }).await;

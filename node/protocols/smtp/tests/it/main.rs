@@ -22,6 +22,7 @@ mod hostile;
 mod imip;
 mod instructions;
 mod journaling;
+mod leaver_reply;
 mod leavers;
 mod legacy_tls;
 mod log;

@@ -52,7 +52,11 @@ pub async fn confirm(
 }
 
 /// Exempts a user from the leaver policy, or ends the exemption.
-pub async fn set_exempt(context: &AdminContext, id: Uuid, exempt: bool) -> Result<(), AccountError> {
+pub async fn set_exempt(
+    context: &AdminContext,
+    id: Uuid,
+    exempt: bool,
+) -> Result<(), AccountError> {
     let directory = &context.directory;
     let user = account::find_modifiable(context, "user", id)?;
     if directory.contains::<LeaverExemption>(user.id) == exempt {

@@ -64,7 +64,8 @@ pub async fn set_policy(
     let policy = validate_steps(input)?;
     let entry =
         format!("set the leaver policy of {}: {}", domain.name, steps::describe(&policy.days));
-    commit(context, vec![Change::put_unless_default(domain.id, &policy), Change::Audit(entry)]).await
+    commit(context, vec![Change::put_unless_default(domain.id, &policy), Change::Audit(entry)])
+        .await
 }
 
 fn validate_steps(input: &DomainLeaverPolicy) -> Result<LeaverSteps, InvalidField> {

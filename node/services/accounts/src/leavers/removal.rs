@@ -35,7 +35,8 @@ pub(super) async fn prepare(
         addresses: extra.cloned().collect(),
         groups,
     });
-    let entry = format!("started the removal of the leaver {}", address_or_name(directory, account));
+    let entry =
+        format!("started the removal of the leaver {}", address_or_name(directory, account));
     let removal = retained::removal_change(directory, account, effective_rights(context, account));
     Ok(Change::All(vec![record.save(vec![entry]), removal]))
 }

@@ -6,8 +6,9 @@ use posthouse_api_types::LeaverStepState;
 use posthouse_archive::MailboxHolds;
 use posthouse_calendar::{CalendarError, CalendarService, ChangedMeetings};
 use posthouse_directory::{
-    Account, AccountId, AccountOrigin, Change, Departure, DepartureState, Directory, LeaverExemption, LeaverMail,
-    LeaverSchedule, LeaverStep, LeaverSteps, Presence, SourceKind, SourceState,
+    Account, AccountId, AccountOrigin, Change, Departure, DepartureState, Directory,
+    LeaverExemption, LeaverMail, LeaverSchedule, LeaverStep, LeaverSteps, Presence, SourceKind,
+    SourceState,
 };
 use posthouse_store::{CallError, StoreError};
 
@@ -163,7 +164,8 @@ pub(super) fn switch_steps(
         stays
     });
     let now = directory.clock_status().stamp();
-    let new: Vec<_> = wanted.into_iter().filter(|step| !departure.done.contains_key(step)).collect();
+    let new: Vec<_> =
+        wanted.into_iter().filter(|step| !departure.done.contains_key(step)).collect();
     for step in new {
         departure.done.insert(step, now);
         let is_for_manager = matches!(step, LeaverStep::ManagerAccess | LeaverStep::ManagerForward);
@@ -258,7 +260,8 @@ async fn undo(
     let mut entries = Vec::new();
     // A cancellation can have been interrupted before it was recorded.
     let step = LeaverStep::CancelMeetings;
-    let was_due = departure.agreed.get(&step).is_some_and(|days| is_due(directory, departure, *days));
+    let was_due =
+        departure.agreed.get(&step).is_some_and(|days| is_due(directory, departure, *days));
     let has_cancelled = was_due || departure.done.contains_key(&step);
     if let Some(removal) = departure.removal.as_ref().filter(|_| is_same_person) {
         removal::restore(context, &account, removal).await?;

@@ -9,9 +9,9 @@ use posthouse_api_types::{
 use posthouse_archive::Hold;
 use posthouse_calendar::CalendarService;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, DeliveryTarget, Departure,
-    GroupInfo, LeaverMail, LeaverPolicy, LeaverStep, Rights, Share, ShareAccess, SourceAttributes,
-    SourceId, SourceKind, SourceSpec, SourceState, SyncBatch, User, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, DeliveryTarget,
+    Departure, GroupInfo, LeaverMail, LeaverPolicy, LeaverStep, Rights, Share, ShareAccess,
+    SourceAttributes, SourceId, SourceKind, SourceSpec, SourceState, SyncBatch, User, new_id,
 };
 use posthouse_testkit::{TestNode, actor, allow_all_recipients};
 
@@ -50,7 +50,8 @@ impl Company {
     }
 
     async fn set_steps(&self, steps: &[(Step, u16)]) {
-        let steps = steps.iter().map(|&(step, after_days)| ScheduledLeaverStep { step, after_days });
+        let steps =
+            steps.iter().map(|&(step, after_days)| ScheduledLeaverStep { step, after_days });
         let input = DomainLeaverPolicy { steps: steps.collect(), reply_text: String::new() };
         leavers::set_policy(&self.admin, &self.node.directory.domains()[0], &input).await.unwrap();
     }
@@ -126,13 +127,20 @@ async fn default_policy_changes_nothing() {
     company.leave(&anna).await;
     company.pass(1_000).await;
     assert_eq!(company.status(&anna), LeaverStatus::Running);
-    assert_eq!((company.recipients(&anna), company.access(company.ben, &anna)), (vec![anna.id], None));
+    assert_eq!(
+        (company.recipients(&anna), company.access(company.ben, &anna)),
+        (vec![anna.id], None)
+    );
 }
 
 #[tokio::test]
 async fn derived_steps_start_on_their_day_and_end_with_the_return() {
-    let steps =
-        [(Step::ManagerAccess, 0), (Step::ManagerForward, 0), (Step::EndShares, 0), (Step::Reject, 30)];
+    let steps = [
+        (Step::ManagerAccess, 0),
+        (Step::ManagerForward, 0),
+        (Step::EndShares, 0),
+        (Step::Reject, 30),
+    ];
     let company = Company::start(&steps).await;
     let (anna, ben) = (company.hire("anna").await, company.ben);
     let carl = AccountId(company.node.mailbox("carl").0);

@@ -76,7 +76,8 @@ impl Leaver {
 
     pub(super) fn view(&self, directory: &Directory) -> LeaverView {
         let departure = &self.record.departure;
-        let planned = self.policy.days.iter().filter(|(step, _)| !departure.done.contains_key(*step));
+        let planned =
+            self.policy.days.iter().filter(|(step, _)| !departure.done.contains_key(*step));
         let planned = planned.map(|(&step, &after_days)| {
             let state = match self.lacks_consent(step) {
                 true => LeaverStepState::Unconfirmed,
@@ -157,7 +158,11 @@ pub fn timeline(context: &AdminContext, id: Uuid) -> Result<LeaverView, AccountE
     Ok(user_view(directory, &account, status, steps))
 }
 
-fn removed_view(context: &AdminContext, id: AccountId, departure: &Departure) -> Option<LeaverView> {
+fn removed_view(
+    context: &AdminContext,
+    id: AccountId,
+    departure: &Departure,
+) -> Option<LeaverView> {
     departure.removal.as_ref()?;
     let retained = context.directory.retained_mailbox(id).ok()??;
     retained.domain.filter(|domain| context.caller.can_see(*domain))?;
@@ -195,7 +200,11 @@ pub(super) fn page(mut all: Vec<LeaverView>, offset: usize) -> LeaverPage {
 }
 
 /// Returns the timelines that would change under `policy`.
-pub(super) fn affected_by(directory: &Directory, domain: DomainId, policy: &LeaverSteps) -> LeaverPage {
+pub(super) fn affected_by(
+    directory: &Directory,
+    domain: DomainId,
+    policy: &LeaverSteps,
+) -> LeaverPage {
     let leavers = Leaver::all(directory).filter(|leaver| leaver.account.domain == domain);
     let changed = leavers.filter_map(|leaver| {
         let before = leaver.view(directory);

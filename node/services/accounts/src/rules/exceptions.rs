@@ -18,7 +18,9 @@ pub async fn set_exemptions(
     let directory = &context.directory;
     let account = account::find_modifiable(context, "user", user)?;
     if context.caller.rights != Rights::Full {
-        return Err(AccountError::forbidden("only a full administrator can exempt users from rules"));
+        return Err(AccountError::forbidden(
+            "only a full administrator can exempt users from rules",
+        ));
     }
     if account.origin == AccountOrigin::Local {
         return Err(AccountError::invalid("exempt", "account rules do not apply to local users"));

@@ -158,7 +158,9 @@ pub(crate) fn parse_condition(
             Ok(RuleCondition::Group(AccountId(id)))
         }
         _ if is_full_name(&value, source) => Ok(RuleCondition::OrganisationalUnit(value)),
-        _ => Err(invalid("enter the full distinguished name, such as OU=Hamburg,DC=example,DC=com")),
+        _ => {
+            Err(invalid("enter the full distinguished name, such as OU=Hamburg,DC=example,DC=com"))
+        }
     }
 }
 

@@ -157,7 +157,9 @@ fn consequences(blocked: &[String], shorter_retention: usize) -> impl Iterator<I
     let names = blocked.iter().take(MAX_NAMES).cloned().collect::<Vec<_>>().join(", ");
     let blocked = (!blocked.is_empty()).then(|| {
         let count = blocked.len();
-        format!("users who cannot move, as their name is taken in the new domain: {count} ({names})")
+        format!(
+            "users who cannot move, as their name is taken in the new domain: {count} ({names})"
+        )
     });
     let retention = (shorter_retention > 0).then(|| {
         format!("users whose mail would be deleted earlier than now: {shorter_retention}")

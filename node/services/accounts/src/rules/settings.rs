@@ -65,7 +65,8 @@ impl<'a> Settings<'a> {
     pub(super) fn effective(&mut self, case: Case<'_>, value: RuleValue) -> Result<UserSetting> {
         let (context, default_quota) = (self.context, self.quota_bytes);
         let (directory, id, outcome) = (&context.directory, case.account.id, case.outcome);
-        let quota = || case.account.user().map_or((None, None), |it| outcome.quota(it, default_quota));
+        let quota =
+            || case.account.user().map_or((None, None), |it| outcome.quota(it, default_quota));
         Ok(match value {
             RuleValue::Template => {
                 UserSetting::Template(outcome.template().map(|template| template.name.clone()))
@@ -76,21 +77,23 @@ impl<'a> Settings<'a> {
             ),
             RuleValue::QuotaBytes => UserSetting::QuotaBytes(quota().0),
             RuleValue::QuotaItems => UserSetting::QuotaItems(quota().1),
-            RuleValue::OwnDomainOnly => {
-                UserSetting::OwnDomainOnly(directory.mail_limits_under(id, outcome)?.own_domain_only)
-            }
+            RuleValue::OwnDomainOnly => UserSetting::OwnDomainOnly(
+                directory.mail_limits_under(id, outcome)?.own_domain_only,
+            ),
             RuleValue::MaxMessageBytes => {
                 let bytes = directory.mail_limits_under(id, outcome)?.message_bytes;
                 UserSetting::MaxMessageBytes(bytes.or(self.defaults(case.domain)?.message_bytes))
             }
             RuleValue::Protocols => {
                 let own = context.auth.own_disabled_services(id);
-                let is_off = |one: &&Service| own.contains(**one) || outcome.disables(one.keyword());
+                let is_off =
+                    |one: &&Service| own.contains(**one) || outcome.disables(one.keyword());
                 let off = Service::ALL.iter().filter(is_off);
                 UserSetting::Protocols(off.map(|one| one.keyword().to_owned()).collect())
             }
             RuleValue::Retention => {
-                let inherited = outcome.retention_over(self.defaults(case.domain)?.retention.clone());
+                let inherited =
+                    outcome.retention_over(self.defaults(case.domain)?.retention.clone());
                 let own = directory.configured_retention(RetentionScope::User(id))?;
                 UserSetting::Retention(own.with_defaults(inherited).into())
             }

@@ -1,5 +1,6 @@
 use posthouse_api_types::{
-    AccountRulesPreview, AccountRulesView, RuleExemptionsInput, SettingOrigin, Template, UserSetting,
+    AccountRulesPreview, AccountRulesView, RuleExemptionsInput, SettingOrigin, Template,
+    UserSetting,
 };
 use posthouse_auth::Service;
 use posthouse_directory::{
@@ -78,7 +79,13 @@ impl Company {
 
     fn batch(&self, upserts: Vec<Account>, disables: Vec<(AccountId, String)>) -> Change {
         let source = self.source.id;
-        Change::Sync(Box::new(SyncBatch { source, upserts, disables, watermark: None, problem: None }))
+        Change::Sync(Box::new(SyncBatch {
+            source,
+            upserts,
+            disables,
+            watermark: None,
+            problem: None,
+        }))
     }
 
     /// Stores entries and applies the rules, as a sync does.

@@ -94,11 +94,7 @@ pub fn misplaced(context: &AdminContext) -> MailboxPlacementPage {
 }
 
 /// Returns the site that each user and room of a source would have under `rules`.
-pub fn preview(
-    context: &AdminContext,
-    source: SourceId,
-    rules: &RuleSet,
-) -> MailboxPlacementPage {
+pub fn preview(context: &AdminContext, source: SourceId, rules: &RuleSet) -> MailboxPlacementPage {
     let directory = &context.directory;
     let survey = Survey::new(directory);
     let entries = directory.accounts_of(source);

@@ -14,7 +14,8 @@ use crate::{
 pub fn view(directory: &Directory, rules: &RuleSet) -> SiteRulesView {
     let with_site = rules.stored().rules.iter().filter(|rule| rule.site.is_some());
     let views = with_site.map(|rule| {
-        let AccountRuleView { kind, value, group_name, site, .. } = form::rule_view(directory, rule);
+        let AccountRuleView { kind, value, group_name, site, .. } =
+            form::rule_view(directory, rule);
         SiteRuleView { kind, value, group_name, site }
     });
     SiteRulesView {
@@ -69,7 +70,8 @@ fn with_sites(stored: &AccountRules, sites: &AccountRules) -> AccountRules {
     };
     let (mut rules, mut rest) = (Vec::new(), stored.rules.as_slice());
     for wanted in &sites.rules {
-        let is_same = |rule: &AccountRule| rule.site.is_some() && rule.condition == wanted.condition;
+        let is_same =
+            |rule: &AccountRule| rule.site.is_some() && rule.condition == wanted.condition;
         let found = rest.iter().position(is_same).map(|position| rest.split_at(position));
         match found {
             Some((skipped, [rule, following @ ..])) => {

@@ -28,12 +28,14 @@ fn is_in_use(directory: &Directory, account: AccountId) -> bool {
 /// accounts. The mailboxes of disabled accounts stay where they are.
 pub fn due_moves(directory: &Directory, actor: &Actor) -> Vec<Change> {
     let moves = directory.moves();
-    let room = MAX_OPEN_MOVES.saturating_sub(moves.iter().filter(|it| !it.state.is_final()).count());
+    let room =
+        MAX_OPEN_MOVES.saturating_sub(moves.iter().filter(|it| !it.state.is_final()).count());
     if room == 0 || is_open(directory) != Some(true) {
         return Vec::new();
     }
     let now = directory.environment().clock.now();
-    let recent = moves.iter().filter(|it| Duration::from_millis(now.0.abs_diff(it.changed.0)) < PAUSE);
+    let recent =
+        moves.iter().filter(|it| Duration::from_millis(now.0.abs_diff(it.changed.0)) < PAUSE);
     let recent: HashSet<_> = recent.map(|one| one.account).collect();
     let mut survey = Survey::new(directory);
     let due = survey.misplaced().into_iter().filter_map(|mailbox| {

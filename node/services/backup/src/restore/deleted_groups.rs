@@ -119,8 +119,16 @@ impl DeletedGroups {
                 format!("{} has been created again: rename or delete that one first", view.name),
             ));
         }
-        if let Some(address) = self.directory.address_taken_by_alias(None, &account) {
-            let text = format!("the alias {address} takes its mail: rename or delete that first");
+        if let Some(rival) = self.directory.rival_owners(&account).first()
+            && let Some(owner) = self.directory.account(rival.account)
+        {
+            let kind =
+                if matches!(owner.kind, AccountKind::Alias(_)) { "alias" } else { "account" };
+            let text = format!(
+                "{} belongs to the {kind} {} now: free the address first",
+                self.directory.full_address(&rival.address),
+                self.qualified_name(&owner)
+            );
             return Err(invalid("id", text));
         }
         let mut changes = vec![Change::PutAccount(Box::new(account))];

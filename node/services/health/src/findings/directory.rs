@@ -31,6 +31,8 @@ fn unsynchronised_users(health: &Health, source: &SourceSpec) -> Option<Finding>
 
 pub(super) fn findings(health: &Health) -> Vec<Finding> {
     let mut all = pending_blocks(health);
+    all.extend(waiting_matches(health));
+    all.extend(unconfirmed_leavers(health));
     let sources = health.directory.sources();
     for source in sources.iter().filter(|source| source.enabled) {
         if !source.problem.is_empty() {
@@ -74,6 +76,15 @@ pub(super) fn findings(health: &Health) -> Vec<Finding> {
         all.push(Finding::new(kind::KEYTAB_MISSING, "", message, remedy));
     }
     all
+}
+
+fn unconfirmed_leavers(health: &Health) -> Option<Finding> {
+    let (count, domains) = posthouse_accounts::leavers::count_unconfirmed(&health.directory);
+    let domains = Vec::from_iter(domains).join(", ");
+    let message = format!("departures that wait for confirmation: {count}, in {domains}");
+    let remedy = "Review and confirm them under Accounts › Leavers, or run posthouse leavers list and \
+        posthouse leavers confirm.";
+    (count > 0).then(|| Finding::new(kind::LEAVERS_UNCONFIRMED, "", message, remedy))
 }
 
 /// Reports the blocks that are in force on this node and not yet in the directory. The findings
@@ -138,4 +149,13 @@ fn incomplete_groups(health: &Health, source: &SourceSpec) -> Vec<Finding> {
         ));
     }
     all
+}
+
+/// Reports the new directory entries that probably belong to existing accounts.
+fn waiting_matches(health: &Health) -> Option<Finding> {
+    let count = posthouse_accounts::links::waiting_matches(&health.directory);
+    let message = format!("new directory entries probably belong to existing accounts ({count})");
+    let remedy =
+        "Link or dismiss them under Accounts › Account matches, or run posthouse user matches.";
+    (count > 0).then(|| Finding::new(kind::ACCOUNT_MATCHES, "", message, remedy))
 }

@@ -3,10 +3,9 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use posthouse_accounts::account::qualified_name;
 use posthouse_alerts::{Finding, kind};
 use posthouse_collection::{CollectionAccount, CollectionResult};
-use posthouse_directory::{DeliveryTarget, Directory};
+use posthouse_directory::Directory;
 use posthouse_filter::rules::mail_rules;
 use posthouse_mta::{is_dead_address, queue::OutboundPolicy};
 
@@ -66,30 +65,6 @@ pub(super) fn dead_rule_targets(directory: &Directory) -> Vec<Finding> {
         Finding::new(kind::RULE_TARGET_MISSING, address, message, remedy)
     };
     addresses.iter().filter(|address| is_dead_address(directory, address)).map(finding).collect()
-}
-
-/// Reports the aliases that already had an address when its account was created or took it over, for
-/// example by a synchronisation. An alias that was changed later is a deliberate forward.
-pub(super) fn taken_addresses(directory: &Directory) -> Vec<Finding> {
-    let remedy = "Remove the alias under Accounts › Aliases. To keep it as a forward, change its \
-        description.";
-    let mut all = Vec::new();
-    for (alias, owner) in directory.aliases_with_owners() {
-        let Some(owner) = owner else { continue };
-        let reused = directory.address_reused_at(alias.domain, &alias.name);
-        if alias.changed >= owner.created && reused.is_none_or(|at| at < alias.changed) {
-            continue;
-        }
-        let address = qualified_name(directory, &alias);
-        if directory.resolve(&address).targets != [DeliveryTarget::Mailbox(owner.id)] {
-            let message = format!(
-                "The alias {address} takes the mail of {}, which got this address later.",
-                qualified_name(directory, &owner)
-            );
-            all.push(Finding::new(kind::ADDRESS_TAKEN, &address, message, remedy));
-        }
-    }
-    all
 }
 
 /// Reports the private addresses that appear to pass on mail from the Internet.

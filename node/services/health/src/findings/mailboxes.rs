@@ -57,6 +57,7 @@ fn shares_across_organisations(health: &Health) -> Option<Finding> {
 /// Examines the mailboxes of all stores. A store that does not respond keeps its findings, and fails
 /// the job's run.
 pub async fn scan_mailboxes(health: &Health) {
+    super::account_rules::scan(health).await;
     let stores = health.stores.all();
     health.checks.mailboxes.lock().retain(|store, _| stores.contains(store));
     for store in stores {

@@ -412,6 +412,14 @@ texts! {
     ListUnverified "list.approval.unverified":
         "{address} (not authenticated, may be forged)",
         "{address} (nicht authentifiziert, möglicherweise gefälscht)";
+    LeaverReply "leaver.reply":
+        "{name} does not read this mailbox at present.",
+        "{name} liest dieses Postfach zurzeit nicht.";
+    LeaverReplyWithManager "leaver.reply.manager":
+        "{name} does not read this mailbox at present. Please contact {manager} \
+         ({manager_address}).",
+        "{name} liest dieses Postfach zurzeit nicht. Bitte wenden Sie sich an {manager} \
+         ({manager_address}).";
     ListMemberSubject "list.member.subject":
         "Member report for {list}", "Mitgliederbericht für {list}";
     ListJoined "list.member.subscribed":

@@ -7,7 +7,7 @@
 
 use std::{collections::HashSet, net::Ipv4Addr, sync::Arc};
 
-use posthouse_directory::{AccountId, DeliveryTarget, Directory, QueuedRecipientFlags};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory, Forwarding, QueuedRecipientFlags};
 use posthouse_filter::rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput};
 use posthouse_mime::Header;
 use posthouse_store::{
@@ -250,9 +250,11 @@ impl ActiveEntry<'_> {
         let (mut permitted, mut excluded) = (Vec::new(), Vec::new());
         for to in recipients {
             let all = directory.resolve(&to.address);
+            let is_direct = all.via.is_empty()
+                && !all.diverted.iter().any(|user| directory.contains::<Forwarding>(*user));
             // A user or room that is named directly was checked when it was invited, or is the
             // organiser, who must get all replies.
-            if all.via.is_empty() || self.context.itip.room_for_address(&to.address).is_some() {
+            if is_direct || self.context.itip.room_for_address(&to.address).is_some() {
                 permitted.push(to);
                 continue;
             }

@@ -69,8 +69,9 @@ impl ExpiryRunner<'_> {
             ];
             let [own, domain, all] = levels.contains(&scope).then(|| levels.map(set))?;
             // Nothing expires in a mailbox that an unreadable policy covers.
-            let rules =
-                effective_policy(&account, own.ok()?, domain.ok()?.with_defaults(all.ok()?));
+            let outcome = self.directory.rule_outcome(account.id).ok()?;
+            let general = outcome.retention_over(domain.ok()?.with_defaults(all.ok()?));
+            let rules = effective_policy(&account, own.ok()?, general);
             expires_mail(&rules).then_some((account, rules))
         };
         let all: Vec<(Account, RetentionPolicy)> =

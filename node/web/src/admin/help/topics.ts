@@ -14,6 +14,8 @@ export const TOPICS: Record<string, string> = {
   "/mailing-lists": "guide/mailing-lists",
   "/shared-mailboxes": "guide/shared-mailboxes#add-a-shared-mailbox",
   "/public-folders": "guide/shared-mailboxes#add-a-public-folder",
+  "/leavers": "guide/offboarding#set-a-leaver-policy",
+  "/account-matches": "guide/linking-accounts",
   "/kept": "guide/offboarding#manage-retained-mailboxes",
   "/devices": "guide/mobile-devices",
   "/outlook": "guide/outlook",

@@ -14,6 +14,7 @@ import { DeadTargets } from "../parts/dead-targets";
 import { useFound } from "../parts/found";
 import { useTakeOver } from "../parts/override";
 import { useRights } from "../../shared/session";
+import { ForAccount } from "../parts/permissions";
 import { RuleTargetWarning } from "../parts/rule-target-warning";
 
 type Alias = Schemas["AliasView"];
@@ -45,7 +46,7 @@ function Targets({ alias: { targets, dead_targets: dead } }: { alias: Alias }) {
 function Loader({ id, close }: { id?: string; close: () => void }) {
   const found = useFound("aliases", id, (at) => api("get", "/aliases/{id}", { at }), t("Alias"), close);
   if (!id) return <AliasEditor close={close} />;
-  return found.data ? <AliasEditor before={found.data} close={close} /> : found.waiting;
+  return found.data ? <ForAccount id={id}><AliasEditor before={found.data} close={close} /></ForAccount> : found.waiting;
 }
 
 /** Returns the targets in the given domains for which mail would be rejected. External addresses cannot be checked. */

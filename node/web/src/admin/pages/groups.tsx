@@ -15,7 +15,8 @@ import { useTakeOver } from "../parts/override";
 import { GroupFolderField } from "../parts/group-folder";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
-import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
+import { rightsLabel, useRights } from "../../shared/session";
+import { ForAccount, useRoleChoices } from "../parts/permissions";
 import { type Condition, ConditionFields } from "./groups/condition";
 import { DeletionConsequence, exportGroupList, GroupRowMenu, KIND_LABELS, KindFilter, SENDER_LABELS } from "./groups/list-parts";
 
@@ -63,7 +64,7 @@ function GroupList() {
 
 function Existing({ id, close }: { id: string; close: () => void }) {
   const found = useFound("groups", id, (at) => api("get", "/groups/{id}", { at }), t("Group"), close);
-  return found.data ? <GroupEditor before={found.data} close={close} /> : found.waiting;
+  return found.data ? <ForAccount id={id}><GroupEditor before={found.data} close={close} /></ForAccount> : found.waiting;
 }
 
 const SENDERS = Object.entries(SENDER_LABELS).map(([value, label]) => ({ value, label }));
@@ -90,6 +91,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const addresses = useAddresses(account, before);
   const [members, setMembers] = useState((before?.members ?? []).map((member) => chosenAccount(member, member.kind)));
   const [rights, setRights] = useState<Schemas["AdminRole"]>(before?.rights ?? "none");
+  const roles = useRoleChoices(rights);
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
   const [sendAs, setSendAs] = useState(before?.members_may_send_as ?? false);
   const [senders, setSenders] = useState<Schemas["GroupSenderPolicy"]>(before?.mapped && !before.senders_decided_here ? "directory" : before?.senders ?? "anyone");
@@ -135,7 +137,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
         )}
         {before && <Group><ExportButton group={before} label={t("Export members (CSV)")} /></Group>}
         {before && <GroupFolderField id={before.id} label={t("Also deliver to this public folder")} readOnly={readOnly} />}
-        <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly || (isDynamic && rights === "none")}
+        <Select label={t("Admin role of members")} data={roles} value={rights} allowDeselect={false} disabled={readOnly || (isDynamic && rights === "none")}
           description={isDynamic ? t("A dynamic group cannot confer an admin role.") : undefined}
           onChange={(value) => setRights((value ?? "none") as Schemas["AdminRole"])} />
         <Select label={t("Allowed senders")} data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}

@@ -19,7 +19,8 @@ import { Revealed } from "../parts/revealed";
 import { ScimEditor } from "../parts/scim";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
-import { DefaultSiteSelect, SiteRulesPanel } from "./sites/rules";
+import { AccountRulesPanel } from "./account-rules/editor";
+import { DefaultSiteSelect } from "./sites/site-select";
 
 type Source = Schemas["SourceView"];
 
@@ -174,7 +175,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
           </Revealed>
         )}
         {test.data ? <Preview preview={test.data} canAddAliases /> : omissions && <Omissions omissions={omissions} aliasesFor={readOnly ? undefined : mailDomain} />}
-        {before ? <SiteRulesPanel source={before} readOnly={readOnly} /> : <DefaultSiteSelect value={defaultSite} onChange={setDefaultSite} />}
+        {before ? <AccountRulesPanel source={before} readOnly={readOnly} /> : <DefaultSiteSelect value={defaultSite} onChange={setDefaultSite} />}
         {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>{t("Mapping options")}</Button>}
         {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} shown={mapping} /></div>}
       </Stack>

@@ -144,7 +144,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   add?: string;
   /** What is said when there are none, if the title will not do. */
   empty?: { title: string; about: string };
-  /** Further actions for those who may change accounts. */
+  /** Further actions beside the button that adds an account. */
   more?: ReactNode;
   /** Shown above the search. */
   notice?: ReactNode;
@@ -214,7 +214,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
     rememberView();
     props.open(id);
   };
-  const add = rights.changeAccounts && <>{props.more}{props.add && <Button onClick={() => setOpened({})}>{props.add}</Button>}</>;
+  const add = <>{props.more}{rights.changeAccounts && props.add && <Button onClick={() => setOpened({})}>{props.add}</Button>}</>;
   return (
     <Page title={props.title} about={props.about} actions={add}>
       {props.notice}

@@ -10,7 +10,7 @@ import { Confirm, fieldError } from "../../shared/parts/feedback";
 import { ShownOnce } from "../../shared/parts/once";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
-import { SiteRulesPanel } from "../pages/sites/rules";
+import { AccountRulesPanel } from "../pages/account-rules/editor";
 import { useDomains } from "./accounts";
 
 type Credentials = Schemas["ScimCredentials"];
@@ -61,7 +61,7 @@ export function ScimEditor({ before, close }: { before?: Schemas["SourceView"]; 
         )}
         {before?.tenant_url && <TenantUrl url={before.tenant_url} />}
         {before && <Switch label={t("Accept provisioning requests")} checked={enabled} disabled={readOnly} onChange={(e) => setEnabled(e.currentTarget.checked)} />}
-        {before && <SiteRulesPanel source={before} readOnly={readOnly} />}
+        {before && <AccountRulesPanel source={before} readOnly={readOnly} />}
       </Stack>
     </Editor>
   );

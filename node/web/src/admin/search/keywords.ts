@@ -15,6 +15,8 @@ export const KEYWORDS: Record<string, string> = {
   "/mailing-lists": "newsletter, moderation, subscribe, unsubscribe, Mailman, Mailingliste, Abonnenten",
   "/shared-mailboxes": "shared mailbox, team mailbox, Full Access, freigegebenes Postfach, Funktionspostfach, Gruppenpostfach, Vollzugriff",
   "/public-folders": "public folders, public calendar, company holidays, Internet calendars, webcal, ICS, Feiertage, Internetkalender, öffentliche Ordner",
+  "/leavers": "leaver policy, departure, mass change, manager, Austritt, Austrittsrichtlinie, ausgeschieden",
+  "/account-matches": "link, merge, twin, Connect-Mailbox, reconnect mailbox, acquisition, forest migration, sIDHistory, make local, verknüpfen, zusammenführen, Übernahme",
   "/kept": "retained mailboxes, inactive mailbox, deleted user, leaver, offboarding, inaktives Postfach, gelöschter Benutzer, Austritt",
   "/devices": "ActiveSync, EAS, phone, smartphone, tablet, iPhone, iPad, Android, lost phone, remote wipe, quarantine, MDM, protocol trace, Mobilgeräte, Handy, Telefon, Fernlöschung, Quarantäne",
   "/outlook": "Outlook profile, Group Policy, GPO, PRF, free/busy, availability, Outlook-Profil, Gruppenrichtlinie, Frei/Gebucht, Verfügbarkeit",

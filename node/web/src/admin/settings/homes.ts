@@ -244,6 +244,7 @@ export const SECTIONS: Section[] = [
     "cluster.replace_after_seconds": [t("Replace an unreachable node after"), t("The node’s replicas are reassigned to another node.")],
     "cluster.reseed_bytes_per_second": [t("Bandwidth limit for seeding replicas"), t("This limit covers the databases that a node sends and the messages that it fetches. 0 means unlimited.")],
     "cluster.move_bytes_per_second": [t("Bandwidth limit for mailbox moves"), t("This limit applies to each node. 0 means unlimited.")],
+    "mailbox.site_move_schedule": [t("Schedule for moves to the right site"), t("During the schedule with this name, mailboxes that are in the wrong site are moved automatically. If it is empty, you move them yourself.")],
     "cluster.concurrent_moves": [t("Concurrent mailbox moves"), t("This limit applies to each store.")],
   } },
   { at: "/cluster", title: t("New nodes"), settings: {

@@ -12,6 +12,8 @@ export class Problem extends Error {
   readonly code: string;
   readonly remedy: string;
   readonly field?: string;
+  /** The accounts that have the addresses for which the request was refused. */
+  owners: Schemas["AddressOwnerView"][] = [];
 
   constructor(status: number, code: string, message: string, remedy = "", field?: string) {
     super(message);
@@ -120,7 +122,9 @@ export async function raw(method: string, path: string, body?: unknown, more: Re
 async function problem(response: Response): Promise<Problem> {
   try {
     const it = (await response.json()) as Schemas["Problem"];
-    return new Problem(it.status, it.code, said(sentence(it.message)), said(sentence(it.remedy ?? "")), it.field ?? undefined);
+    const refusal = new Problem(it.status, it.code, said(sentence(it.message)), said(sentence(it.remedy ?? "")), it.field ?? undefined);
+    refusal.owners = it.owners ?? [];
+    return refusal;
   } catch {
     return new Problem(response.status, "unknown", t("The server returned status {status}.", { status: response.status }));
   }

@@ -36,7 +36,9 @@ pub(in crate::api) fn users_of_schedule(context: &HttpContext, name: &str) -> Ve
         let policy = directory.get::<ForwardingPolicy>(domain.id).ok()??;
         (policy.schedule == name).then(|| format!("forwarding for {}", domain.name))
     });
-    split_domains.chain(is_window.then(|| "the sending window".to_owned())).collect()
+    let moves = directory.text(posthouse_directory::key::SITE_MOVE_SCHEDULE);
+    let moves = (moves.trim().to_lowercase() == name).then(|| "moves between sites".to_owned());
+    split_domains.chain(is_window.then(|| "the sending window".to_owned())).chain(moves).collect()
 }
 
 /// Returns the stored form of the name of an existing schedule.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_accounts::{account, users};
+use posthouse_accounts::{Draft, account, users};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AccountInput, PublicFoldersView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
@@ -44,12 +44,12 @@ fn plan_account(
     caller: &Caller,
     input: &AccountInput,
     state: AccountState,
-) -> Result<MailboxAccess, Problem> {
+) -> Result<Draft, Problem> {
     let user = User { store: Some(users::new_store(&context.admin(caller))), ..User::default() };
-    let mut account = account::build(&context.admin(caller), None, input, AccountKind::User(user))?;
-    account.state = state;
-    context.directory.validate_new_account(&account)?;
-    Ok(MailboxAccess::for_administrator(caller, Arc::new(account)))
+    let mut draft = account::build(&context.admin(caller), None, input, AccountKind::User(user))?;
+    draft.account.state = state;
+    draft.validate_new(&context.directory)?;
+    Ok(draft)
 }
 
 /// Lists shared mailboxes, including those from external directories.
@@ -82,15 +82,15 @@ async fn create_shared_mailbox(
             format!("at most {} members are allowed: use a group", Delegate::MAX),
         ));
     }
-    let home = plan_account(&context, &caller, &input.account, AccountState::SharedMailbox)?;
+    let draft = plan_account(&context, &caller, &input.account, AccountState::SharedMailbox)?;
+    let home = MailboxAccess::for_administrator(&caller, Arc::new(draft.account.clone()));
     let mut members = Vec::new();
     for delegate in &input.members {
         let delegate =
             find_delegate(&context, &home, delegate).map_err(|problem| problem.field("members"))?;
         members.push(delegate);
     }
-    let account = Account::clone(&home.owner);
-    let created = users::put_shared_mailbox(&context.admin(&caller), account, &members).await?;
+    let created = users::put_shared_mailbox(&context.admin(&caller), draft, &members).await?;
     Ok((StatusCode::CREATED, Json(view(&context, &caller, &created))))
 }
 
@@ -131,8 +131,8 @@ async fn begin_public_folders(
             display_name: "Public folders".to_owned(),
             ..AccountInput::default()
         };
-        let home = plan_account(&context, &caller, &input, AccountState::PublicFolders)?;
-        let mut account = Account::clone(&home.owner);
+        let mut account =
+            plan_account(&context, &caller, &input, AccountState::PublicFolders)?.account;
         if let AccountKind::User(user) = &mut account.kind {
             user.quota_bytes = Some(User::UNLIMITED);
         }

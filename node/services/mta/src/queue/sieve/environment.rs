@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashMap};
 use parking_lot::Mutex;
 use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
-    SieveAction, SieveHost, SieveInput, SieveResult, SieveScript, StoredScript, active_script, admin_scripts,
-    find_folder, parse_special_use, reaches_external,
+    SieveAction, SieveHost, SieveInput, SieveResult, SieveScript, StoredScript, active_script,
+    admin_scripts, find_folder, parse_special_use, reaches_external,
 };
 use posthouse_store::Folder;
 use uuid::Uuid;

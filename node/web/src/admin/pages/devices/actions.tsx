@@ -10,19 +10,18 @@ import { type Device, deviceName } from "../../../shared/parts/devices/state";
 import { Editor } from "../../../shared/parts/editor";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import { useChange } from "../../../shared/parts/sharing/home";
-import { useRights } from "../../../shared/session";
+import { IfChangeable } from "../../parts/permissions";
 
 const ACCESS_ACTIONS: [Device["access"], string][] = [["allowed", t("Allow|device")], ["quarantined", t("Quarantine|device")], ["blocked", t("Block|device")]];
 
 const pathOf = (device: Device) => ({ id: device.user, device: device.id });
 
-export function AdminActions({ device }: { device: Device }): ReactElement | null {
-  if (!useRights().changeAccounts) return null;
+export function AdminActions({ device }: { device: Device }): ReactElement {
   const at = pathOf(device);
   // An account-only wipe that has not succeeded can be replaced by a full one.
   const offersFullWipe = !device.wipe || (device.wipe.kind === "account" && device.wipe.state !== "acknowledged");
   return (
-    <>
+    <IfChangeable id={device.user}>
       {!device.wipe && <AccessButtons device={device} />}
       <DeviceActions device={device}
         wipeAccount={() => api("post", "/users/{id}/devices/{device}/wipe", { at, body: { kind: "account" } })}
@@ -30,7 +29,7 @@ export function AdminActions({ device }: { device: Device }): ReactElement | nul
         remove={() => api("delete", "/users/{id}/devices/{device}", { at })}>
         {offersFullWipe && <FullWipeButton device={device} />}
       </DeviceActions>
-    </>
+    </IfChangeable>
   );
 }
 

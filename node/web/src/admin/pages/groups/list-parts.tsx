@@ -8,10 +8,11 @@ import { type ReactElement, useState } from "react";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
-import { rightsLabel, useRights } from "../../../shared/session";
+import { rightsLabel } from "../../../shared/session";
 import { useUserExport } from "../../parts/export";
 import { type ExportColumn, saveList } from "../../parts/export-list";
 import { FilterSelect, type FilterState } from "../../parts/list-filter";
+import { IfChangeable } from "../../parts/permissions";
 import { RowMenu } from "../../parts/row-menu";
 import { RuleTargetWarning } from "../../parts/rule-target-warning";
 
@@ -68,7 +69,6 @@ export function KindFilter(state: FilterState): ReactElement {
 }
 
 export function GroupRowMenu({ group }: { group: Group }): ReactElement {
-  const canChange = useRights().changeAccounts;
   const navigate = useNavigate();
   const queries = useQueryClient();
   const members = useUserExport(group);
@@ -84,11 +84,11 @@ export function GroupRowMenu({ group }: { group: Group }): ReactElement {
           {t("Members and senders")}
         </Menu.Item>
         <Menu.Item onClick={() => members.mutate()}>{t("Export members (CSV)")}</Menu.Item>
-        {canChange && !group.mapped && (
-          <>
+        {!group.mapped && (
+          <IfChangeable id={group.id}>
             <Menu.Divider />
             <Menu.Item onClick={() => setDeleting(true)}>{t("Delete group")}</Menu.Item>
-          </>
+          </IfChangeable>
         )}
       </RowMenu>
       <ProblemAlert error={members.error} />

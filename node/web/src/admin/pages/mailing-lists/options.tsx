@@ -11,6 +11,7 @@ import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
 import { AccountFields, accountForm, accountInput, newAccount, PublishedSwitch } from "../../parts/accounts";
 import { GroupFolderField } from "../../parts/group-folder";
+import { useTakeOver } from "../../parts/override";
 import { RuleTargetWarning } from "../../parts/rule-target-warning";
 
 type Options = Required<Schemas["MailingListOptions"]>;
@@ -32,10 +33,11 @@ export function OptionsDialog({ before, close }: { before?: Schemas["MailingList
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
   const [options, setOptions] = useState<Options>({ ...DEFAULTS, ...before?.options });
   const [moderators, setModerators] = useState(options.moderators.join("\n"));
+  const takeOver = useTakeOver();
   const save = useMutation({
     mutationFn: () => {
       const body = { ...accountInput(account, before), options: { ...options, moderators: lines(moderators) } };
-      return before ? api("put", "/mailing-lists/{id}", { at: { id: before.id }, body }) : api("post", "/mailing-lists", { body });
+      return takeOver.send((take_over) => (before ? api("put", "/mailing-lists/{id}", { at: { id: before.id }, body: { ...body, take_over } }) : api("post", "/mailing-lists", { body: { ...body, take_over } })));
     },
     onSuccess: async () => {
       close();
@@ -82,6 +84,7 @@ export function OptionsDialog({ before, close }: { before?: Schemas["MailingList
       {toggle("notify_membership", t("Tell moderators when members subscribe or unsubscribe"))}
       {toggle("notify_bounces", t("Tell moderators about bounces"))}
       <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
+      {takeOver.dialog}
     </Editor>
   );
 }

@@ -25,6 +25,7 @@ function kinds(procedure: Procedure): Record<Entry["kind"], [name: string, actio
     published_calendar: [t("Published calendar"), t("Stop publishing")],
     mail_rule: [t("Mail rule"), t("Disable")],
     sieve_script: [t("Sieve script"), t("Deactivate")],
+    forwarding: [t("Forwarding"), t("Remove")],
     forwarding_alias: [t("Forwarding alias"), t("Remove")],
     directory_forward: [t("Forwarding in the directory"), t("Disable")],
     automatic_reply: [t("Out-of-office reply"), t("Disable")],

@@ -9,6 +9,7 @@ import { useUnsavedWarning } from "../../../shared/parts/form";
 import { PublishedSwitch } from "../../parts/accounts";
 import { type ChosenGroup, GroupChoice } from "../../parts/group-choice";
 import { useTakeOver } from "../../parts/override";
+import { useRoleChoices } from "../../parts/permissions";
 import { PersonFields } from "../../parts/person";
 import { LimitFields, NameFields, newProfile, type ProfileForm, profileInput, SiteField } from "./profile";
 import { NewPassword } from "./sign-on";
@@ -16,7 +17,8 @@ import { useTemplates } from "./templates";
 
 export function AddUser({ close }: { close: () => void }) {
   const queries = useQueryClient();
-  const templates = useTemplates().data ?? [];
+  const roles = useRoleChoices();
+  const templates = (useTemplates().data ?? []).filter((one) => roles.some(({ value }) => value === one.rights));
   const [profile, setProfile] = useState(newProfile);
   const [password, setPassword] = useState("");
   const [mustChange, setMustChange] = useState(false);

@@ -9,10 +9,11 @@ import { bytes } from "../../../shared/format";
 import { plural, t } from "../../../shared/language";
 import { fieldError } from "../../../shared/parts/feedback";
 import { useSection } from "../../../shared/parts/form";
-import { RIGHTS, rightsLabel } from "../../../shared/session";
+import { rightsLabel } from "../../../shared/session";
 import { AccountFields, type AccountForm, accountForm, accountInput, newAccount, useDomains } from "../../parts/accounts";
 import { directoryPrimaryHelp, splitAddresses } from "../../parts/addresses";
 import { useTakeOver } from "../../parts/override";
+import { useRoleChoices } from "../../parts/permissions";
 import { newPerson } from "../../parts/person";
 import { AccountSiteSelect } from "../sites/site-select";
 
@@ -139,9 +140,10 @@ function quotaHelp(user?: User): string {
 }
 
 export function LimitFields({ form: { profile, change }, user, readOnly }: { form: ProfileForm; user?: User; readOnly: boolean }) {
+  const roles = useRoleChoices(profile.rights);
   return (
     <Stack>
-      <Select label={t("Admin role")} data={RIGHTS} value={profile.rights} allowDeselect={false} disabled={readOnly}
+      <Select label={t("Admin role")} data={roles} value={profile.rights} allowDeselect={false} disabled={readOnly}
         onChange={(value) => change({ rights: (value ?? "none") as Profile["rights"] })} />
       {user && user.effective_rights !== user.rights && (
         <Text size="sm" c="dimmed">{t("Effective role, including groups: {role}.", { role: rightsLabel(user.effective_rights) })}</Text>

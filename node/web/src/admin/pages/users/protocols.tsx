@@ -12,7 +12,7 @@ import type { ProfileForm } from "./profile";
 type User = Schemas["UserView"];
 export type Protocols = Record<string, boolean>;
 
-const PROTOCOLS = [
+export const PROTOCOLS = [
   { value: "http", label: t("Webmail and admin console") },
   { value: "jmap", label: t("JMAP clients") },
   { value: "imap", label: "IMAP, ManageSieve" },

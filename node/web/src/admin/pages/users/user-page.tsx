@@ -18,11 +18,13 @@ import { PublishedSwitch, useDomains } from "../../parts/accounts";
 import { Keeping } from "../../parts/keeping";
 import { PageForm } from "../../parts/page-form";
 import { PersonFields } from "../../parts/person";
+import { AppliedRules } from "../account-rules/applied";
 import { LIVE } from "../cluster/cluster";
 import { MailboxPlace } from "../cluster/mailbox";
 import { UserConnections } from "../connections/user-connections";
 import { UserDevices } from "../devices/user-devices";
 import { MailRules } from "./mail-rules";
+import { RecoverableSummary } from "./mailbox-summaries";
 import { Memberships } from "./memberships";
 import { Photo } from "./photo";
 import { ProcedureButtons } from "./procedures";
@@ -152,6 +154,7 @@ function useTabs(user: User): UserTab[] {
     { id: "account", label: t("Account"), content: account },
     { id: "contact", label: t("Contact"), content: contact },
     { id: "limits", label: t("Rights and limits"), content: <Card><LimitFields form={form} user={user} readOnly={readOnly} /></Card> },
+    { id: "account-rules", label: t("Account rules"), content: <Card><AppliedRules id={user.id} /></Card>, hidden: !user.mapped, transient: true },
     { id: "memberships", label: t("Groups and access"), content: <Card><Memberships id={user.id} /></Card>, transient: true },
     { id: "forwarding", label: t("Forwarding and out of office"), content: <MailRules id={user.id} readOnly={readOnly} /> },
     { id: "sign-in", label: t("Sign-in"), content: <Card><SignOn user={user} /></Card>, hidden: readOnly },
@@ -159,7 +162,7 @@ function useTabs(user: User): UserTab[] {
     { id: "sessions", label: t("Sessions"), content: <UserConnections user={user} />, hidden: user.purpose !== "person", transient: true },
     { id: "devices", label: t("Mobile devices"), content: <UserDevices user={user} />, hidden: user.purpose !== "person", transient: true },
     { id: "sharing", label: t("Sharing"), content: <Sharing user={user} />, hidden: readOnly },
-    { id: "recoverable-items", label: t("Recoverable items"), content: <Card><Bin home={home} /></Card>, hidden: readOnly, transient: true },
+    { id: "recoverable-items", label: t("Recoverable items"), content: <Card>{readOnly ? <RecoverableSummary id={user.id} /> : <Bin home={home} />}</Card>, hidden: readOnly && !rights.read, transient: true },
     { id: "retention", label: t("Retention"), content: <Card><Keeping at={home} readOnly={readOnly} /></Card> },
     { id: "mailbox", label: t("Mailbox"), content: <Card><MailboxPlace user={user} /><SearchIndex id={user.id} /></Card>, hidden: !rights.full },
   ];
