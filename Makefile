@@ -104,7 +104,7 @@ failover: test-packages web ## Measure how long clients wait when the floating a
 	@tests/tools/need-nextest
 	FAILOVER_ROUNDS=$(or $(FAILOVER_ROUNDS),50) cargo nextest run --locked -p posthouse-tests --tests --profile failover --no-capture lab::failover::client_
 
-sim: packages web ## Simulated clusters, the office test and property tests with new seeds (POSTHOUSE_SIM_MINUTES=5)
+sim: packages web ## Simulated clusters, the office and lifecycle tests and property tests with new seeds (POSTHOUSE_SIM_MINUTES=5)
 	@tests/tools/sim
 
 fuzz: packages ## Fuzz every parser for a while (FUZZ_SECONDS=60 each)

@@ -135,9 +135,16 @@ impl Drop for FakeLdap {
     }
 }
 
-impl FakeLdap {
-    /// Starts a server with these entries.
-    pub async fn start(entries: Vec<FakeEntry>) -> Result<Self> {
+/// A free loopback port with a new certificate.
+pub(crate) struct Endpoint {
+    pub(crate) listener: TcpListener,
+    pub(crate) acceptor: TlsAcceptor,
+    pub(crate) controller: String,
+    pub(crate) ca: String,
+}
+
+impl Endpoint {
+    pub(crate) async fn open() -> Result<Self> {
         let certified_key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()])?;
         let key = PrivatePkcs8KeyDer::from(certified_key.signing_key.serialize_der());
         let provider = Arc::new(posthouse_net::tls::provider());
@@ -148,6 +155,14 @@ impl FakeLdap {
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let controller = format!("localhost:{}", listener.local_addr()?.port());
+        Ok(Self { listener, acceptor, controller, ca: certified_key.cert.pem() })
+    }
+}
+
+impl FakeLdap {
+    /// Starts a server with these entries.
+    pub async fn start(entries: Vec<FakeEntry>) -> Result<Self> {
+        let Endpoint { listener, acceptor, controller, ca } = Endpoint::open().await?;
         let state = Arc::new(Mutex::new(FakeLdapState { entries, ..FakeLdapState::default() }));
         let shared = state.clone();
         let task = tokio::spawn(async move {
@@ -156,7 +171,7 @@ impl FakeLdap {
                 open.spawn(serve(stream, acceptor.clone(), shared.clone()));
             }
         });
-        Ok(Self { controller, ca: certified_key.cert.pem(), state, task })
+        Ok(Self { controller, ca, state, task })
     }
 
     /// Returns the file contents with which `posthouse source add` maps accounts from this server.
@@ -178,7 +193,7 @@ impl FakeLdap {
     }
 }
 
-type Connection = Framed<tokio_rustls::server::TlsStream<TcpStream>, LdapCodec>;
+pub(crate) type Connection = Framed<tokio_rustls::server::TlsStream<TcpStream>, LdapCodec>;
 
 async fn serve(
     stream: TcpStream,
@@ -221,7 +236,7 @@ async fn serve(
     }
 }
 
-fn result(code: LdapResultCode, referral: &[String]) -> LdapResult {
+pub(crate) fn result(code: LdapResultCode, referral: &[String]) -> LdapResult {
     LdapResult {
         code,
         matcheddn: String::new(),
@@ -230,7 +245,7 @@ fn result(code: LdapResultCode, referral: &[String]) -> LdapResult {
     }
 }
 
-async fn send(
+pub(crate) async fn send(
     connection: &mut Connection,
     msgid: i32,
     op: LdapOp,

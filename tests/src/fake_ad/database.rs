@@ -100,7 +100,8 @@ impl Database {
         let short = name.strip_prefix(&prefix).or(name.strip_suffix(&suffix));
         match self.named(short.unwrap_or(name.as_str())) {
             Ok(entry) if entry.password.as_deref() == Some(password) => {
-                let is_disabled = entry.values("useraccountcontrol").concat() == DISABLED.as_bytes();
+                let is_disabled =
+                    entry.values("useraccountcontrol").concat() == DISABLED.as_bytes();
                 if is_disabled { Err(ERROR_ACCOUNT_DISABLED) } else { Ok(()) }
             }
             _ => Err(ERROR_LOGON_FAILURE),
@@ -130,7 +131,9 @@ impl Database {
                 self.store(group)
             }
             AdminOp::Modify { name, attributes } => self.modify(name, attributes),
-            AdminOp::Disable { name } => self.modify(name, &json!({"userAccountControl": DISABLED})),
+            AdminOp::Disable { name } => {
+                self.modify(name, &json!({"userAccountControl": DISABLED}))
+            }
             AdminOp::Enable { name } => self.modify(name, &json!({"userAccountControl": ENABLED})),
             AdminOp::Rename { name, new_name } => self.rename(name, new_name),
             AdminOp::Move { name, ou } => {

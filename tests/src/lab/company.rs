@@ -145,6 +145,24 @@ impl CompanyLab {
         self.process.script("dc-replication", &["now", from.name(), to.name()]).await
     }
 
+    /// Returns the objectSid of each user in a controller's domain, by sAMAccountName.
+    pub async fn sids(&self, controller: Controller) -> Result<BTreeMap<String, Vec<u8>>> {
+        const SCRIPT: &str = "
+import json
+from samba.auth import system_session
+from samba.param import LoadParm
+from samba.samdb import SamDB
+lp = LoadParm()
+lp.load('/etc/samba/smb.conf')
+sam = SamDB(url='/var/lib/samba/private/sam.ldb', session_info=system_session(), lp=lp)
+users = sam.search(sam.domain_dn(), expression='(objectClass=user)', attrs=['sAMAccountName', 'objectSid'])
+print(json.dumps({str(one['sAMAccountName'][0]): list(one['objectSid'][0]) for one in users}))
+";
+        let mut python = self.exec(controller.name(), "/usr/bin/python3");
+        python.args(["-c", SCRIPT]);
+        Ok(serde_json::from_slice(&run_with_stdin(python, b"").await?)?)
+    }
+
     /// Applies operations on a writable controller, which need not be running.
     pub async fn admin_on(&self, controller: Controller, operations: &[AdminOp]) -> Result<()> {
         self.admin_on_host(controller.name(), operations).await

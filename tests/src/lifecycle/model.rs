@@ -68,11 +68,17 @@ impl Entry {
 
 #[derive(Clone, Debug)]
 enum Standing {
-    Local { name: FullName, password: String },
+    Local {
+        name: FullName,
+        password: String,
+    },
     /// The entry is as the server has last read it.
     Mapped(Entry),
     /// `is_unproven` means that the present connection has not seen the entry disappear.
-    Deleted { entry: Entry, is_unproven: bool },
+    Deleted {
+        entry: Entry,
+        is_unproven: bool,
+    },
 }
 
 #[derive(Clone, Debug)]

@@ -146,7 +146,9 @@ impl<'a> Run<'a> {
         for domain in Domain::ALL {
             let view = match domain {
                 Domain::Example => self.get("domains")?[0].clone(),
-                _ => self.call("POST domains", json!({"name": self.model.domain_names(domain)[0]}))?,
+                _ => {
+                    self.call("POST domains", json!({"name": self.model.domain_names(domain)[0]}))?
+                }
             };
             self.domains.insert(domain, text(&view["id"])?);
         }
@@ -248,14 +250,15 @@ impl<'a> Run<'a> {
                 let input = json!({"accounts": [self.accounts[who].id], "password": password});
                 ensure_no_problem(&self.call("POST account-links/make-local", input)?)
             }
-            Step::LeaveDomain { forest } => {
-                self.call(&format!("DELETE sources/{}", self.sources[forest]), Value::Null).map(drop)
-            }
+            Step::LeaveDomain { forest } => self
+                .call(&format!("DELETE sources/{}", self.sources[forest]), Value::Null)
+                .map(drop),
             Step::JoinDomain { forest } => self.connect(*forest),
             Step::RenameDomain { domain } => {
                 let names = self.model.domain_names(*domain);
                 let is_primary = *domain == Domain::Example;
-                let input = json!({"name": names[0], "aliases": &names[1..], "primary": is_primary});
+                let input =
+                    json!({"name": names[0], "aliases": &names[1..], "primary": is_primary});
                 self.call(&format!("PUT domains/{}", self.domains[domain]), input).map(drop)
             }
             Step::Alias { name, to } => self.add_alias(name, *to, effect),
@@ -310,7 +313,8 @@ impl<'a> Run<'a> {
         let proposals = self.get("account-matches")?;
         let is_right = |one: &&Value| one["keep"]["id"] == own && one["new"]["id"] == twin;
         let proposal = items(&proposals["items"]).iter().find(is_right);
-        let proposal = proposal.with_context(|| format!("the link is not proposed: {proposals}"))?;
+        let proposal =
+            proposal.with_context(|| format!("the link is not proposed: {proposals}"))?;
         ensure_no_problem(&self.call("POST account-links", json!({"pairs": proposal["pairs"]}))?)?;
         self.await_rules(who)
     }

@@ -116,33 +116,85 @@ pub enum Step {
         mail: Mail,
     },
     /// Creates a local user, who with `mail` also has the address `given.surname`.
-    AddLocal { who: Who, login: String, given: String, surname: String, mail: bool },
+    AddLocal {
+        who: Who,
+        login: String,
+        given: String,
+        surname: String,
+        mail: bool,
+    },
     /// Gives a local user an entry in the main forest.
-    Adopt { who: Who, mail: bool },
-    MakeLocal { who: Who },
-    Rename { who: Who, login: String },
+    Adopt {
+        who: Who,
+        mail: bool,
+    },
+    MakeLocal {
+        who: Who,
+    },
+    Rename {
+        who: Who,
+        login: String,
+    },
     /// Changes the surname and any listed address. With `proxy`, the entry lists the old one too.
-    Marry { who: Who, surname: String, proxy: bool },
-    Move { who: Who, unit: Unit },
-    JoinGroup { who: Who, group: Group },
-    LeaveGroup { who: Who, group: Group },
-    Disable { who: Who },
-    Enable { who: Who },
-    Delete { who: Who },
+    Marry {
+        who: Who,
+        surname: String,
+        proxy: bool,
+    },
+    Move {
+        who: Who,
+        unit: Unit,
+    },
+    JoinGroup {
+        who: Who,
+        group: Group,
+    },
+    LeaveGroup {
+        who: Who,
+        group: Group,
+    },
+    Disable {
+        who: Who,
+    },
+    Enable {
+        who: Who,
+    },
+    Delete {
+        who: Who,
+    },
     /// Deletes all users of a unit.
-    CloseUnit { forest: Forest, unit: Unit },
+    CloseUnit {
+        forest: Forest,
+        unit: Unit,
+    },
     /// Gives a deleted user a new entry with the same names.
-    Recreate { who: Who },
+    Recreate {
+        who: Who,
+    },
     /// Gives a user an entry in the other forest, with the old SID in `sIDHistory`.
-    Migrate { who: Who, login: String },
+    Migrate {
+        who: Who,
+        login: String,
+    },
     /// Deletes the entries that migrated users and local users have left behind.
-    Purge { forest: Forest },
+    Purge {
+        forest: Forest,
+    },
     /// Removes the directory connection.
-    LeaveDomain { forest: Forest },
-    JoinDomain { forest: Forest },
-    RenameDomain { domain: Domain },
+    LeaveDomain {
+        forest: Forest,
+    },
+    JoinDomain {
+        forest: Forest,
+    },
+    RenameDomain {
+        domain: Domain,
+    },
     /// Tries to create an alias in the primary domain.
-    Alias { name: String, to: Who },
+    Alias {
+        name: String,
+        to: Who,
+    },
 }
 
 impl Step {

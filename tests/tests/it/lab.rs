@@ -20,6 +20,7 @@ mod kdc_proxy;
 mod kerberos;
 mod kerberos_bind;
 mod leavers;
+mod lifecycle;
 mod mechanisms;
 mod ntlm;
 mod od_passwords;

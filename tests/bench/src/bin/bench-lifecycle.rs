@@ -131,7 +131,8 @@ impl Company {
         let before = self.thread_times()?;
         act()?;
         thread::sleep(pause);
-        let used = |(task, time): (String, u64)| time.saturating_sub(*before.get(&task).unwrap_or(&0));
+        let used =
+            |(task, time): (String, u64)| time.saturating_sub(*before.get(&task).unwrap_or(&0));
         Ok(self.thread_times()?.into_iter().map(used).sum::<u64>() as f64 / 1e6)
     }
 
@@ -158,7 +159,8 @@ fn rounded(value: f64) -> Value {
 }
 
 fn preview(company: &Company) -> Result<Value> {
-    let (path, rules) = (format!("{}?dry_run=true", company.rules_path), rules("{given}.{surname}"));
+    let (path, rules) =
+        (format!("{}?dry_run=true", company.rules_path), rules("{given}.{surname}"));
     let mut seconds = Vec::new();
     for _ in 0..PREVIEWS {
         let started = Instant::now();

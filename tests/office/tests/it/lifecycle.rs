@@ -105,7 +105,8 @@ fn fixed_seeds_have_every_step() {
 /// Runs the files in [`SCRIPTS`], or else the file or the text in `POSTHOUSE_LIFECYCLE_SCRIPT`.
 #[test]
 fn scripts() {
-    let files = fs::read_dir(SCRIPTS).unwrap().map(|file| file.unwrap().path().display().to_string());
+    let files =
+        fs::read_dir(SCRIPTS).unwrap().map(|file| file.unwrap().path().display().to_string());
     let names: Vec<_> =
         env::var("POSTHOUSE_LIFECYCLE_SCRIPT").map_or_else(|_| files.collect(), |one| vec![one]);
     run_all(names.into_iter().map(read_script).map(std::iter::once));

@@ -7,30 +7,53 @@ use crate::{
     script::{self, Step},
 };
 
+/// A script whose last step fails.
+pub(crate) trait Failure {
+    type Step: Clone + PartialEq;
+
+    fn steps(&self) -> &[Self::Step];
+
+    /// Drops the steps whose prerequisites are missing.
+    fn applicable(steps: &[Self::Step]) -> Vec<Self::Step>;
+}
+
+impl Failure for Finding {
+    type Step = Step;
+
+    fn steps(&self) -> &[Step] {
+        &self.steps
+    }
+
+    fn applicable(steps: &[Step]) -> Vec<Step> {
+        applicable(steps)
+    }
+}
+
 /// Removes ever smaller runs of steps while the last step still fails, until no single step can be
 /// removed or the time is up.
-pub(crate) fn shrink(
-    mut finding: Finding,
+pub(crate) fn shrink<F: Failure>(
+    mut finding: F,
     limit: Duration,
-    run: impl Fn(&[Step]) -> Option<Finding>,
-) -> Finding {
+    run: impl Fn(&[F::Step]) -> Option<F>,
+) -> F {
     let start = Instant::now();
-    let mut size = finding.steps.len();
+    let mut size = finding.steps().len();
     while size > 0 {
-        let before = finding.steps.len();
+        let before = finding.steps().len();
         let mut end = before - 1;
         while end > 0 && start.elapsed() < limit {
             let first = end.saturating_sub(size);
-            let steps = applicable(&[&finding.steps[..first], &finding.steps[end..]].concat());
-            if steps.last() == finding.steps.last()
-                && let Some(shorter) = run(&steps).filter(|found| found.steps == steps)
+            let rest = [&finding.steps()[..first], &finding.steps()[end..]].concat();
+            let steps = F::applicable(&rest);
+            if steps.last() == finding.steps().last()
+                && let Some(shorter) = run(&steps).filter(|found| found.steps() == steps.as_slice())
             {
                 finding = shorter;
             }
             end = first;
         }
-        if size > 1 || finding.steps.len() == before {
-            size = size.min(finding.steps.len()) / 2;
+        if size > 1 || finding.steps().len() == before {
+            size = size.min(finding.steps().len()) / 2;
         }
     }
     finding

@@ -21,7 +21,11 @@ const SHRINK_SECONDS: u64 = 120;
 /// The beginning of the paths of the scripts that show a safe default.
 const DEFAULTS: &str = "scripts/default-";
 
-fn number(variable: &str) -> Option<u64> {
+pub(crate) fn shrink_time() -> Duration {
+    Duration::from_secs(number("POSTHOUSE_OFFICE_SHRINK_SECONDS").unwrap_or(SHRINK_SECONDS))
+}
+
+pub(crate) fn number(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|text| text.parse().expect(variable))
 }
 
@@ -76,8 +80,7 @@ fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>, link: Link) {
         }
     }
     let count = groups.len() as u32;
-    let limit =
-        Duration::from_secs(number("POSTHOUSE_OFFICE_SHRINK_SECONDS").unwrap_or(SHRINK_SECONDS));
+    let limit = shrink_time();
     for (signature, group) in groups {
         let (names, findings): (Vec<_>, Vec<_>) = group.into_iter().unzip();
         let shortest = findings.into_iter().min_by_key(|one| one.steps.len()).unwrap();

@@ -49,13 +49,18 @@ impl Model {
 
     pub(super) fn wanted_username(&self, entry: &Entry) -> Address {
         let is_in_branch = self.is_under_rules(entry) && entry.unit == Unit::Branch;
-        Address::new(&entry.login, if is_in_branch { Domain::Branch } else { entry.forest.domain() })
+        Address::new(
+            &entry.login,
+            if is_in_branch { Domain::Branch } else { entry.forest.domain() },
+        )
     }
 
     fn take_username(&mut self, entry: &Entry) {
         let wanted = self.wanted_username(entry);
         match self.named(&wanted) {
-            Some(holder) if self.people[&holder].is_deleted() => self.person(holder).username = None,
+            Some(holder) if self.people[&holder].is_deleted() => {
+                self.person(holder).username = None
+            }
             Some(_) => return,
             None => {}
         }

@@ -53,7 +53,9 @@ impl Model {
             Step::Migrate { who, login } => return self.migrate(who, login),
             Step::Alias { name, to } => return self.add_alias(&name, to),
             Step::Rules => {
-                require(self.people.is_empty() && !self.has_rules && self.is_connected(Forest::Main))?;
+                require(
+                    self.people.is_empty() && !self.has_rules && self.is_connected(Forest::Main),
+                )?;
                 self.has_rules = true;
             }
             Step::MakeLocal { who } => self.make_local(who)?,
@@ -353,7 +355,11 @@ mod tests {
             (format!("{renamed}; {other} mail=login"), "emma@example.test", 2),
             (format!("{renamed}; {other} mail=absent; delete who=1"), "emma@example.test", 2),
             (format!("{first}; delete who=1; {other} mail=full-name"), "emma@example.test", 2),
-            (format!("{first}; alias name=emma to=1; migrate who=1 login=ida"), "emma@example.test", 1),
+            (
+                format!("{first}; alias name=emma to=1; migrate who=1 login=ida"),
+                "emma@example.test",
+                1,
+            ),
             (format!("rules; {first}; {namesake}"), "zoe.weiss2@example.test", 2),
             (format!("rules; {first}; move who=1 unit=branch"), "zoe.weiss@branch.test", 1),
             (format!("{first}; join-group who=1 group=crew"), "everybody@example.test", 1),

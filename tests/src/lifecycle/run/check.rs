@@ -159,7 +159,8 @@ impl Run<'_> {
         let credentials: Vec<_> = attempts.iter().map(|one| one.credentials.clone()).collect();
         let inboxes = self.installation.inboxes(&credentials)?;
         for (Attempt { who, credentials, markers }, inbox) in attempts.iter().zip(inboxes) {
-            let attempt = format!("person {who} as {} with {}", credentials.login, credentials.password);
+            let attempt =
+                format!("person {who} as {} with {}", credentials.login, credentials.password);
             self.differences.extend(match (inbox.map(own_markers), markers) {
                 (Ok(found), None) => Some(format!("admitted: {attempt} sees {found:?}")),
                 (Ok(found), Some(expected)) if found != *expected => {
@@ -175,11 +176,13 @@ impl Run<'_> {
     /// Until the administrator has decided, a new entry opens at most an empty mailbox.
     pub(super) fn check_has_no_mail(&mut self, who: Who) -> Result<()> {
         let access = self.model.access(who);
-        let credentials = Credentials { login: access.logins[0].clone(), password: access.password };
+        let credentials =
+            Credentials { login: access.logins[0].clone(), password: access.password };
         let found = self.installation.inboxes(&[credentials])?.into_iter().flatten().flatten();
         let found = own_markers(found.collect());
         if !found.is_empty() {
-            self.differences.push(format!("inherited: the new entry of person {who} sees {found:?}"));
+            self.differences
+                .push(format!("inherited: the new entry of person {who} sees {found:?}"));
         }
         Ok(())
     }

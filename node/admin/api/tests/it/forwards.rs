@@ -1,8 +1,7 @@
 //! Tests the list of forwards, and the forwards in the address lookup.
 
 use posthouse_directory::{
-    AccountId, Actor, Change, Delegate, DeliveryTarget, Forward, ForwardTo, Rights,
-    SourceAttributes,
+    AccountId, Actor, Delegate, DeliveryTarget, Forward, ForwardTo, Rights, SourceAttributes,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::StoredScript;

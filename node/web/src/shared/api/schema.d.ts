@@ -40,6 +40,155 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/account-links": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Links accounts to the directory entries of other accounts, or merges accounts. The mail of a
+         *     removed user is transferred into a folder of the user who stays. A refused pair is reported in its
+         *     result, and does not affect the others.
+         */
+        post: operations["link_accounts"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/account-links/make-local": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Unlinks accounts from their directory entries, for which no new accounts are created. A refused
+         *     account is reported in its result, and does not affect the others.
+         */
+        post: operations["make_accounts_local"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/account-matches": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the accounts that probably stand for the same person or group. With `from` and `into`, it
+         *     pairs the accounts of two directory connections, and also compares their names.
+         */
+        get: operations["list_account_matches"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/account-matches/dismiss": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Records that two accounts stand for different people or groups. A disabled user gives up the name
+         *     and the addresses that the new entry lacks, and keeps the mailbox.
+         */
+        post: operations["dismiss_account_match"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/accounts/{id}/permissions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns what the caller may do with a user, group, alias, contact or resource. */
+        get: operations["get_account_permissions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/address-conflicts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the addresses that an earlier release has given to several accounts. */
+        get: operations["list_address_conflicts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/address-conflicts/convert": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Replaces the aliases that have addresses of a user with that user's forwarding. */
+        post: operations["convert_aliases"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/address-conflicts/resolve": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Takes an address from all its owners but one. */
+        post: operations["resolve_address_conflict"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/alerts": {
         parameters: {
             query?: never;
@@ -1618,6 +1767,44 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/leaver-policy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the steps that follow when the directory disables or removes a user of a domain. */
+        get: operations["get_leaver_policy"];
+        /**
+         * Sets the steps for a domain's leavers. For users who have already left, a new or earlier step
+         *     waits for confirmation.
+         */
+        put: operations["set_leaver_policy"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/leaver-policy/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Returns the present leavers whose timelines a policy would change. Nothing is saved. */
+        post: operations["preview_leaver_policy"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/public-folders": {
         parameters: {
             query?: never;
@@ -1906,6 +2093,43 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/former-entries": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the directory entries from which accounts were unlinked. */
+        get: operations["list_former_entries"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/former-entries/link": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Links accounts to their former entries again, after a full synchronisation. An entry that is not
+         *     found has no result, and remains a former entry.
+         */
+        post: operations["link_former_entries"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/forwards": {
         parameters: {
             query?: never;
@@ -2127,6 +2351,40 @@ export interface paths {
         get: operations["apple_kerberos_profile"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/leavers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the users whom the directory has disabled or removed, with their timelines. */
+        get: operations["list_leavers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/leavers/confirm": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Confirms the departures that wait for it, and returns their new timelines. */
+        post: operations["confirm_leavers"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5524,6 +5782,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/sources/{id}/rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the account rules of a source. */
+        get: operations["get_account_rules"];
+        /** Replaces the account rules of a source, and applies them to its accounts. */
+        put: operations["set_account_rules"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/sources/{id}/sites": {
         parameters: {
             query?: never;
@@ -5724,7 +6000,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Updates a template. Users that were created from it are not changed. */
+        /** Updates a template. Only the users who get it through an account rule are changed. */
         put: operations["update_template"];
         post?: never;
         /** Removes a template. */
@@ -6191,8 +6467,8 @@ export interface paths {
         /** Returns a user with the mailbox usage. */
         get: operations["get_user"];
         /**
-         * Updates a user. For a user from an external directory, the quotas, rights, description and
-         *     address book visibility are changed here, and everything else is changed in the directory.
+         * Updates a user. For a user from an external directory, the quotas, rights, description, domain,
+         *     addresses and address book visibility are changed here, and everything else is changed in the directory.
          */
         put: operations["update_user"];
         post?: never;
@@ -6317,6 +6593,26 @@ export interface paths {
         post?: never;
         /** Revokes a user's app password. */
         delete: operations["revoke_app_password"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/applied-rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the values that account rules can set for a user, each with the rule, exception or
+         *     default that has decided it.
+         */
+        get: operations["get_applied_rules"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -6496,6 +6792,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/departure": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a user's timeline under the leaver policy. For a user who has not left, it shows what
+         *     would happen.
+         */
+        get: operations["get_departure"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/devices": {
         parameters: {
             query?: never;
@@ -6560,6 +6876,30 @@ export interface paths {
         post: operations["wipe_device"];
         /** Cancels a wipe that the device has not acknowledged. */
         delete: operations["cancel_device_wipe"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/exceptions/{value}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Exempts a user from the account rules for one value, such as `device_policy`. For `site`, assign
+         *     a site to the user instead.
+         */
+        put: operations["add_rule_exception"];
+        post?: never;
+        /**
+         * Discards a user's exemption and own setting for one value, so that the account rules or the
+         *     default apply again.
+         */
+        delete: operations["remove_rule_exception"];
         options?: never;
         head?: never;
         patch?: never;
@@ -6641,6 +6981,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/forwarding": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Forwards the mail for all addresses of a user, or turns the forwarding off. */
+        put: operations["set_user_forwarding"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/internet-calendars": {
         parameters: {
             query?: never;
@@ -6690,6 +7047,23 @@ export interface paths {
         put?: never;
         /** Refreshes an Internet calendar of a mailbox now. A failed download is reported in `error`. */
         post: operations["refresh_user_internet_calendar"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/leaver-exemption": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Exempts a user from the leaver policy, or ends the exemption. */
+        put: operations["set_leaver_exemption"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -6968,6 +7342,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/recoverable-items/summary": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the folders, times and sizes of a user's recoverable items, without subjects or senders. */
+        get: operations["user_recoverable_summary"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/retention": {
         parameters: {
             query?: never;
@@ -7018,6 +7409,26 @@ export interface paths {
          *     out-of-office reply then apply again.
          */
         post: operations["deactivate_user_script"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/rules/summary": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns what a user's mail rules do and when the out-of-office reply is sent, without the names
+         *     and conditions of the rules and the text of the reply.
+         */
+        get: operations["user_rules_summary"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -7184,7 +7595,7 @@ export interface components {
          * @description The type of an [`AccessEntry`], and what a procedure does with it.
          * @enum {string}
          */
-        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "forwarding_alias" | "directory_forward" | "automatic_reply" | "blocked_senders" | "allowed_senders" | "signature" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "held_message" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
+        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "forwarding" | "forwarding_alias" | "directory_forward" | "automatic_reply" | "blocked_senders" | "allowed_senders" | "signature" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "held_message" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
         /**
          * @description The level of access to another user's folder.
          * @enum {string}
@@ -7251,8 +7662,8 @@ export interface components {
         /** @description The fields that can be set on every account. */
         AccountInput: {
             /**
-             * @description Additional addresses: local parts in the account's domain, or full addresses in local
-             *     domains.
+             * @description The addresses besides the username: local parts in the account's domain, or full addresses
+             *     in local domains.
              */
             addresses?: string[];
             /**
@@ -7267,13 +7678,137 @@ export interface components {
             display_name?: string;
             /**
              * Format: uuid
-             * @description The domain ID. The default is the primary domain. It cannot be changed later.
+             * @description The domain ID. The default is the primary domain. Changing it moves a user, group or
+             *     resource, whose addresses keep working.
              */
             domain?: string | null;
             /** @description The name within the domain. */
             name: string;
+            /**
+             * @description The primary address, which is added to the addresses. If it is empty, the external directory
+             *     decides, or else the username is used, or else the first address. If it is omitted, the
+             *     primary address stays as long as the account has it. In a request with `changed`, the
+             *     present value counts as omitted.
+             */
+            primary_address?: string | null;
             /** @description Whether the account appears in the address book. The default is true. */
             published?: boolean;
+            /** @description Whether the name and the addresses are taken from the accounts that have them. */
+            take_over?: boolean;
+        };
+        /** @description The accounts that probably stand for one person or group. */
+        AccountMatch: {
+            /** @description The contacts that have an address of either account. */
+            contacts: components["schemas"]["LinkAccountView"][];
+            /** @description Why the match needs a decision of its own. It is ready for a bulk link if this is empty. */
+            doubts: components["schemas"]["LinkCaveat"][];
+            /** @description Why the accounts match. */
+            evidence: components["schemas"]["MatchEvidence"][];
+            /** @description The existing account, which stays. */
+            keep: components["schemas"]["LinkAccountView"];
+            /** @description Whether the personal names agree; null if one is missing. */
+            names_agree?: boolean | null;
+            new?: components["schemas"]["LinkAccountView"] | null;
+            /** @description The pairs that apply the match. */
+            pairs: components["schemas"]["LinkPair"][];
+        };
+        /** @description The proposed matches. */
+        AccountMatches: {
+            /** @description The matches of users, then of groups, then of contacts alone. */
+            items: components["schemas"]["AccountMatch"][];
+            /** @description In an acquisition, the number of old users who are in use and have no new account yet. */
+            unmatched: number;
+        };
+        /** @description What the caller may do with an account. This depends on the roles of both. */
+        AccountPermissions: {
+            /** @description Whether the caller may change and delete the account. */
+            change: boolean;
+            /** @description Whether the caller may reset the user's password. */
+            reset_password: boolean;
+            /** @description Whether the caller may read the summaries of the user's mail rules and recoverable items. */
+            see_summaries: boolean;
+            /** @description Whether the caller may unlock the user, and sign the user out. */
+            unlock: boolean;
+        };
+        /** @description What would change for a user or room. */
+        AccountRuleChanges: {
+            /** @description The values that would change. */
+            changes: components["schemas"]["UserSettingChange"][];
+            /**
+             * Format: uuid
+             * @description The account ID.
+             */
+            id: string;
+            /** @description The account name with its domain. */
+            name: string;
+        };
+        /** @description A condition, and the values of the accounts that meet it. An empty or null value is not set. */
+        AccountRuleView: {
+            /**
+             * @description Address patterns with `{given}`, `{surname}`, `{name}`, the initials `{g}` and `{s}`, or a
+             *     length as in `{given:3}`, optionally followed by `@domain`. The first one gives the primary
+             *     address, unless the entry lists an address.
+             */
+            addresses?: string[];
+            device_policy?: components["schemas"]["DevicePolicy"] | null;
+            disclaimer?: components["schemas"]["RuleDisclaimer"] | null;
+            /**
+             * Format: uuid
+             * @description The ID of the users' mail domain.
+             */
+            domain?: string | null;
+            /**
+             * @description Whether users belong to the domain of the primary address that their entry lists. It
+             *     excludes `domain`.
+             */
+            domain_from_address?: boolean;
+            /** @description The name of the domain. It is ignored in a request. */
+            domain_name?: string | null;
+            /** @description The name of the group, unless it has been removed. It is ignored in a request. */
+            group_name?: string | null;
+            /** @description What the rule tests. */
+            kind: components["schemas"]["SiteRuleKind"];
+            /** @description An optional name. */
+            name?: string;
+            retention?: components["schemas"]["RuleRetention"] | null;
+            /** @description The site of users and rooms. */
+            site?: string;
+            /**
+             * Format: uuid
+             * @description The ID of a template without rights, groups or site.
+             */
+            template?: string | null;
+            /** @description The name of the template. It is ignored in a request. */
+            template_name?: string | null;
+            /**
+             * @description The distinguished name of a unit, the ID of a group, or a pattern with the wildcards `*` and
+             *     `?`. Case is ignored. It is empty for `everyone`.
+             */
+            value?: string;
+        };
+        /** @description What saving a list of rules would change. */
+        AccountRulesPreview: {
+            /** @description The number of users and rooms of the connection. */
+            accounts: number;
+            /** @description The values that would change for at least one account. */
+            counts: components["schemas"]["RuleChangeCount"][];
+            /** @description A page of the accounts that would change, oldest first. */
+            items: components["schemas"]["AccountRuleChanges"][];
+            /** @description For each rule, the number of accounts that meet its condition. */
+            matches: number[];
+            /** @description The number of users whose mail would be deleted earlier than now. */
+            shorter_retention: number;
+            /** @description The number of accounts that would change. */
+            total: number;
+            /** @description Rules that cannot work as intended, and consequences that need attention. */
+            warnings: string[];
+        };
+        /** @description The account rules of a directory connection. */
+        AccountRulesView: {
+            /** @description The site of the accounts to which no rule gives one; empty for none. */
+            default_site?: string;
+            /** @description The rules. For each value, the first matching rule that sets it applies. */
+            rules?: components["schemas"]["AccountRuleView"][];
         };
         /** @description The site of a user or room. */
         AccountSiteView: {
@@ -7299,7 +7834,7 @@ export interface components {
         };
         /** @description The fields common to all accounts. */
         AccountView: {
-            /** @description Additional addresses: local parts in the account's domain, or full addresses. */
+            /** @description The addresses besides the username: local parts in the account's domain, or full addresses. */
             addresses: string[];
             /**
              * Format: int64
@@ -7339,6 +7874,11 @@ export interface components {
             mapped: boolean;
             /** @description The name within the domain: a login name, a group name or an alias pattern. */
             name: string;
+            /**
+             * @description The address that was chosen as the primary one. It is empty if `mail` follows the username
+             *     or the external directory.
+             */
+            primary_address?: string;
             /** @description Whether the account appears in the address book. */
             published: boolean;
         };
@@ -7367,6 +7907,45 @@ export interface components {
         ActiveSyncAccessInput: {
             /** @description Whether the user's devices may synchronise. */
             enabled: boolean;
+        };
+        /** @description Addresses that have several owners, sorted by address. */
+        AddressConflictList: {
+            items: components["schemas"]["AddressConflictView"][];
+        };
+        /** @description An address that an earlier release has given to several accounts. */
+        AddressConflictView: {
+            /** @description The full address. */
+            address: string;
+            /** @description Whether the aliases can be converted into the forwarding of the user who has the address. */
+            convertible: boolean;
+            /** @description The accounts that have the address, aliases first. An alias takes the mail from the others. */
+            owners: components["schemas"]["AddressOwnerView"][];
+        };
+        /** @description The account that keeps an address. The others lose it, and an alias is removed. */
+        AddressOwnerInput: {
+            /** @description The full address. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The ID of one of the accounts that have the address.
+             */
+            owner: string;
+        };
+        /** @description An account that has an address. */
+        AddressOwnerView: {
+            /** @description The full address. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The account ID; null if the account is in a domain that the caller cannot see.
+             */
+            id?: string | null;
+            /** @description `user`, `group`, `alias`, `contact` or `resource`; empty if `id` is null. */
+            kind: string;
+            /** @description The account as `name@domain`; empty if `id` is null. */
+            name: string;
+            /** @description Why the caller cannot take the address from this account; null if that is possible. */
+            obstacle?: string | null;
         };
         /** @description The accepted messages of one envelope address. */
         AddressTotal: {
@@ -7493,6 +8072,39 @@ export interface components {
         AlertView: components["schemas"]["StatusProblem"] & {
             /** @description Whether a silence suppresses its alerts. */
             silenced: boolean;
+        };
+        /** @description The forwarding that replaces the aliases of an address. */
+        AliasConversion: {
+            /** @description The full address. */
+            address: string;
+            /** @description The user's other addresses whose mail has not been forwarded so far, and is from now on. */
+            also_forwarded: string[];
+            /** @description Whether the user's mailbox also receives a copy. */
+            copy: boolean;
+            /** @description The recipients. */
+            to: string[];
+            /**
+             * Format: uuid
+             * @description The user ID.
+             */
+            user: string;
+        };
+        /** @description The aliases to convert into the forwarding of users. */
+        AliasConversionInput: {
+            /**
+             * @description The full address. If it is omitted, all convertible addresses are converted.
+             * @default null
+             */
+            address: string | null;
+            /**
+             * @description Reports what would be done, without changing anything.
+             * @default false
+             */
+            dry_run: boolean;
+        };
+        /** @description The result of converting aliases. */
+        AliasConversionList: {
+            items: components["schemas"]["AliasConversion"][];
         };
         /** @description An alias to create or update. */
         AliasInput: components["schemas"]["AccountInput"] & {
@@ -7722,6 +8334,18 @@ export interface components {
             label: string;
             /** @description The target, which starts with `https://`, `http://`, `mailto:` or `tel:`. */
             url: string;
+        };
+        /** @description The values that rules can set, as they apply to one user. */
+        AppliedRulesView: {
+            /** @description The values that no rule sets for this user. */
+            exempt: components["schemas"]["RuleValue"][];
+            /** @description One item for each `RuleValue`. */
+            settings: components["schemas"]["ExplainedSetting"][];
+            /**
+             * Format: uuid
+             * @description The ID of the user's directory connection; null for a local user, to whom no rule applies.
+             */
+            source?: string | null;
         };
         /** @description A retention rule. An omitted criterion matches all mail. */
         ArchiveRetention: {
@@ -9269,6 +9893,11 @@ export interface components {
             /** @description The subject. */
             subject: string;
         };
+        /**
+         * @description A value of a directory entry that becomes a local setting.
+         * @enum {string}
+         */
+        ConvertedSetting: "sender_restrictions" | "forwarding" | "members" | "without_mailbox";
         /** @description A new API token. */
         CreatedApiToken: components["schemas"]["ApiTokenView"] & {
             /** @description The value for the header `Authorization: Bearer`. It cannot be retrieved again. */
@@ -9312,6 +9941,8 @@ export interface components {
              * @description The account's domain.
              */
             domain?: string | null;
+            /** @description The roles that the caller may give to users and groups. */
+            grantable_roles: components["schemas"]["AdminRole"][];
             /** @description Host name of this node. */
             host: string;
             /**
@@ -9515,6 +10146,40 @@ export interface components {
          * @enum {string}
          */
         DeviceAccessState: "allowed" | "quarantined" | "blocked";
+        /**
+         * @description The requirements for a user's ActiveSync devices. They replace all of those in the settings
+         *     `activesync.policy.*` that have the same names.
+         */
+        DevicePolicy: {
+            /**
+             * @description Whether a PIN such as 1111 or 1234 is allowed. The default is true.
+             * @default true
+             */
+            allow_simple_pin: boolean;
+            /**
+             * @description Whether devices must encrypt their storage.
+             * @default false
+             */
+            encryption_required: boolean;
+            /**
+             * Format: int64
+             * @description The minutes of inactivity after which a device locks itself, up to 60. With 0, the user
+             *     chooses.
+             * @default 0
+             */
+            lock_minutes: number;
+            /**
+             * Format: int64
+             * @description The minimum length of the PIN, from 1 to 16. The default is 4.
+             * @default 4
+             */
+            pin_min_length: number;
+            /**
+             * @description Whether devices must be locked with a PIN or password.
+             * @default false
+             */
+            pin_required: boolean;
+        };
         /**
          * @description How far a device enforces the current policy, according to its own report.
          * @enum {string}
@@ -9742,6 +10407,24 @@ export interface components {
             /** @description The disks of at least 3 GiB that the appliance does not use. */
             unused: components["schemas"]["UnusedDisk"][];
         };
+        /** @description Two accounts that stand for different people or groups. */
+        DismissMatchInput: {
+            /**
+             * Format: uuid
+             * @description The existing account.
+             */
+            keep: string;
+            /**
+             * Format: uuid
+             * @description The new account or the contact.
+             */
+            other: string;
+        };
+        /** @description The effect of a dismissal. */
+        DismissedMatchView: {
+            /** @description The addresses that a disabled user has given up for the new entry. */
+            released: string[];
+        };
         /** @description The kept copy of a replica that had changes which the cluster has lost. */
         DivergedReplica: {
             /**
@@ -9870,6 +10553,8 @@ export interface components {
             aliases?: string[];
             /** @description Description for administrators. */
             description?: string;
+            /** @description Confirms the removal of domain aliases that are in use. */
+            force?: boolean;
             /**
              * Format: int64
              * @description The size limit in bytes for messages from users who have no limit of their own. 0 removes
@@ -9910,6 +10595,16 @@ export interface components {
              *     accounts are disabled and keep their mail.
              */
             keep_source?: boolean;
+        };
+        /** @description What happens when the directory disables or removes a user of a domain. */
+        DomainLeaverPolicy: {
+            /**
+             * @description The text of the automatic reply, with the placeholders `{name}`, `{manager}` and
+             *     `{manager_address}`. If it is empty, the standard text is sent.
+             */
+            reply_text?: string;
+            /** @description The steps that are turned on. `remove` includes `cancel_meetings` and `wipe_devices`. */
+            steps: components["schemas"]["ScheduledLeaverStep"][];
         };
         /** @description Steps that were not completed, and notes for the administrator. */
         DomainMembershipNotes: {
@@ -10091,6 +10786,20 @@ export interface components {
              */
             messages: number;
         };
+        /** @description A value that applies to a user, and the reason. */
+        ExplainedSetting: {
+            /** @description The value that applies. */
+            effective: components["schemas"]["UserSetting"];
+            /** @description What has decided it. */
+            origin: components["schemas"]["SettingOrigin"];
+            /**
+             * @description The number of the rule that sets the value, counted from 1. With the origin `exception`, it
+             *     is the rule that would otherwise apply.
+             */
+            rule?: number | null;
+            /** @description The name of that rule; empty if it has none. */
+            rule_name: string;
+        };
         /**
          * @description The state of the external scanners, as of the last message. `unused` means that no message has
          *     been sent to them yet.
@@ -10257,6 +10966,35 @@ export interface components {
             /** @description The number of messages in all portions. */
             total: number;
         };
+        /** @description Identifies a former directory entry. */
+        FormerEntryId: {
+            /**
+             * Format: uuid
+             * @description The account.
+             */
+            account: string;
+            /**
+             * Format: uuid
+             * @description The ID of the record.
+             */
+            id: string;
+        };
+        /** @description A directory entry from which an account was unlinked. */
+        FormerEntryView: {
+            /** @description The account. */
+            account: components["schemas"]["LinkAccountView"];
+            /** @description The name of the directory connection; empty if it was removed. */
+            connection: string;
+            /** @description The last known distinguished name. */
+            dn: string;
+            /**
+             * Format: uuid
+             * @description The ID of the record, which is unique within the account.
+             */
+            id: string;
+            /** @description Whether the account is local. */
+            is_local: boolean;
+        };
         /** @description A page of forwards, sorted by mailbox. */
         ForwardList: {
             /** @description Whether rules are missing because a store did not respond. */
@@ -10269,7 +11007,7 @@ export interface components {
          * @description What causes a forward.
          * @enum {string}
          */
-        ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding" | "alias" | "directory";
+        ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding" | "alias" | "directory" | "user_forwarding";
         /** @description An address to which some or all of a mailbox's mail is forwarded. */
         ForwardView: {
             /** @description Whether the mail can leave the local domains, directly or through an alias or a group. */
@@ -10912,6 +11650,18 @@ export interface components {
          * @enum {string}
          */
         LeaverChoice: "domain" | "keep" | "forward" | "reject";
+        /** @description The departures to confirm. */
+        LeaverConfirmation: {
+            /** @description Reports whom the request would confirm, without changing anything. */
+            dry_run?: boolean;
+            /** @description The users. If omitted, all who wait for confirmation. */
+            users?: string[] | null;
+        };
+        /** @description Whether a user is exempt from the leaver policy. */
+        LeaverExemptionInput: {
+            /** @description If true, neither the steps nor the domain's action for mail apply to the user. */
+            exempt: boolean;
+        };
         /** @description The handling to set for a leaver's mail. */
         LeaverMailInput: {
             /** @description Whether the mailbox keeps a copy of forwarded mail. */
@@ -10945,6 +11695,146 @@ export interface components {
             rules_unchecked?: boolean;
             /** @description The forwarding address; empty if mail is not forwarded. */
             to: string;
+        };
+        /** @description A page of leavers, with those who wait for confirmation first. */
+        LeaverPage: {
+            /** @description At most 200 leavers. */
+            items: components["schemas"]["LeaverView"][];
+            /** @description The number of leavers on all pages. */
+            total: number;
+            /** @description How many of them wait for confirmation. */
+            unconfirmed: number;
+        };
+        /**
+         * @description Where a user stands with the leaver policy.
+         * @enum {string}
+         */
+        LeaverStatus: "not_left" | "not_applicable" | "exempt" | "mass_change" | "unconfirmed" | "running" | "disconnected" | "removed";
+        /**
+         * @description A step of the leaver policy.
+         * @enum {string}
+         */
+        LeaverStepKind: "reply" | "manager_access" | "manager_forward" | "end_shares" | "reject" | "cancel_meetings" | "wipe_devices" | "remove";
+        /**
+         * @description The progress of a step for one user.
+         * @enum {string}
+         */
+        LeaverStepState: "done" | "planned" | "unconfirmed" | "on_hold" | "no_manager" | "overridden" | "transfer" | "still_provisioned";
+        /** @description A step in a user's timeline. */
+        LeaverStepView: {
+            /**
+             * Format: int32
+             * @description The number of days from the departure until the step starts.
+             */
+            after_days: number;
+            /**
+             * Format: int64
+             * @description When the step started or is due, in milliseconds since the Unix epoch. It is null if the user
+             *     has not left.
+             */
+            at?: number | null;
+            /** @description Its progress. */
+            state: components["schemas"]["LeaverStepState"];
+            /** @description The step. */
+            step: components["schemas"]["LeaverStepKind"];
+        };
+        /** @description A user's timeline under the leaver policy. */
+        LeaverView: {
+            /** @description The display name. */
+            display_name: string;
+            /**
+             * Format: uuid
+             * @description The ID of the user, or of the retained mailbox.
+             */
+            id: string;
+            /** @description The primary address. */
+            mail: string;
+            /** @description The address of the manager who may stand in. */
+            manager?: string | null;
+            /**
+             * Format: int64
+             * @description When the departure was recorded, in milliseconds since the Unix epoch.
+             */
+            since?: number | null;
+            /** @description Where the user stands. */
+            status: components["schemas"]["LeaverStatus"];
+            /** @description The steps, in the order in which they start. */
+            steps: components["schemas"]["LeaverStepView"][];
+        };
+        /** @description An account that takes part in a link. */
+        LinkAccountView: {
+            /** @description The name of the directory connection; empty for a local or a disconnected account. */
+            connection: string;
+            /** @description Why the account is disabled; empty if it is in use. */
+            disabled_because: string;
+            /** @description The display name. */
+            display_name: string;
+            /** @description The distinguished name of the directory entry; empty for none. */
+            dn: string;
+            /**
+             * Format: uuid
+             * @description The account ID.
+             */
+            id: string;
+            /** @description `user`, `group`, `contact` or `resource`. */
+            kind: string;
+            /** @description The primary address; empty for none. */
+            mail: string;
+            /** @description The name, followed by `@` and the domain. */
+            name: string;
+        };
+        /**
+         * @description What an administrator should know before a link.
+         * @enum {string}
+         */
+        LinkCaveat: "ambiguous" | "names_differ" | "weak_evidence" | "other_type" | "entry_disabled" | "last_local_administrator" | "loses_members" | "administrator" | "stays_disabled" | "settings_lost" | "on_hold";
+        /** @description Accounts to link or merge. */
+        LinkInput: {
+            /** @description Reports what would be done, without changing anything. */
+            dry_run?: boolean;
+            /** @description At most 2,000 pairs, which are applied in this order. */
+            pairs: components["schemas"]["LinkPair"][];
+        };
+        /** @description Two accounts that become one. */
+        LinkPair: {
+            /**
+             * Format: uuid
+             * @description The account that stays, with its mailbox and its ID.
+             */
+            keep: string;
+            /**
+             * Format: uuid
+             * @description The account that is removed. Its mail, addresses and memberships pass to `keep`.
+             */
+            other: string;
+            /** @description Whether `keep` is linked to the directory entry of `other`. Otherwise it stays as it is. */
+            takes_entry: boolean;
+        };
+        /** @description The outcome for one pair. */
+        LinkResult: {
+            /** @description What to know before the link. */
+            caveats: components["schemas"]["LinkCaveat"][];
+            /** @description The groups that the account joins. */
+            gained_groups: string[];
+            /** @description The former name of the account that stays. */
+            keep: string;
+            /** @description The members that a group loses. */
+            lost_members: string[];
+            /** @description The resulting primary address. */
+            mail: string;
+            /**
+             * Format: int64
+             * @description The number of items in the other mailbox; null if it has none or does not respond.
+             */
+            messages?: number | null;
+            /** @description The resulting name, without the domain. */
+            name: string;
+            /** @description The name of the account that is removed. */
+            other: string;
+            /** @description The pair. */
+            pair: components["schemas"]["LinkPair"];
+            /** @description Why the pair is refused; null if it is not. */
+            problem?: string | null;
         };
         /** @description A link from a message of a mailing list. */
         ListLinkInput: {
@@ -11398,7 +12288,7 @@ export interface components {
             name: string;
             /** @description Why the account has this site. */
             reason: components["schemas"]["SiteAssignmentReason"];
-            /** @description The number of the matching rule, counted from 1. */
+            /** @description The number of the matching rule among those that set a site, counted from 1. */
             rule?: number | null;
             /** @description The account's site. */
             site: string;
@@ -11536,6 +12426,41 @@ export interface components {
             /** @description The page on which people subscribe and unsubscribe. */
             subscription_url: string;
         };
+        /** @description Accounts to unlink from their directory entries. */
+        MakeLocalInput: {
+            /** @description At most 100 accounts. */
+            accounts?: string[];
+            /** @description Reports what would be done, without changing anything. */
+            dry_run?: boolean;
+            /** @description Enables a single account that is disabled. */
+            enable?: boolean;
+            /** @description Whether the users must change the password at the next sign-in. */
+            must_change?: boolean;
+            /**
+             * Format: password
+             * @description The password of a single user. By default, each enabled user gets a generated one.
+             */
+            password?: string | null;
+            /**
+             * Format: uuid
+             * @description Selects all accounts of this directory connection instead. If it has more than 100, list
+             *     them with `dry_run`, and send them in parts.
+             */
+            source?: string | null;
+        };
+        /** @description The outcome for one account. */
+        MakeLocalResult: {
+            /** @description The account as it was. */
+            account: components["schemas"]["LinkAccountView"];
+            /** @description The values that become local settings. */
+            converted: components["schemas"]["ConvertedSetting"][];
+            /** @description Whether the account is in use afterwards. */
+            enabled: boolean;
+            /** @description The generated password, which is shown only once. */
+            password?: string | null;
+            /** @description Why the account is refused; null if it is not. */
+            problem?: string | null;
+        };
         /** @description The managers of a resource. */
         ManagersInput: {
             /**
@@ -11609,6 +12534,11 @@ export interface components {
             /** @description The reason why the stored mapping is unusable; empty if it is valid. */
             problem: string;
         };
+        /**
+         * @description A reason to believe that two accounts stand for the same person or group, strongest first.
+         * @enum {string}
+         */
+        MatchEvidence: "same_entry" | "sid_history" | "address" | "name" | "similar_name";
         /**
          * @description How a value is compared. Comparisons ignore case.
          * @enum {string}
@@ -13445,6 +14375,11 @@ export interface components {
             field?: string | null;
             /** @description A description of the error. */
             message: string;
+            /**
+             * @description For the code `address_taken`, the accounts that have the addresses. If there are some and
+             *     none has an `obstacle`, the request can be repeated with `take_over`.
+             */
+            owners?: components["schemas"]["AddressOwnerView"][] | null;
             /** @description The suggested remedy; may be empty. */
             remedy: string;
             /**
@@ -13757,6 +14692,33 @@ export interface components {
             /** @description The value to pass as `after` if there may be more items. */
             next?: string | null;
         };
+        /**
+         * @description A recoverable item without its subject and sender. Times are in milliseconds since the Unix
+         *     epoch.
+         */
+        RecoverableItemSummary: {
+            /**
+             * Format: int64
+             * @description When the item was deleted.
+             */
+            deleted: number;
+            /** @description The actor who deleted the item: an address, or the name of an automatic task. */
+            deleted_by: string;
+            /** @description The folder from which the item was deleted. */
+            folder: components["schemas"]["OriginalFolderView"];
+            /** @description The ID of the item. */
+            id: string;
+            /**
+             * Format: int64
+             * @description When the message was received, or the object was last stored.
+             */
+            received: number;
+            /**
+             * Format: int32
+             * @description The size in bytes.
+             */
+            size: number;
+        };
         /** @description A recoverable item. */
         RecoverableItemView: {
             /**
@@ -13793,6 +14755,18 @@ export interface components {
              * @description When the item expires.
              */
             until: number;
+        };
+        /** @description The recoverable items of a mailbox, without their content. */
+        RecoverableItemsSummary: {
+            /**
+             * Format: int32
+             * @description The retention period in days; 0 if deleted items are not kept.
+             */
+            days: number;
+            /** @description The totals of each folder. */
+            folders: components["schemas"]["RecoverableFolderView"][];
+            /** @description The 100 items that were deleted last. */
+            latest: components["schemas"]["RecoverableItemSummary"][];
         };
         /** @description Recovery codes, shown once. */
         RecoveryCodes: {
@@ -13925,6 +14899,11 @@ export interface components {
              *     requires full administrative rights.
              */
             skip_virus_scan?: boolean;
+        };
+        /** @description Former entries to which their accounts are linked again. */
+        RelinkInput: {
+            /** @description At most 2,000 entries, one for each account. */
+            entries: components["schemas"]["FormerEntryId"][];
         };
         /** @description The effects of removing a user. */
         RemovalView: {
@@ -14571,6 +15550,57 @@ export interface components {
          * @enum {string}
          */
         RowState: "new" | "made" | "exists" | "bad" | "outdated" | "updated";
+        /** @description What a mail rule does with a message. */
+        RuleActionSummary: {
+            /** @enum {string} */
+            do: "move";
+            folder: string;
+        } | {
+            /** @enum {string} */
+            do: "copy";
+            folder: string;
+        } | {
+            /** @enum {string} */
+            do: "read";
+        } | {
+            /** @enum {string} */
+            do: "flag";
+        } | {
+            /** @enum {string} */
+            do: "forward";
+            to: string;
+        } | {
+            /** @enum {string} */
+            do: "delete";
+        };
+        /** @description The number of accounts for which a value would change. */
+        RuleChangeCount: {
+            /** @description The number of accounts. */
+            accounts: number;
+            /** @description The value. */
+            value: components["schemas"]["RuleValue"];
+        };
+        /**
+         * @description The disclaimer that replaces the domain's. If both templates are empty, the user's mail gets no
+         *     disclaimer.
+         */
+        RuleDisclaimer: {
+            /**
+             * @description Whether only recipients outside the local domains get the disclaimer.
+             * @default false
+             */
+            external_only: boolean;
+            /**
+             * @description The HTML template. If it is empty, the HTML is derived from the plain text template.
+             * @default
+             */
+            html: string;
+            /**
+             * @description The plain text template. If it is empty, the text is derived from the HTML template.
+             * @default
+             */
+            text: string;
+        };
         RuleFolder: {
             /** @description The name, with `/` as the hierarchy separator. */
             name: string;
@@ -14578,6 +15608,52 @@ export interface components {
         /** @description The folders into which rules can file mail. */
         RuleFolderList: {
             items: components["schemas"]["RuleFolder"][];
+        };
+        /**
+         * @description The ages in days at which mail is deleted. A null value is inherited from the domain, and 0
+         *     means never.
+         */
+        RuleRetention: {
+            /**
+             * Format: int32
+             * @description All mail folders without their own period. The minimum is 30.
+             * @default null
+             */
+            all: number | null;
+            /**
+             * @description Individual folders, by full name.
+             * @default {}
+             */
+            folders: {
+                [key: string]: number;
+            };
+            /**
+             * Format: int32
+             * @description Junk and its subfolders.
+             * @default null
+             */
+            junk: number | null;
+            /**
+             * Format: int32
+             * @description Sent and its subfolders.
+             * @default null
+             */
+            sent: number | null;
+            /**
+             * Format: int32
+             * @description Trash and its subfolders.
+             * @default null
+             */
+            trash: number | null;
+        };
+        /** @description A mail rule without its name and the text of its conditions. */
+        RuleSummary: {
+            /** @description What the rule does. */
+            actions: components["schemas"]["RuleActionSummary"][];
+            /** @description The number of conditions. A rule without any matches every message. */
+            conditions: number;
+            /** @description Whether the rule is evaluated. */
+            enabled: boolean;
         };
         /** @description An account whose deletion would leave a mail flow rule or journaling without a recipient. */
         RuleTarget: {
@@ -14592,6 +15668,22 @@ export interface components {
             journaling: boolean;
             /** @description The name of the rule. It is absent for journaling, and for a domain administrator. */
             rule?: string | null;
+        };
+        /**
+         * @description A value that rules can set for a user, directly or through a template.
+         * @enum {string}
+         */
+        RuleValue: "template" | "domain" | "addresses" | "quota_bytes" | "quota_items" | "own_domain_only" | "max_message_bytes" | "protocols" | "retention" | "device_policy" | "disclaimer" | "site";
+        /**
+         * @description The account rules of a directory connection as they were saved, or as they were sent for a
+         *     `dry_run`.
+         */
+        SavedAccountRules: {
+            /** @description The site of the accounts to which no rule gives one; empty for none. */
+            default_site: string;
+            preview?: components["schemas"]["AccountRulesPreview"] | null;
+            /** @description The rules. */
+            rules: components["schemas"]["AccountRuleView"][];
         };
         /**
          * @description The type of items in a folder.
@@ -14731,6 +15823,17 @@ export interface components {
         ScheduledCancellation: {
             /** @description The IDs, from 1 to 100 of them. */
             ids: string[];
+        };
+        /** @description A step and its period. */
+        ScheduledLeaverStep: {
+            /**
+             * Format: int32
+             * @description The number of days from the departure until the step starts. It is at least 1 for
+             *     `cancel_meetings`, `wipe_devices` and `remove`.
+             */
+            after_days: number;
+            /** @description The step. */
+            step: components["schemas"]["LeaverStepKind"];
         };
         /** @description A message that a user has scheduled for later. */
         ScheduledMessage: {
@@ -14934,6 +16037,11 @@ export interface components {
             /** @description The value; `null` restores the default. */
             value?: unknown;
         };
+        /**
+         * @description What has decided a value.
+         * @enum {string}
+         */
+        SettingOrigin: "rule" | "exception" | "default";
         /** @description A setting. */
         SettingView: {
             /** @description The allowed values of a choice; empty for other kinds. */
@@ -15104,10 +16212,10 @@ export interface components {
             skipped: components["schemas"]["MailboxPlacementView"][];
         };
         /**
-         * @description What a site rule tests.
+         * @description What a rule tests.
          * @enum {string}
          */
-        SiteRuleKind: "ou" | "group" | "office" | "department" | "company" | "postal_address" | "site_attribute";
+        SiteRuleKind: "ou" | "group" | "office" | "department" | "company" | "postal_address" | "site_attribute" | "title" | "everyone";
         /** @description A rule that gives synchronised accounts a site. */
         SiteRuleView: {
             /** @description The name of the group, unless it has been removed. It is ignored in a request. */
@@ -15118,11 +16226,11 @@ export interface components {
             site: string;
             /**
              * @description The distinguished name of a unit, the ID of a group, or a pattern with the wildcards `*` and
-             *     `?`. Case is ignored.
+             *     `?`. Case is ignored. It is empty for `everyone`.
              */
             value: string;
         };
-        /** @description The site rules of a directory connection. */
+        /** @description The account rules of a directory connection that set a site. */
         SiteRulesView: {
             /**
              * @description The site of the accounts that match no rule. If it is empty, they have no site: new
@@ -15686,11 +16794,14 @@ export interface components {
          * @enum {string}
          */
         TakeoverStepState: "planned" | "done" | "failed" | "manual";
-        /** @description The initial settings of new users. */
+        /**
+         * @description The initial settings of new local users, or the settings that account rules give synchronised
+         *     users.
+         */
         Template: {
             /**
-             * @description Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
-             *     such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
+             * @description Patterns for additional addresses, which can contain `{name}`, `{given}`, `{surname}` and
+             *     the initials `{g}` and `{s}`. A pattern is skipped if the user lacks one of its parts.
              * @default []
              */
             addresses: string[];
@@ -15727,6 +16838,13 @@ export interface components {
              * @default false
              */
             own_domain_only: boolean;
+            /**
+             * @description Whether the users may sign in, by protocol, such as `{"pop3": false}`.
+             * @default {}
+             */
+            protocols: {
+                [key: string]: boolean;
+            };
             /**
              * Format: int64
              * @description The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
@@ -16151,6 +17269,16 @@ export interface components {
              */
             trace_until?: number | null;
         };
+        /** @description The forwarding of the mail for all addresses of a user, who cannot change it. */
+        UserForwarding: {
+            /** @description Whether the user's mailbox also receives a copy. */
+            copy?: boolean;
+            /**
+             * @description The recipients: full addresses, or names in the user's domain. An empty list turns the
+             *     forwarding off.
+             */
+            to: string[];
+        };
         /** @description A group that contains a user. */
         UserGroupView: {
             /** Format: uuid */
@@ -16337,6 +17465,21 @@ export interface components {
              */
             rules: components["schemas"]["UserRule"][];
         };
+        /** @description A user's mail rules and out-of-office reply, without their text. */
+        UserRulesSummary: {
+            /** @description Whether the out-of-office reply is turned on. */
+            away_enabled: boolean;
+            /** @description The exclusive end of the reply in RFC 3339 format; empty if there is none. */
+            away_ends_at: string;
+            /** @description The start of the reply in RFC 3339 format; empty if there is none. */
+            away_starts_at: string;
+            /** @description The addresses to which the rules or the script forward mail. */
+            forwards: string[];
+            /** @description Whether a hand-written Sieve script is active. */
+            has_custom_script: boolean;
+            /** @description The rules in their order; empty if a hand-written script is active. */
+            rules: components["schemas"]["RuleSummary"][];
+        };
         /** @description A user's mail rules. */
         UserRulesView: {
             /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
@@ -16362,6 +17505,85 @@ export interface components {
             text: string;
             /** @description The time zone of the days `from` and `until` in a request: the user's, or else the server's. */
             time_zone?: string;
+        };
+        /** @description A value that applies to a user. `value` is a `RuleValue`. */
+        UserSetting: {
+            /** @description The name of the template; null for none. */
+            setting: string | null;
+            /** @enum {string} */
+            value: "template";
+        } | {
+            /** @description The name of the mail domain. */
+            setting: string;
+            /** @enum {string} */
+            value: "domain";
+        } | {
+            /** @description The addresses that patterns give the user. */
+            setting: string[];
+            /** @enum {string} */
+            value: "addresses";
+        } | {
+            /**
+             * Format: int64
+             * @description The storage quota; null means unlimited.
+             */
+            setting: number | null;
+            /** @enum {string} */
+            value: "quota_bytes";
+        } | {
+            /**
+             * Format: int64
+             * @description The maximum number of items; null means unlimited.
+             */
+            setting: number | null;
+            /** @enum {string} */
+            value: "quota_items";
+        } | {
+            /** @description Whether the user can exchange mail only within the own domain. */
+            setting: boolean;
+            /** @enum {string} */
+            value: "own_domain_only";
+        } | {
+            /**
+             * Format: int64
+             * @description The maximum size of a sent message; null if only the global limit applies.
+             */
+            setting: number | null;
+            /** @enum {string} */
+            value: "max_message_bytes";
+        } | {
+            /** @description The protocols that are turned off. */
+            setting: string[];
+            /** @enum {string} */
+            value: "protocols";
+        } | {
+            /** @description When mail expires, including inherited periods. */
+            setting: components["schemas"]["RuleRetention"];
+            /** @enum {string} */
+            value: "retention";
+        } | {
+            /** @description The requirements for devices. */
+            setting: components["schemas"]["DevicePolicy"];
+            /** @enum {string} */
+            value: "device_policy";
+        } | {
+            setting: components["schemas"]["RuleDisclaimer"] | null;
+            /** @enum {string} */
+            value: "disclaimer";
+        } | {
+            /** @description The site; null if the mailbox may be in any site. */
+            setting: string | null;
+            /** @enum {string} */
+            value: "site";
+        };
+        /** @description A value that would change. */
+        UserSettingChange: {
+            /** @description The value that would apply. */
+            after: components["schemas"]["UserSetting"];
+            /** @description The value that applies now. */
+            before: components["schemas"]["UserSetting"];
+            /** @description The number of the rule that would set it, counted from 1; null if none would. */
+            rule?: number | null;
         };
         /** @description Users as a table. */
         UserTable: {
@@ -16401,6 +17623,7 @@ export interface components {
              * @description When the account expires, in milliseconds since the Unix epoch.
              */
             expires?: number | null;
+            forwarding?: components["schemas"]["UserForwarding"] | null;
             /** @description Whether the user has a locally stored password. */
             has_password: boolean;
             /** @description Whether the user has a photo. Present only when a single user is requested. */
@@ -16472,7 +17695,7 @@ export interface components {
             quota_bytes?: number | null;
             /**
              * Format: int64
-             * @description The maximum number of items; null means unlimited.
+             * @description The maximum number of items; 0 means unlimited. If null, only an account rule can limit it.
              */
             quota_items?: number | null;
             /**
@@ -16640,6 +17863,256 @@ export interface operations {
         requestBody?: never;
         responses: {
             /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    link_accounts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LinkInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LinkResult"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    make_accounts_local: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MakeLocalInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MakeLocalResult"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_account_matches: {
+        parameters: {
+            query?: {
+                /** @description The connection that has the old accounts. */
+                from?: string;
+                /** @description The connection that has the new accounts. */
+                into?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccountMatches"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    dismiss_account_match: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DismissMatchInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DismissedMatchView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_account_permissions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccountPermissions"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_address_conflicts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AddressConflictList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    convert_aliases: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AliasConversionInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AliasConversionList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    resolve_address_conflict: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AddressOwnerInput"];
+            };
+        };
+        responses: {
+            /** @description Resolved */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -19963,7 +21436,10 @@ export interface operations {
     };
     remove_domain: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Removes the domain although aliases, contacts or forwards refer to addresses in it. */
+                force?: boolean;
+            };
             header?: never;
             path: {
                 id: string;
@@ -20272,6 +21748,104 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["LeaverMailView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_leaver_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainLeaverPolicy"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_leaver_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DomainLeaverPolicy"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainLeaverPolicy"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_leaver_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DomainLeaverPolicy"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaverPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21106,6 +22680,69 @@ export interface operations {
             };
         };
     };
+    list_former_entries: {
+        parameters: {
+            query?: {
+                /** @description The account. By default, the entries of all accounts are listed. */
+                account?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FormerEntryView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    link_former_entries: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RelinkInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LinkResult"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_forwards: {
         parameters: {
             query?: {
@@ -21704,6 +23341,71 @@ export interface operations {
                 };
                 content: {
                     "application/x-apple-aspen-config": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_leavers: {
+        parameters: {
+            query?: {
+                /** @description Matches leavers whose name or address contains this text. */
+                search?: string;
+                /** @description The number of leavers to skip. */
+                offset?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaverPage"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    confirm_leavers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LeaverConfirmation"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaverPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -29183,6 +30885,77 @@ export interface operations {
             };
         };
     };
+    get_account_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccountRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_account_rules: {
+        parameters: {
+            query?: {
+                /** @description Saves nothing, and reports what the rules would change. */
+                dry_run?: boolean;
+                /** @description The number of accounts to skip in the preview. */
+                offset?: number;
+                /** @description The maximum number of accounts in the preview, up to 1000. The default is 50. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AccountRulesView"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedAccountRules"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_site_rules: {
         parameters: {
             query?: never;
@@ -31060,6 +32833,36 @@ export interface operations {
             };
         };
     };
+    get_applied_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppliedRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     user_calendars: {
         parameters: {
             query?: never;
@@ -31517,6 +33320,36 @@ export interface operations {
             };
         };
     };
+    get_departure: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaverView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_user_devices: {
         parameters: {
             query?: never;
@@ -31664,6 +33497,68 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MobileDeviceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_rule_exception: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                value: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppliedRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_rule_exception: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                value: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppliedRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -31872,6 +33767,40 @@ export interface operations {
             };
         };
     };
+    set_user_forwarding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UserForwarding"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_user_internet_calendars: {
         parameters: {
             query?: never;
@@ -31984,6 +33913,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["InternetCalendarView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_leaver_exemption: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LeaverExemptionInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaverView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -32590,6 +34553,36 @@ export interface operations {
             };
         };
     };
+    user_recoverable_summary: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RecoverableItemsSummary"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_user_retention: {
         parameters: {
             query?: never;
@@ -32738,6 +34731,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UserRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_rules_summary: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserRulesSummary"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */

@@ -184,7 +184,8 @@ fn acquire(samba: &Samba, outside: &Correspondent<'_>) -> Result<()> {
     outside.meet(ACQUIRED)?;
 
     let sids = samba.sids(Forest::Partner)?;
-    let history = |person| json!({"sIDHistory": {"base64": STANDARD.encode(&sids[&login(person)])}});
+    let history =
+        |person| json!({"sIDHistory": {"base64": STANDARD.encode(&sids[&login(person)])}});
     add_entries(samba, Forest::Main, ACQUIRED, history)?;
     synchronise(samba, Forest::Main)?;
     // Until the acquisition, this mail goes to a second mailbox.
