@@ -8,6 +8,7 @@ mod manage;
 mod new_password;
 #[cfg(test)]
 mod passkey_tests;
+mod relink;
 mod reset;
 #[cfg(test)]
 mod reset_tests;

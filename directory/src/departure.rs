@@ -192,6 +192,13 @@ impl Directory {
         self.read(|index| index.leavers_with_step(step))
     }
 
+    /// Returns what happens to the new mail of a user who has left, or `None` if the account does
+    /// not exist or a policy is unreadable.
+    pub fn leaver_action(&self, account: AccountId) -> Option<crate::LeaverAction> {
+        let now = self.environment().clock.now();
+        self.read(|index| index.leaver_action(&index.view(account)?, now).ok())
+    }
+
     /// Returns the manager who may stand in for a user, whether or not that user has left.
     pub fn leaver_manager(&self, account: AccountId) -> Option<AccountId> {
         let now = self.environment().clock.now();

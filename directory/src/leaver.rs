@@ -29,6 +29,16 @@ impl Document for LeaverMail {
     type Key = AccountId;
 }
 
+/// What happens to a leaver's new mail, given the policies and the state of the departure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaverAction {
+    /// The manager who gets a copy. That replaces all other actions.
+    pub manager: Option<AccountId>,
+    /// Whether the user's forwarding, if there is one, replaces `mail`.
+    pub keeps_forwarding: bool,
+    pub mail: LeaverMail,
+}
+
 /// A domain's policy for leavers' mail. A per-user setting overrides the action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaverPolicy {

@@ -133,7 +133,7 @@ pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use inheritance::{CopiedShares, Inheritance};
-pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
+pub use leaver::{LeaverAction, LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use linear_model::{LinearModel, LinearTotals, LinearWeight};
 pub use link::{AccountMerge, FormerEntry, MergedAccount};
 pub use link_evidence::DismissedMatch;

@@ -8,7 +8,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, UnreadableDocument};
+use crate::{
+    Account, AccountId, AccountOrigin, AccountRule, Change, Directory, Document, DocumentSpace,
+    DomainId, UnreadableDocument,
+};
 
 /// The scope of a [`RetentionPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,6 +119,17 @@ impl Directory {
         let inherited = self.rule_outcome(owner)?.retention_over(inherited);
         let own = self.configured_retention(RetentionScope::User(owner))?;
         Ok(RetentionPolicy { recoverable_items: None, ..own }.with_defaults(inherited))
+    }
+
+    /// Returns whether no mail expires in a mailbox, because its owner has left and the account rules
+    /// can decide its retention. Leaver scripts clear the groups and move the entry, so the rules no
+    /// longer tell which periods applied.
+    pub fn is_expiry_suspended(&self, owner: &Account) -> bool {
+        let AccountOrigin::Mapped { source, .. } = owner.origin else { return false };
+        let decides = |rule: &AccountRule| rule.retention.is_some() || rule.domain.is_some();
+        let rules = self.account_rules(source).ok();
+        owner.has_left(self.environment().clock.now())
+            && rules.is_none_or(|rules| rules.stored().rules.iter().any(decides))
     }
 
     /// Returns the number of days for which items deleted from this mailbox stay recoverable. 0

@@ -5,7 +5,6 @@
 //! tickets, and the credentials that have a [`PasswordGeneration`]. A directory does not tell a reset
 //! after a theft from a routine change.
 
-mod relink;
 #[cfg(test)]
 mod tests;
 
@@ -42,8 +41,8 @@ const REMEDY_PERIOD: Duration = Duration::from_hours(24);
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct ReportedPassword {
     /// [`posthouse_directory::SourcePassword::changes`] at the time of the report.
-    changes: u64,
-    at: Timestamp,
+    pub(crate) changes: u64,
+    pub(crate) at: Timestamp,
 }
 
 /// The last password that Open Directory has accepted. It never authenticates a user.

@@ -256,7 +256,7 @@ pub fn plan_sync(
     if !read.is_full {
         plan.competitors =
             precedence::unread_competitors(config, previous, (&read.entries, &entries), &plan);
-        let groups = removals::groups_with_removed_members(previous, &plan);
+        let groups = removals::groups_with_removed_members(previous, read, &plan);
         plan.competitors.extend(groups);
     }
     plan

@@ -108,11 +108,11 @@ impl RuleOutcome {
         user.quota(bytes.unwrap_or(default), items)
     }
 
-    pub(crate) fn own_domain_only(&self) -> bool {
+    pub fn own_domain_only(&self) -> bool {
         self.template_for(RuleValue::OwnDomainOnly).is_some_and(|one| one.own_domain_only)
     }
 
-    pub(crate) fn message_bytes(&self) -> Option<u64> {
+    pub fn message_bytes(&self) -> Option<u64> {
         self.template_for(RuleValue::MaxMessageBytes)?.max_message_bytes.filter(|bytes| *bytes > 0)
     }
 

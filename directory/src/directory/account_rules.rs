@@ -5,8 +5,9 @@ use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::{
-    Account, AccountId, AccountRule, DevicePolicy, Directory, MailLimits, Rights, RuleOutcome,
-    RuleSet, SourceId, UnreadableDocument, key,
+    Account, AccountId, AccountOriginView, AccountRule, AccountRules, Change, DevicePolicy,
+    Directory, MailLimits, Rights, RuleOutcome, RuleSet, SourceId, SourceSpec, UnreadableDocument,
+    key,
 };
 
 impl Directory {
@@ -14,6 +15,34 @@ impl Directory {
     pub fn account_rules(&self, source: SourceId) -> Result<Arc<RuleSet>, UnreadableDocument> {
         let stored = self.read(|index| index.rules.sources.get(&source).cloned());
         stored.unwrap_or_else(|| Ok(Arc::default()))
+    }
+
+    /// Returns the change that gives a new source without rules those of the removed source from
+    /// which its first sync takes over `accounts`. They would otherwise lose their domains,
+    /// restrictions and retention periods.
+    pub fn inherit_account_rules(
+        &self,
+        source: &SourceSpec,
+        accounts: impl IntoIterator<Item = AccountId>,
+    ) -> Option<Change> {
+        let mut removed = self.read(|index| index.rules.sources.clone());
+        for present in self.sources() {
+            removed.remove(&present.id);
+        }
+        let own = self.account_rules(source.id).ok()?;
+        if removed.is_empty() || !own.stored().rules.is_empty() {
+            return None;
+        }
+        let former = accounts.into_iter().find_map(|id| {
+            let entry = self.entry(id)?;
+            let AccountOriginView::Mapped { source, .. } = entry.view().origin else { return None };
+            removed.get(&source)?.clone().ok()
+        })?;
+        let AccountRules { default_site, rules } = former.stored().clone();
+        let default_site = own.stored().default_site.clone().or(default_site);
+        let text = format!("gave {} the account rules of a removed connection", source.name);
+        let put = Change::put(source.id, &AccountRules { default_site, rules });
+        self.accounts_of(source.id).is_empty().then(|| Change::All(vec![put, Change::Audit(text)]))
     }
 
     /// Keeps this node from evaluating the rules for addresses until the guard is dropped. A sync

@@ -88,11 +88,25 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::NotFound("source".into()).into());
         };
         let sql = "select id from account where source = ? order by id";
-        for account in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
-            self.disable_mapped(id, account, SourceState::Disconnected.reason().into())?;
+        let accounts = rows::query_ids(self.db, sql, [id.0.as_bytes()])?;
+        // The rules stay with the accounts, for the connection that finds them again. Earlier
+        // releases, which removed the rules, could store only site rules.
+        let rules = self.load_document::<crate::AccountRules>(id)?;
+        let rules = rules.filter(|rules| rules.exceed_site_rules() && !accounts.is_empty());
+        for account in accounts {
+            // No later connection could report the deletion of an entry again.
+            let known = self.require_account(account)?.state.source_state();
+            let stays_removed = known == Some(SourceState::Removed)
+                && self.supports(crate::Feature::AccountLinks)?;
+            let state =
+                if stays_removed { SourceState::Removed } else { SourceState::Disconnected };
+            self.disable_mapped(id, account, state.reason().into())?;
         }
         self.db.execute("delete from source where id = ?", [id.0.as_bytes()])?;
         self.drop_documents(crate::DocumentSpace::is_keyed_by_source, id.0.as_bytes())?;
+        if let Some(rules) = rules {
+            self.save_document(id, Some(&rules))?;
+        }
         self.effect.configuration = true;
         let text = format!("removed directory connection {}", source.name);
         self.audit_object(text, &source.name, [Some(&source), None])

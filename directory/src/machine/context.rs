@@ -45,6 +45,9 @@ pub(crate) struct CommandEffect {
     pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) domains: bool,
     pub(crate) configuration: bool,
+    /// Whether a source's watermark changed. It does with every sync, so the subscribers, some of
+    /// which examine all users when the configuration changes, are not told.
+    pub(crate) watermark: bool,
     /// The mailbox moves that were changed or pruned.
     pub(crate) moves: BTreeSet<u128>,
     /// The ids assigned to a node that joined.
@@ -67,6 +70,7 @@ impl CommandEffect {
         self.documents.extend(other.documents);
         self.domains |= other.domains;
         self.configuration |= other.configuration;
+        self.watermark |= other.watermark;
         self.moves.extend(other.moves);
     }
 }

@@ -140,7 +140,12 @@ impl CommandContext<'_> {
         if self.link_addressing(keep, twin, &entry)? {
             extra.extend(name_address(twin).map(|_| qualified_name(self.db, twin)).transpose()?);
         }
-        extra.extend(keep.addresses.iter().cloned());
+        let mut linked = Account { origin: twin.origin.clone(), ..keep.clone() };
+        // A local user lists the name only to make it primary. The address belongs to the name.
+        if !is_mapped(keep) && keep.user().is_some() {
+            linked.addresses.retain(|address| *address != keep.name);
+        }
+        extra.extend(linked.addresses.iter().cloned());
         self.record_former_entry(keep.id, &keep.origin)?;
         if let Some(taken) = FormerEntry::of(&twin.origin) {
             self.save_document::<FormerEntry>(
@@ -151,7 +156,6 @@ impl CommandContext<'_> {
         self.move_entry_data(twin.id, keep.id)?;
         self.remove_account(twin.id)?;
 
-        let mut linked = Account { origin: twin.origin.clone(), ..keep.clone() };
         linked.published &= twin.published;
         linked.state = self.save_states(&linked, &states)?;
         if let Some((person, entry_person)) = linked.person_mut().zip(twin.person()) {

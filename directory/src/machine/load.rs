@@ -143,7 +143,8 @@ fn update_incrementally(
     for (space, key) in &effect.documents {
         documents.push((*space, key.clone(), rows::document(db, *space, key)?));
     }
-    let configuration = effect.configuration.then(|| load_config(db)).transpose()?;
+    let is_outdated = effect.configuration || effect.watermark;
+    let configuration = is_outdated.then(|| load_config(db)).transpose()?;
     let mut moves = Vec::with_capacity(effect.moves.len());
     for id in &effect.moves {
         moves.push((*id, rows::mailbox_move(db, *id)?));

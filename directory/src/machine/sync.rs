@@ -53,9 +53,10 @@ impl CommandContext<'_> {
         source.problem = batch.problem.unwrap_or(source.problem);
         if source != before {
             rows::put(self.db, "source", source.id.0.as_bytes(), &source)?;
-            self.effect.configuration = true;
+            self.effect.watermark = true;
         }
         if source.problem != before.problem {
+            self.effect.configuration = true;
             self.audit(match source.problem.is_empty() {
                 true => format!("directory connection {} has recovered", source.name),
                 false => format!("directory connection {}: {}", source.name, source.problem),
@@ -108,7 +109,8 @@ impl CommandContext<'_> {
         let origin = rows::account(self.db, id)?.map(|account| account.origin);
         let Some(known) = origin.as_ref().and_then(FormerEntry::of) else { return Ok(false) };
         // The sync was planned before the account was linked to another entry.
-        if self.load_document::<FormerEntry>(FormerEntry::document_key(id, key))?.is_some() {
+        let former = self.load_document::<FormerEntry>(FormerEntry::document_key(id, key))?;
+        if former.is_some() && known.key != key {
             return Ok(false);
         }
         Ok(match known.source == source {
@@ -154,6 +156,11 @@ impl CommandContext<'_> {
         }
         if let Some(before) = &before {
             account.state = self.reported_state(before, account.state)?;
+            // A degraded account may be waiting for an address of this one.
+            let has_left = account.state != before.state && !account.state.is_in_use();
+            if has_left && self.supports(Feature::AddressOwners)? {
+                self.effect.claims_released = true;
+            }
         }
         self.choose_name(before.as_ref(), &mut account, &mut problems)?;
         validate::validate_fields(&mut account, self.db)?;
@@ -322,13 +329,20 @@ impl CommandContext<'_> {
             // with its current owner.
             let has_priority = has_valid_name
                 && account.state.is_in_use()
-                && !self.require_account(owner)?.state.is_in_use();
+                && !self.may_be_in_use(&self.require_account(owner)?)?;
             if !has_priority || !self.reclaim_address(owner, &mail, account)? {
                 let claim = Claim { space: ClaimSpace::UserName, key };
                 problems.push(self.conflict_text(account, &claim, owner)?);
             }
         }
         Ok(())
+    }
+
+    /// Returns whether an account is in use, or may be again once a new connection finds its entry.
+    fn may_be_in_use(&self, account: &Account) -> CommandResult<bool> {
+        let is_disconnected = account.state.source_state() == Some(SourceState::Disconnected);
+        Ok(account.state.is_in_use()
+            || (is_disconnected && self.supports(Feature::AccountLinks)?))
     }
 
     /// Returns the account to which an address is assigned, which denies the address to the user of
@@ -387,7 +401,7 @@ impl CommandContext<'_> {
         let before = self.require_account(owner)?;
         // A leaver never takes an address from an account that is in use, although the source may
         // still list the address for the leaver.
-        if before.state.is_in_use() && !claimant.state.is_in_use() {
+        if self.may_be_in_use(&before)? && !claimant.state.is_in_use() {
             return Ok(false);
         }
         let is_claimed = |address: &String| {

@@ -15,6 +15,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "shared-mailbox",
             "mailing-list",
             "template",
+            "leavers",
             "migration",
         ],
     ),

@@ -30,7 +30,7 @@ impl TestNode {
     /// Delivers a message to the INBOX with the store request that SMTP uses.
     pub fn deliver(&self, mailbox: MailboxId, message: &[u8]) -> BoxFuture<'_, ()> {
         let owner = self.directory.account(AccountId(mailbox.0)).unwrap();
-        let address = self.directory.address_of(&owner).unwrap();
+        let address = self.directory.address_of(&owner).unwrap_or_else(|| owner.name.clone());
         let request = Request::Deliver {
             envelope: Envelope {
                 sender: "x@example.org".into(),

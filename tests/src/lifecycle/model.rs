@@ -74,7 +74,7 @@ enum Standing {
     },
     /// The entry is as the server has last read it.
     Mapped(Entry),
-    /// `is_unproven` means that the present connection has not seen the entry disappear.
+    /// `is_unproven` means that no connection has seen the entry disappear.
     Deleted {
         entry: Entry,
         is_unproven: bool,
@@ -112,6 +112,10 @@ impl Person {
         }
     }
 
+    fn is_unproven(&self) -> bool {
+        matches!(self.standing, Standing::Deleted { is_unproven: true, .. })
+    }
+
     fn is_deleted(&self) -> bool {
         matches!(self.standing, Standing::Deleted { .. })
     }
@@ -143,6 +147,8 @@ pub(super) struct Model {
     /// The number of entries and local passwords that have been created.
     serial: usize,
     connected: BTreeSet<Forest>,
+    /// The entries of each forest as they were when its connection was last removed.
+    last_read: BTreeMap<Forest, Vec<Entry>>,
     renames: BTreeMap<Domain, usize>,
     people: BTreeMap<Who, Person>,
     /// The owner of each address that is not merely formed from a username.
@@ -167,6 +173,7 @@ impl Default for Model {
             entries: BTreeMap::new(),
             serial: 0,
             connected: Forest::ALL.into(),
+            last_read: BTreeMap::new(),
             renames: BTreeMap::new(),
             people: BTreeMap::new(),
             seen: assigned.keys().cloned().collect(),
@@ -224,18 +231,23 @@ impl Model {
         all.filter(|address| self.owns(who, address)).cloned().collect()
     }
 
-    /// Returns the people into whose mailboxes an address delivers. A leaver's mailbox keeps mail.
+    /// Returns the people into whose mailboxes an address delivers. A leaver's mailbox keeps mail,
+    /// and a group keeps its members while its connection is removed.
     pub(super) fn recipients(&self, address: &Address) -> BTreeSet<Who> {
         match self.owner(address) {
             Some(Owner::Person(who) | Owner::Alias(who)) => BTreeSet::from([who]),
-            Some(Owner::Group(forest, group)) if self.is_connected(forest) => {
+            Some(Owner::Group(forest, group)) => {
                 let is_member = |entry: &&Entry| {
                     entry.forest == forest
                         && (entry.groups.contains(&group) || entry.groups.contains(&Group::Crew))
                 };
-                self.entries.values().filter(is_member).map(|entry| entry.who).collect()
+                let entries: Vec<&Entry> = match self.is_connected(forest) {
+                    true => self.entries.values().collect(),
+                    false => self.last_read[&forest].iter().collect(),
+                };
+                entries.into_iter().filter(is_member).map(|entry| entry.who).collect()
             }
-            Some(Owner::Group(..)) | None => BTreeSet::new(),
+            None => BTreeSet::new(),
         }
     }
 

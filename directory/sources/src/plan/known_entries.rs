@@ -73,6 +73,11 @@ impl KnownEntries {
         all.map(|(key, (_, dn))| (key.as_slice(), dn.as_str()))
     }
 
+    /// Returns the account that was unlinked from the entry with this key.
+    pub(super) fn unlinked_account(&self, key: &[u8]) -> Option<AccountId> {
+        self.unlinked.get(key).or(self.unlinked_earlier.get(key)).map(|(account, _)| *account)
+    }
+
     /// Returns the account of each former entry, by key.
     pub(super) fn unlinked_accounts<'a>(
         &'a self,

@@ -213,10 +213,11 @@ impl<'a> RemovalPlanner<'a> {
     }
 }
 
-/// Returns the unread groups that list an account which the plan removes. A group's entry does not
-/// change when Active Directory drops a deleted member from it.
+/// Returns the unread groups that list an account which the plan removes, or whose former entry was
+/// deleted. A group's entry does not change when Active Directory drops a deleted member from it.
 pub(super) fn groups_with_removed_members(
     previous: &KnownAccounts,
+    read: &ReadResult,
     plan: &SyncPlan,
 ) -> Vec<ListedEntry> {
     let removed = plan
@@ -224,13 +225,15 @@ pub(super) fn groups_with_removed_members(
         .iter()
         .filter(|(_, reason)| SourceState::from_reason(reason) == Some(SourceState::Removed));
     let removed: HashSet<AccountId> = removed.map(|(id, _)| *id).collect();
-    if removed.is_empty() {
+    let unlinked = read.deleted.iter().filter_map(|key| previous.entries.unlinked_account(key));
+    let dropped: HashSet<AccountId> = removed.iter().copied().chain(unlinked).collect();
+    if dropped.is_empty() {
         return Vec::new();
     }
     let read: HashSet<AccountId> = plan.mapped.iter().copied().collect();
     let is_affected = |group: &AccountView<'_>| {
         !(is_removed(group) || removed.contains(&group.id) || read.contains(&group.id))
-            && group.members().any(|member| removed.contains(&member))
+            && group.members().any(|member| dropped.contains(&member))
     };
     let groups = previous.accounts.iter().map(AccountEntry::view).filter(is_affected);
     let listed = |group: AccountView<'_>| match group.origin {

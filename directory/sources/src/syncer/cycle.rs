@@ -228,6 +228,12 @@ impl SyncerInner {
         }
         let watermark = reader.watermark();
         let mut proposer = BatchProposer::new(&self.directory, spec);
+        let inherited =
+            self.directory.inherit_account_rules(spec, plan.changed.iter().map(|one| one.id));
+        if let Some(change) = inherited {
+            let written = self.directory.change(super::actor(spec), change).await;
+            written.map_err(|error| SourceError::WriteFailed(error.to_string()))?;
+        }
         let deferred_rules = self.directory.defer_account_rules().await;
         let mut new_mailboxes = NewMailboxes::new(&self.directory, spec.id, &plan);
         let mut mail: HashMap<_, _> = plan.mail.into_iter().map(|m| (m.account, m)).collect();

@@ -3,8 +3,8 @@
 
 use super::{MAX_TARGETS, Resolver};
 use crate::{
-    AccountId, AccountKindView, AccountView, DeliveryTarget, ResourceView, SenderIdentity,
-    index::Index,
+    AccountId, AccountKindView, AccountOriginView, AccountView, DeliveryTarget, ResourceView,
+    SenderIdentity, index::Index,
 };
 
 impl<'a> Resolver<'a> {
@@ -14,6 +14,11 @@ impl<'a> Resolver<'a> {
         account: &AccountView<'a>,
         depth: usize,
     ) {
+        // Its members are no longer maintained, so they may include people who must not get the mail.
+        if account.origin != AccountOriginView::Local && account.state.has_left_source() {
+            return self
+                .trace(address, format!("group {}, no longer in the directory", account.name));
+        }
         if !self.enter_group(account.id) {
             return self.trace(address, format!("group {}, already visited", account.name));
         }

@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use super::{LocalAddress, PathFlags, Resolver};
 use crate::{
-    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, Forwarding, LeaverMail,
-    LeaverPolicy, LeaverStep, QueuedRecipientFlags, Resolution, UnreadableDocument,
+    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, Forwarding, LeaverAction,
+    LeaverMail, LeaverPolicy, LeaverStep, QueuedRecipientFlags, Resolution, UnreadableDocument,
     claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,
@@ -63,6 +63,28 @@ impl Index {
         account: AccountId,
     ) -> Result<Option<LeaverMail>, UnreadableDocument> {
         self.get(account)
+    }
+
+    /// See [`crate::Directory::leaver_action`].
+    pub(crate) fn leaver_action(
+        &self,
+        account: &AccountView<'_>,
+        now: Timestamp,
+    ) -> Result<LeaverAction, UnreadableDocument> {
+        let (policy, own) = (self.leaver_policy(account.domain)?, self.leaver_mail(account.id)?);
+        let is_paused = self.is_leaver_paused(account);
+        let in_force = |step| !is_paused && self.is_step_in_force(account.id, step);
+        let own = own.filter(|own| !is_paused || *own == LeaverMail::Keep);
+        let rejection = || in_force(LeaverStep::Reject).then_some(LeaverMail::Reject);
+        if let Some(mail) = own.or_else(rejection) {
+            return Ok(LeaverAction { manager: None, keeps_forwarding: false, mail });
+        }
+        let is_spared = is_paused || self.is_exempt_leaver(account.id);
+        let mail = if is_spared { LeaverMail::Keep } else { policy.mail };
+        let manager =
+            in_force(LeaverStep::ManagerForward).then(|| self.leaver_manager(account.id, now));
+        let keeps_forwarding = mail == LeaverMail::Keep;
+        Ok(LeaverAction { manager: manager.flatten(), keeps_forwarding, mail })
     }
 
     /// Resolves mail that was accepted for the mailbox of the user with this address. Aliases were
@@ -141,8 +163,8 @@ impl<'a> Resolver<'a> {
                 _ => self.add(DeliveryTarget::Mailbox(account.id)),
             };
         }
-        let (Ok(policy), Ok(own)) =
-            (index.leaver_policy(account.domain), index.leaver_mail(account.id))
+        let (Ok(policy), Ok(action)) =
+            (index.leaver_policy(account.domain), index.leaver_action(account, self.now))
         else {
             // If the policy is unreadable, the mail goes to the mailbox. Unlike a forward or a
             // rejection, that can be corrected afterwards.
@@ -152,27 +174,16 @@ impl<'a> Resolver<'a> {
             );
             return self.add(DeliveryTarget::Mailbox(account.id));
         };
-        let is_paused = index.is_leaver_paused(account);
-        let in_force = |step| !is_paused && index.is_step_in_force(account.id, step);
-        let mail = match own.filter(|own| !is_paused || *own == LeaverMail::Keep) {
-            Some(own) => own,
-            None if in_force(LeaverStep::Reject) => LeaverMail::Reject,
-            None => {
-                let is_spared = is_paused || index.is_exempt_leaver(account.id);
-                let mail = if is_spared { LeaverMail::Keep } else { policy.mail };
-                // The user's forward applies to a leaver unless the domain specifies another action.
-                let own_forward = forward.filter(|_| mail == LeaverMail::Keep);
-                let to_manager = in_force(LeaverStep::ManagerForward) && !self.ignore_forwarding;
-                let manager = to_manager.then(|| index.leaver_manager(account.id, self.now));
-                let route = |id| Route { to: vec![ForwardTo::Account(id)], copy: true };
-                if let Some(mut forward) = manager.flatten().map(route).or(own_forward) {
-                    forward.copy |= in_force(LeaverStep::Reply);
-                    return self.follow_forward(account, "has left", &forward, policy.outside);
-                }
-                mail
-            }
-        };
-        match mail {
+        // Only a message that reaches the mailbox is answered.
+        let replies = !index.is_leaver_paused(account)
+            && index.is_step_in_force(account.id, LeaverStep::Reply);
+        let route = |id| Route { to: vec![ForwardTo::Account(id)], copy: true };
+        let to_manager = action.manager.filter(|_| !self.ignore_forwarding).map(route);
+        if let Some(mut forward) = to_manager.or(forward.filter(|_| action.keeps_forwarding)) {
+            forward.copy |= replies;
+            return self.follow_forward(account, "has left", &forward, policy.outside);
+        }
+        match action.mail {
             LeaverMail::Keep => self.add(DeliveryTarget::Mailbox(account.id)),
             LeaverMail::Reject => {
                 self.trace(account.name, "has left; mail is rejected".into());
@@ -180,9 +191,7 @@ impl<'a> Resolver<'a> {
                 true
             }
             LeaverMail::Forward { to, copy } => {
-                // Only a message that reaches the mailbox is answered.
-                let copy = copy || in_force(LeaverStep::Reply);
-                let forward = Route { to: vec![ForwardTo::Address(to)], copy };
+                let forward = Route { to: vec![ForwardTo::Address(to)], copy: copy || replies };
                 self.follow_forward(account, "has left", &forward, policy.outside)
             }
         }

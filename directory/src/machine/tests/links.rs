@@ -231,3 +231,80 @@ fn local_account_keeps_its_addresses_and_stays_disabled() {
         assert_eq!(former_entries(&fixture), [[20]]);
     }
 }
+
+fn reconnect(fixture: &mut TestDirectory) {
+    fixture.ok(Change::RemoveSource(SOURCE));
+    fixture.ok(Change::PutSource(Box::new(source())));
+}
+
+#[test]
+fn former_address_passes_on_only_once_its_owner_is_known_to_have_left() {
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.sync(vec![entry(20, "emma", &[])], &[]);
+    fixture.sync(vec![entry(20, "ida", &[])], &[]);
+    reconnect(&mut fixture);
+    let disabled = |account| Account { state: SourceState::Disabled.encode(), ..account };
+    for (upsert, owner) in [
+        (disabled(entry(21, "emma", &["emma@example.test"])), 20),
+        (entry(21, "emma", &[]), 20),
+        (entry(20, "ida", &[]), 20),
+        (disabled(entry(20, "ida", &[])), 21),
+    ] {
+        let step = format!("{} {:?}", upsert.name, upsert.state);
+        fixture.sync(vec![upsert], &[]);
+        let found = mailboxes(&fixture, "emma@example.test");
+        assert_eq!(found, [DeliveryTarget::Mailbox(id(owner))], "{step}");
+    }
+}
+
+#[test]
+fn address_of_an_adopted_username_goes_with_the_name() {
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.put(user(10, "anna", &["anna", "a"]));
+    fixture.sync(vec![Account { addresses: Vec::new(), ..person(20, "anna", "Anna Berg") }], &[]);
+    fixture.ok(merge(10, 20, true));
+    let addresses = vec!["roth@example.test".to_owned()];
+    fixture.sync(vec![Account { addresses, ..person(21, "anna", "Anna Roth") }], &[10]);
+    assert_eq!(mailboxes(&fixture, "anna@example.test"), [DeliveryTarget::Mailbox(id(21))]);
+}
+
+#[test]
+fn deletion_of_an_entry_is_remembered_without_its_connection() {
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.sync(vec![person(20, "jsmith", "John Smith")], &[20]);
+    reconnect(&mut fixture);
+    fixture.sync(vec![person(21, "jsmith", "Jane Smith")], &[]);
+    assert_eq!(fixture.account(id(20)).state, SourceState::Removed.encode());
+    assert_eq!(login(&fixture, "jsmith"), Some(21));
+}
+
+#[test]
+fn account_is_reconnected_although_a_twin_of_its_own_entry_was_merged() {
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.sync(vec![entry(20, "anna", &[])], &[]);
+    let new = SourceId(Uuid::from_u128(99));
+    fixture.ok(Change::PutSource(Box::new(SourceSpec { id: new, ..source() })));
+    let sync = |number| {
+        let origin = AccountOrigin::Mapped { source: new, key: vec![20], dn: String::new() };
+        let upserts = vec![Account { origin, ..user(number, "anna", &[]) }];
+        let disables = Vec::new();
+        let batch = SyncBatch { source: new, upserts, disables, watermark: None, problem: None };
+        Change::Sync(Box::new(batch))
+    };
+    fixture.ok(sync(21));
+    fixture.ok(merge(20, 21, false));
+    fixture.ok(Change::RemoveSource(SOURCE));
+    fixture.ok(sync(20));
+    assert_eq!(fixture.account(id(20)).state, AccountState::Enabled);
+}
+
+#[test]
+fn group_delivers_without_its_connection_but_not_without_its_entry() {
+    let mut fixture = TestDirectory::new().with_source();
+    let team = |number, name| mapped(group(number, name, &[name], &[20]), number as u8);
+    fixture.sync(vec![entry(20, "anna", &[]), team(30, "deleted"), team(31, "kept")], &[]);
+    fixture.sync(Vec::new(), &[30]);
+    fixture.ok(Change::RemoveSource(SOURCE));
+    assert_eq!(fixture.targets("kept@example.test"), ["anna"]);
+    assert!(fixture.targets("deleted@example.test").is_empty());
+}

@@ -245,3 +245,16 @@ fn sync_may_disable_last_administrator_and_is_audited() {
         crate::machine::read_audit(fixture.machine.db.connection(), None, 10, |_| true).unwrap();
     assert!(lines.iter().any(|l| l.text.contains("no full administrator")), "{lines:?}");
 }
+
+#[test]
+fn watermark_alone_is_stored_without_a_notification() {
+    let mut fixture = fixture();
+    let mut updates = fixture.shared.updates.subscribe();
+    let configuration = Some(crate::DirectoryUpdate::Configuration);
+    for (number, problem, update) in [(1, "", None), (2, "unreachable", configuration)] {
+        let (watermark, problem) = (Some(vec![number]), Some(problem.to_owned()));
+        fixture.ok(Change::Sync(Box::new(SyncBatch { watermark, problem, ..batch(Vec::new()) })));
+        let stored = fixture.shared.index.read().configuration.sources[0].watermark.clone();
+        assert_eq!((stored, updates.try_recv().ok()), (Some(vec![number]), update));
+    }
+}

@@ -99,7 +99,7 @@ impl LinkCaveat {
                 "the other account's app passwords, devices, rules, shares and role are dropped"
             }
             Self::OnHold => {
-                "the other mailbox is on legal hold and stays retained; the hold is not carried over"
+                "the other mailbox is on legal hold and stays retained; the hold extends to this one"
             }
         }
     }
@@ -239,14 +239,18 @@ impl MakeLocalInput {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConvertedSetting {
-    /// The restrictions on who may send to the account.
+    /// The restrictions on who may send to a group.
     SenderRestrictions,
+    /// The sender restrictions end, because a local account has them only if it is a group.
+    AnySender,
     /// The forwarding.
     Forwarding,
     /// The members of a shared mailbox.
     Members,
     /// The account had no mailbox, so it is hidden and its mail protocols are turned off.
     WithoutMailbox,
+    /// The quotas, restrictions and retention periods of the account rules.
+    RuleValues,
 }
 
 /// The outcome for one account.

@@ -66,7 +66,7 @@ pub enum LeaverStepKind {
     Reply,
     /// The manager can read the mailbox, except for private items.
     ManagerAccess,
-    /// The manager receives a copy of new mail.
+    /// The manager receives a copy of new mail, including private messages.
     ManagerForward,
     /// The user's shares and published calendars are suspended.
     EndShares,

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{
-    Account, AccountFilter, AccountKind, AccountOrigin, Directory, Domain, FormerDomainName,
-    Forwarding, name,
+    Account, AccountFilter, AccountKind, AccountOrigin, AccountRule, Directory, Domain,
+    FormerDomainName, Forwarding, RuleDomain, RuleTemplate, name,
 };
 
 use crate::{AccountError, Conflict, account};
@@ -33,7 +33,7 @@ pub fn check_removal(directory: &Directory, domain: &Domain) -> Result<(), Accou
     if count(directory, domain, None) > 0 {
         return Ok(());
     }
-    let remedy = "Change these addresses, or confirm the removal (--force).";
+    let remedy = "Change these addresses and rules, or confirm the removal (--force).";
     check(directory, domain, names(domain), remedy.to_owned())
 }
 
@@ -71,6 +71,12 @@ fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
             users.entry(kind).or_default().insert(account::qualified_name(directory, &account));
         }
     }
+    for source in directory.sources() {
+        let rules = directory.site_rules(source.id);
+        if rules.stored().rules.iter().any(|rule| is_used_by(directory, rule, domain, host)) {
+            users.entry("the account rules of").or_default().insert(source.name.clone());
+        }
+    }
     let describe = |(kind, names): (&str, BTreeSet<String>)| {
         let examples: Vec<_> = names.iter().take(MAX_EXAMPLES).map(String::as_str).collect();
         match names.len() - examples.len() {
@@ -84,6 +90,19 @@ fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
         uses.push("it is a former name, with which users can still sign in".to_owned());
     }
     uses
+}
+
+/// A rule refers to a domain by its id, so only its template can depend on a domain alias.
+fn is_used_by(directory: &Directory, rule: &AccountRule, domain: &Domain, host: &str) -> bool {
+    let names_domain = rule.domain == Some(RuleDomain::Fixed(domain.id))
+        || rule.addresses.iter().any(|pattern| pattern.domain == Some(domain.id));
+    let is_there = |pattern: &String| {
+        let own = pattern.trim().rsplit_once('@').and_then(|(_, own)| name::domain(own));
+        own.as_deref() == Some(host)
+    };
+    let template = rule.template.and_then(|id| directory.get::<RuleTemplate>(id).ok().flatten());
+    (names_domain && host == domain.name)
+        || template.is_some_and(|template| template.addresses.iter().any(is_there))
 }
 
 fn uses_by(directory: &Directory, account: &Account, host: &str) -> Vec<&'static str> {

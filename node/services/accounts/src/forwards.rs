@@ -222,10 +222,9 @@ fn as_forward_of(context: &AdminContext, user: &Account, view: ForwardView) -> F
 
 /// Returns whether a user's forwarding applies, which a policy for leavers can replace.
 pub(crate) fn is_in_effect(context: &AdminContext, user: &Account) -> bool {
-    let directory = &context.directory;
+    let action = || context.directory.leaver_action(user.id);
     !user.has_left(context.env.clock.now())
-        || directory.leaver_mail(user.id) == Ok(None)
-            && directory.leaver_policy(user.domain).is_ok_and(|one| one.mail == LeaverMail::Keep)
+        || action().is_some_and(|action| action.keeps_forwarding && action.manager.is_none())
 }
 
 /// Returns the targets of the aliases that have a user's address, and the external targets of all
@@ -261,8 +260,12 @@ fn of_leaver(context: &AdminContext, user: &Account) -> Option<ForwardView> {
         return None;
     }
     let policy = directory.leaver_policy(user.domain).ok()?;
-    let own = directory.leaver_mail(user.id).ok()?;
-    let LeaverMail::Forward { mut to, .. } = own.unwrap_or(policy.mail) else { return None };
+    let action = directory.leaver_action(user.id)?;
+    let mut to = match (action.manager, action.mail) {
+        (Some(manager), _) => address_or_name(directory, &*directory.account(manager)?),
+        (None, LeaverMail::Forward { to, .. }) => to,
+        (None, LeaverMail::Keep | LeaverMail::Reject) => return None,
+    };
     if !to.contains('@') {
         to = format!("{to}@{}", account::domain_name(directory, user.domain));
     }

@@ -9,6 +9,7 @@ mod former_entries;
 mod local;
 mod matches;
 mod merge;
+mod rule_values;
 #[cfg(test)]
 mod tests;
 
@@ -53,6 +54,17 @@ fn check_permitted(context: &AdminContext) -> Result<(), AccountError> {
         ));
     }
     Ok(())
+}
+
+/// Refuses an account whose block is not yet replicated, because that would be lost with its entry.
+fn check_not_blocked(context: &AdminContext, account: &Account) -> Result<(), AccountError> {
+    let blocks = context.auth.blocks().of(account.id);
+    if blocks.iter().all(|block| block.disable_reason().is_none()) {
+        return Ok(());
+    }
+    let name = account::qualified_name(&context.directory, account);
+    let text = format!("{name} has a block that the cluster has not yet stored; try again later");
+    Err(posthouse_directory::ChangeRefusedError::Invalid(text).into())
 }
 
 fn source_of(account: &Account) -> Option<SourceId> {

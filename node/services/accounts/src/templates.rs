@@ -48,8 +48,11 @@ pub async fn remove(context: &AdminContext, id: Uuid) -> Result<(), AccountError
     put(context, id, None).await
 }
 
+/// The rules of a removed connection do not count, because nobody can edit them.
 fn is_used(context: &AdminContext, id: Uuid) -> bool {
-    context.directory.has_account_rule(|rule| rule.template == Some(id))
+    let directory = &context.directory;
+    let mut all = directory.sources().into_iter().map(|source| directory.site_rules(source.id));
+    all.any(|rules| rules.stored().rules.iter().any(|rule| rule.template == Some(id)))
 }
 
 /// Returns a field that an account rule cannot apply, and the explanation.

@@ -145,3 +145,46 @@ fn accounts_with_mailbox(parts: &NodeState) -> Vec<Arc<Account>> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use posthouse_directory::{
+        AccountOrigin, AccountRule, AccountRules, Change, RuleExceptions, RuleTemplate, RuleValue,
+        SourceId, User, new_id,
+    };
+    use posthouse_testkit::{TestNode, account};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn stored_quota_follows_the_account_rules() {
+        let node = TestNode::builder().start().await;
+        let (parts, source, template) = (node.state(), SourceId(new_id()), new_id());
+        let origin = AccountOrigin::Mapped { source, key: vec![1], dn: "cn=anna".into() };
+        let anna = account(node.domain, "anna", AccountKind::User(User::default()));
+        let anna = node.put_account(Account { origin, ..anna }).await;
+        let sized = |bytes| {
+            Change::put(template, &RuleTemplate { quota_bytes: Some(bytes), ..Default::default() })
+        };
+        node.change(sized(1000)).await;
+        let rules = vec![AccountRule { template: Some(template), ..AccountRule::default() }];
+        let exempt =
+            RuleExceptions { exempt: [RuleValue::QuotaBytes].into(), ..Default::default() };
+        let mut watch = RuleWatch::new(&parts.directory);
+        watch.take_affected();
+        for (change, bytes) in [
+            (Change::put(source, &AccountRules { default_site: None, rules }), Some(1000)),
+            (sized(2000), Some(2000)),
+            (Change::put(anna, &exempt), None),
+        ] {
+            node.change(change).await;
+            let mut pending = match watch.take_affected() {
+                AffectedAccounts::Only(accounts) => accounts.into_iter().collect(),
+                AffectedAccounts::All => HashSet::from([anna]),
+            };
+            let mailbox = MailboxId(anna.0);
+            provision_pending(&parts, &[parts.stores.store_of(mailbox)], &mut pending).await;
+            assert_eq!(parts.stores.mailbox(mailbox).quota().await.unwrap().quota.bytes, bytes);
+        }
+    }
+}

@@ -12,8 +12,10 @@ use posthouse_cluster::{
     network::{LinkError, Network, NoNetwork, PeerState, RequestHandler, Service},
 };
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountState, Actor, Change, Directory, DirectoryOptions,
-    DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountRule, AccountRules, AccountState, Actor,
+    Change, Departure, DepartureState, DevicePolicy, Directory, DirectoryOptions, DocumentSpace,
+    Domain, DomainId, LeaverExemption, LeaverSchedule, LeaverStep, LeaverSteps, Rights,
+    SettingChange, SourceId, SourceState, User, key, new_id,
 };
 use posthouse_store::{Store, StoreOptions, Stores};
 use tokio::time::timeout;
@@ -117,6 +119,15 @@ impl Fixture {
 
     async fn admit_with_key(&self, id: &str, policy_key: Option<u32>) -> Admission {
         self.service.admit(&DeviceRequest { policy_key, ..self.request(id) }).await.unwrap()
+    }
+
+    /// Makes the user that of a directory.
+    async fn map_user(&self) -> (SourceId, DomainId) {
+        let user = self.service.directory.replicated_account(self.user).unwrap();
+        let (source, domain) = (SourceId(new_id()), user.domain);
+        let origin = AccountOrigin::Mapped { source, key: vec![1], dn: "cn=anna".into() };
+        self.change(Change::PutAccount(Box::new(Account { origin, ..user }))).await;
+        (source, domain)
     }
 
     /// Registers a device.
@@ -563,5 +574,47 @@ async fn activity_in_the_mailbox_is_listed_and_keeps_a_device() {
     for (days, remaining) in [(181, 1), (281, 0)] {
         it.service.remove_inactive(after(days)).await.unwrap();
         assert_eq!(it.ids().await.len(), remaining);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn device_must_apply_the_policy_of_an_account_rule() {
+    let it = Fixture::start().await;
+    let (source, _) = it.map_user().await;
+    it.add("phone").await;
+    let device_policy = Some(DevicePolicy { pin_required: true, ..DevicePolicy::default() });
+    let rules = vec![AccountRule { device_policy, ..AccountRule::default() }];
+    it.change(Change::put(source, &AccountRules { default_site: None, rules })).await;
+    assert_eq!(it.admit("phone").await, Refused(Refusal::NotProvisioned));
+    let applied = it.policy_key("phone", KeyStage::Applied);
+    assert_eq!(it.admit_with_key("phone", applied).await, Allowed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leaver_step_requests_a_wipe_until_the_user_is_exempt() {
+    let it = Fixture::start().await;
+    let (_, domain) = it.map_user().await;
+    let (phone, service, since) = (it.add("phone").await, &it.service, it.service.env.clock.now());
+    let days = LeaverSchedule::from([(LeaverStep::WipeDevices, 1)]);
+    it.change(Change::put(domain, &LeaverSteps { days: days.clone(), ..Default::default() })).await;
+    it.change(Change::SetState { account: it.user, state: SourceState::Disabled.encode() }).await;
+    let planned = Departure {
+        since,
+        state: DepartureState::Started,
+        manager: None,
+        rights: Rights::None,
+        agreed: days,
+        done: [].into(),
+        removal: None,
+    };
+    let started = Departure { done: [(LeaverStep::WipeDevices, since)].into(), ..planned.clone() };
+    for (change, wipe) in [
+        (Change::put(it.user, &planned), None),
+        (Change::put(it.user, &started), Some(WipeKind::Account)),
+        (Change::put(it.user, &LeaverExemption { since }), None),
+    ] {
+        it.change(change).await;
+        service.process_leavers().await.unwrap();
+        assert_eq!(service.wipe_to_deliver(phone, true), wipe);
     }
 }

@@ -152,10 +152,15 @@ impl ExpiryRunner<'_> {
     }
 
     fn rules(&self, account: &Account) -> Result<RetentionPolicy, UnreadableDocument> {
+        // The entry may have changed since the run listed it, and the rules see its present state.
+        let present = self.directory.account(account.id);
+        let Some(account) = present.filter(|one| !self.directory.is_expiry_suspended(one)) else {
+            return Ok(RetentionPolicy::default());
+        };
         let own = self.directory.configured_retention(RetentionScope::User(account.id))?;
         let of_domain = self.directory.domain_retention(account.domain)?;
         let general = self.directory.rule_outcome(account.id)?.retention_over(of_domain);
-        Ok(effective_policy(account, own, general))
+        Ok(effective_policy(&account, own, general))
     }
 
     async fn expire_mailbox(

@@ -1,5 +1,6 @@
 //! Runs the lifecycle test on a node and two forests in this process.
 
+mod account_rules;
 mod installation;
 
 use std::{

@@ -89,6 +89,7 @@ impl Model {
         if let Some(username) = self.people[&who].username.clone()
             && let Some(Owner::Person(holder)) = self.owner(&username)
             && self.people[&holder].has_left()
+            && !self.people[&holder].is_unproven()
             && self.addresses_of(who).is_empty()
         {
             self.assigned.remove(&username);

@@ -79,7 +79,10 @@ impl Model {
                 self.delete_entries(|entry| entry.forest == forest && entry.unit == unit)?;
             }
             Step::Purge { forest } => self.purge(forest)?,
-            Step::LeaveDomain { forest } => require(self.connected.remove(&forest))?,
+            Step::LeaveDomain { forest } => {
+                require(self.connected.remove(&forest))?;
+                self.last_read.insert(forest, self.entries.values().cloned().collect());
+            }
             Step::JoinDomain { forest } => self.join(forest)?,
             Step::RenameDomain { domain } => *self.renames.entry(domain).or_default() += 1,
         }
@@ -150,6 +153,12 @@ impl Model {
             Standing::Mapped(other) if *who != entry.who => {
                 person.username.as_ref() == Some(address)
                     || self.pattern_address(other).as_ref() == Some(address)
+            }
+            // Only a decision about the username releases what such an account's entry listed.
+            Standing::Deleted { entry: old, is_unproven: true } => {
+                old.addresses.contains(address)
+                    && self.owns(*who, address)
+                    && person.username != Some(self.wanted_username(entry))
             }
             _ => false,
         };
@@ -315,10 +324,12 @@ impl Model {
 
     fn join(&mut self, forest: Forest) -> Option<()> {
         require(self.connected.insert(forest))?;
-        self.synchronise();
         for person in self.people.values_mut() {
-            if let Standing::Deleted { entry, is_unproven } = &mut person.standing {
-                *is_unproven |= entry.forest == forest;
+            if let Standing::Mapped(entry) = person.standing.clone()
+                && entry.forest == forest
+                && !self.entries.contains_key(&entry.id)
+            {
+                person.standing = Standing::Deleted { entry, is_unproven: true };
             }
         }
         Some(())

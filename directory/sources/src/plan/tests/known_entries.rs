@@ -44,3 +44,13 @@ fn former_entry_gets_no_account_and_stands_for_its_account_in_groups() {
         }
     }
 }
+
+#[test]
+fn groups_of_a_deleted_former_entry_are_read_again() {
+    let mut previous = known(vec![user(1, "anna"), group(5, "with", &[1]), group(6, "not", &[])]);
+    let anna = previous.accounts.remove(0).id();
+    previous.entries.unlinked.insert(key(1), (anna, "CN=anna,DC=x".to_owned()));
+    let read = ReadResult { deleted: vec![key(1)], ..ReadResult::default() };
+    let plan = plan_sync(&mapping(), &previous, &read, &mut || anna);
+    assert_eq!(Vec::from_iter(plan.competitors.into_iter().map(|group| group.key)), [key(5)]);
+}

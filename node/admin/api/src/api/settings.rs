@@ -141,6 +141,12 @@ async fn set_setting(
         super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
         admin_networks::check_new_list(&context.directory, &caller, list)?;
     }
+    if spec.name == key::SITE_MOVE_SCHEDULE
+        && let Some(name) = input.value.as_str().map(str::trim).filter(|name| !name.is_empty())
+    {
+        super::queue::sending::existing_schedule(&context, name)
+            .map_err(|problem| problem.field("value"))?;
+    }
     if spec.name == key::DNS_RESOLVER {
         check_resolver(&context, &input.value)?;
     }

@@ -145,3 +145,20 @@ async fn invalid_rules_and_exceptions_are_refused() {
     let foreign = format!("users/{}/applied-rules", anna.as_str().unwrap());
     send(&mut node.login("clerk@other.test").await, "GET", &foreign, Value::Null, 404).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn schedule_for_moves_must_exist_while_it_is_set() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    let (setting, schedule) = ("settings/mailbox.site_move_schedule", "schedules/night");
+    for (method, path, body, status) in [
+        ("PUT", setting, json!({"value": "Night"}), 422),
+        ("PUT", schedule, json!({"times": "Mon-Fri 01:00-05:00", "description": ""}), 200),
+        ("PUT", setting, json!({"value": "Night"}), 200),
+        ("DELETE", schedule, Value::Null, 422),
+        ("PUT", setting, json!({"value": ""}), 200),
+        ("DELETE", schedule, Value::Null, 204),
+    ] {
+        send(&mut admin, method, path, body, status).await;
+    }
+}

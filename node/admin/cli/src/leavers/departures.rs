@@ -92,6 +92,10 @@ async fn show(session: &CliSession, name: &str) -> Result<()> {
     if !session.json {
         say!("{}: {}", sanitized(&leaver.mail), describe_status(leaver.status));
         say!("Manager: {}", sanitized(leaver.manager.as_deref().unwrap_or("(none)")));
+        let forward = posthouse_api_types::LeaverStepKind::ManagerForward;
+        if leaver.steps.iter().any(|one| one.step == forward) {
+            say!("The mail that is forwarded to the manager includes private messages.");
+        }
     }
     session.print_rows(&leaver.json, &leaver.steps, None, STEPS)
 }

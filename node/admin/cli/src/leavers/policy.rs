@@ -43,7 +43,7 @@ pub struct PolicyArguments {
     /// Let the manager read the mailbox.
     #[arg(long, value_name = "DAYS", value_parser = parse_period)]
     manager_access: Option<Period>,
-    /// Forward a copy of new mail to the manager.
+    /// Forward a copy of new mail to the manager, including private messages.
     #[arg(long, value_name = "DAYS", value_parser = parse_period)]
     manager_forward: Option<Period>,
     /// Suspend the user's shares and published calendars.

@@ -16,6 +16,8 @@ async fn deliver(site: &TestServer, sender: &str, fields: &str) {
 }
 
 async fn anna_leaves(site: &TestServer) -> AccountId {
+    let account = AccountId(site.mailbox("ben").0);
+    site.change(Change::SetRights { account, rights: Rights::Full }).await;
     let anna = site.directory.replicated_account(AccountId(site.mailbox("anna").0)).unwrap();
     let (id, since) = (anna.id, site.directory.environment().clock.now());
     let origin =

@@ -295,3 +295,27 @@ async fn removal_waits_for_a_hold_and_is_undone_by_the_return() {
     assert!(directory.is_address_of(anna.id, "maiden@example.test"));
     assert_eq!(leavers::list(&company.admin, "", 0).total, 0);
 }
+
+#[tokio::test]
+async fn list_of_forwards_agrees_with_delivery() {
+    let company = Company::start(&[(Step::ManagerForward, 1)]).await;
+    let mail = LeaverMail::Forward { to: "carl".into(), copy: false };
+    let policy = LeaverPolicy { mail, outside: false };
+    company.node.change(LeaverPolicy::set(company.node.domain, Some(&policy))).await;
+    let (anna, carl) = (company.hire("anna").await, AccountId(company.node.mailbox("carl").0));
+    let observe = async || {
+        let listed = crate::forwards::all(&company.admin).await.items.into_iter();
+        (listed.map(|one| one.to).collect::<String>(), company.recipients(&anna))
+    };
+    company.leave(&anna).await;
+    assert_eq!(observe().await, ("carl@example.test".to_owned(), vec![carl]));
+    company.pass(1).await;
+    assert_eq!(observe().await, ("ben@example.test".to_owned(), vec![company.ben, anna.id]));
+    for is_exempt in [true, false] {
+        leavers::set_exempt(&company.admin, anna.id.0, is_exempt).await.unwrap();
+        if !is_exempt {
+            company.node.change(Change::RemoveSource(company.source)).await;
+        }
+        assert_eq!(observe().await, (String::new(), vec![anna.id]));
+    }
+}

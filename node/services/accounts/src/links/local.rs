@@ -5,12 +5,12 @@ use std::sync::Arc;
 use posthouse_api_types::{ConvertedSetting, DirectoryState, MakeLocalInput, MakeLocalResult};
 use posthouse_auth::{Service, generate_password};
 use posthouse_directory::{
-    Account, AccountEntry, AccountId, AccountOrigin, AccountState, Change, ChangeError,
-    ChangeRefusedError, Delegate, Directory, Forward, ForwardTo, Forwarding, SenderRestrictions,
-    SourceId,
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, Change,
+    ChangeError, ChangeRefusedError, Delegate, Directory, Forward, ForwardTo, Forwarding,
+    SenderRestrictions, SourceId,
 };
 
-use super::{check_permitted, has_placeholder_name, source_name, view};
+use super::{check_permitted, has_placeholder_name, rule_values, source_name, view};
 use crate::{AccountError, AdminContext, directory_state::UserStates, removal};
 
 /// Makes accounts local, each in a change of its own, and returns a result for each.
@@ -85,6 +85,7 @@ fn select(
 fn check(context: &AdminContext, account: &Account) -> Result<(), AccountError> {
     context.caller.check_not_token_owner(account.id)?;
     removal::check_not_being_removed(context, account.id)?;
+    super::check_not_blocked(context, account)?;
     let problem = if account.origin == AccountOrigin::Local {
         "the account is local already"
     } else if has_placeholder_name(account) {
@@ -107,8 +108,11 @@ async fn convert(
     let account: &Account = &current;
     check(context, account)?;
     let id = account.id;
-    let mut changes =
-        vec![Change::IfUnchanged { account: id, changed: account.changed }, Change::MakeLocal(id)];
+    let mut changes = vec![Change::IfUnchanged { account: id, changed: account.changed }];
+    let ruled = rule_values::keep(context, account)?;
+    result.converted.extend((!ruled.is_empty()).then_some(ConvertedSetting::RuleValues));
+    changes.extend(ruled);
+    changes.push(Change::MakeLocal(id));
     for (setting, change) in local_settings(context, account)? {
         result.converted.push(setting);
         changes.push(change);
@@ -175,8 +179,14 @@ fn local_settings(
     let mut settings = Vec::new();
     let restrictions = &attributes.sender_restrictions;
     if !restrictions.is_unrestricted() && directory.local_sender_restrictions(id)?.is_none() {
-        let change = SenderRestrictions::set(id, Some(restrictions));
-        settings.push((ConvertedSetting::SenderRestrictions, change));
+        // Only those of a group can be edited, so any others would stay for ever.
+        settings.push(match account.kind {
+            AccountKind::Group(_) => (
+                ConvertedSetting::SenderRestrictions,
+                SenderRestrictions::set(id, Some(restrictions)),
+            ),
+            _ => (ConvertedSetting::AnySender, SenderRestrictions::set(id, None)),
+        });
     }
     if let Some(forward) = attributes.forward.filter(|_| account.user().is_some())
         && !directory.contains::<Forwarding>(id)

@@ -9,7 +9,7 @@ use posthouse_api_types::{
     AccountMatch, AccountMatches, LinkCaveat, LinkInput, LinkPair, MatchEvidence,
 };
 use posthouse_directory::{
-    Account, AccountFilter, AccountId, AccountOrigin, Directory, DismissedMatch, Feature,
+    Account, AccountFilter, AccountId, AccountOrigin, Directory, DismissedMatch, Feature, ForwardTo,
 };
 
 use super::{
@@ -199,9 +199,15 @@ fn add_contacts(
 
 /// Returns the user who receives the mail for a contact's primary address.
 fn colleague_of(directory: &Directory, contact: &Account) -> Option<Arc<Account>> {
-    let wanted = directory.wanted_addresses(contact.id).into_iter().next();
-    let address =
-        wanted.or_else(|| directory.hosted_address(contact.addresses.first()?, contact.domain))?;
+    let hosted = |address: &String| directory.hosted_address(address, contact.domain);
+    // A sync leaves a contact only a forward to an address that another account has.
+    let address = match directory.source_attributes(contact.id).forward.map(|one| one.to) {
+        Some(ForwardTo::Address(address)) => hosted(&address)?,
+        _ => {
+            let wanted = directory.wanted_addresses(contact.id).into_iter().next();
+            wanted.or_else(|| hosted(contact.addresses.first()?))?
+        }
+    };
     let owners = directory.address_owners(&address).into_iter();
     let mut owners = owners.filter_map(|owner| directory.account(owner.account));
     owners.find(|owner| {

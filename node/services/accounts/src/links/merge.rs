@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
 use posthouse_api_types::{LinkCaveat, LinkInput, LinkPair, LinkResult};
-use posthouse_archive::MailboxHolds;
+use posthouse_archive::{Hold, MailboxHolds};
 use posthouse_directory::{
     AccountId, AccountMerge, Change, ChangeError, ChangeRefusedError, Directory, MailboxTransfer,
     Rights,
@@ -67,6 +67,7 @@ fn resolve(context: &AdminContext, ids: LinkPair) -> Result<Pair, AccountError> 
         Pair { keep: find(ids.keep)?, other: find(ids.other)?, takes_entry: ids.takes_entry };
     context.caller.check_not_token_owner(pair.keep.id)?;
     context.caller.check_not_token_owner(pair.other.id)?;
+    super::check_not_blocked(context, &pair.other)?;
     match caveats::obstacle(directory, &pair) {
         Some(obstacle) => Err(ChangeRefusedError::Invalid(obstacle.to_owned()).into()),
         None => Ok(pair),
@@ -218,7 +219,15 @@ impl MergeChange {
         }
         // Only a full administrator may give the mail to anybody but its owner.
         self.before.push(Change::put(other.id, &retained::record(directory, other, Rights::Full)));
-        if !MailboxHolds::for_account(directory, other.id).any() {
+        let holds = MailboxHolds::for_account(directory, other.id);
+        // The person's later mail goes to the account that stays.
+        for hold in holds.0.iter().filter(|hold| hold.account == Some(other.id.0)) {
+            let copy = Hold { account: Some(keep.id.0), ..hold.clone() };
+            let [from, to] = [other, keep].map(|it| account::qualified_name(directory, it));
+            self.after.push(Hold::set(posthouse_directory::new_id(), Some(&copy)));
+            self.after.push(Change::Audit(format!("extended a legal hold on {from} to {to}")));
+        }
+        if !holds.any() {
             let owner = removal::address_or_name(directory, other);
             let folder = removal::transfer_folder_name("Merged mailbox", &owner);
             let transfer =

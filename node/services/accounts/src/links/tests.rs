@@ -256,10 +256,11 @@ async fn acquisition_links_migrated_users_with_their_contacts_but_no_namesakes()
     office.sync(into, 5, office.user("t.meier", "Tom Meier")).await;
     let contact = Account {
         kind: AccountKind::Contact(Default::default()),
-        addresses: vec!["nina@example.test".to_owned()],
         ..office.user("contact", "Nina Alt")
     };
     let contact = office.sync(into, 6, contact).await;
+    let forward = Some(Forward { to: ForwardTo::Address("nina@example.test".into()), copy: false });
+    office.node.change(SourceAttributes { forward, ..Default::default() }.set(contact)).await;
     office
         .node
         .change(SourceAttributes { sid: Some(sid(1)), ..Default::default() }.set(nina))
@@ -337,5 +338,52 @@ async fn only_an_empty_mailbox_is_discarded() {
         assert_eq!(discard_if_empty(&node.stores, mailbox).await.unwrap(), is_gone);
         let quota = node.stores.mailbox(mailbox).quota().await.ok().map(|found| found.quota);
         assert_eq!(quota, (!is_gone).then(Quota::default));
+    }
+}
+
+#[tokio::test]
+async fn legal_hold_on_a_twin_extends_to_the_account_that_stays() {
+    use posthouse_archive::{Hold, MailboxHolds};
+    let office = Office::start().await;
+    let directory = &office.node.directory;
+    let anna = office.node.put_account(office.user("anna", "")).await;
+    let twin = office.sync(office.source, 1, office.user("anna", "")).await;
+    let hold = Hold { account: Some(twin.0), ..Hold::default() };
+    office.node.change(Hold::set(new_id(), Some(&hold))).await;
+    office.link_ready(None, false).await;
+    assert_eq!([anna, twin].map(|id| MailboxHolds::for_account(directory, id).0.len()), [1, 1]);
+    assert!(directory.mailbox_transfer(twin).unwrap().is_none());
+}
+
+#[tokio::test]
+async fn account_with_a_pending_block_keeps_its_entry() {
+    let office = Office::start().await;
+    let (auth, admin) = (&office.node.auth, &office.admin);
+    let anna = office.node.put_account(office.user("anna", "")).await;
+    let twin = office.sync(office.source, 1, office.user("berg", "")).await;
+    let kind = posthouse_auth::BlockKind::Disable { reason: "stolen".into() };
+    auth.blocks().merge(vec![auth.new_block(twin, kind, actor())]).await.unwrap();
+    let pairs = vec![LinkPair { keep: anna.0, other: twin.0, takes_entry: true }];
+    link(admin, &LinkInput { pairs, dry_run: false }).await.unwrap();
+    let input = MakeLocalInput { accounts: vec![twin.0], ..MakeLocalInput::default() };
+    make_local(admin, &input).await.unwrap();
+    assert_eq!(source_of(&office.account(twin)), Some(office.source));
+}
+
+#[tokio::test]
+async fn only_a_group_keeps_its_sender_restrictions_when_it_is_made_local() {
+    let office = Office::start().await;
+    for (key, account, expected) in [
+        (1, office.group(&[]), ConvertedSetting::SenderRestrictions),
+        (2, office.user("anna", ""), ConvertedSetting::AnySender),
+    ] {
+        let id = office.sync(office.source, key, account).await;
+        let mut attributes = SourceAttributes::default();
+        attributes.sender_restrictions.authenticated_only = true;
+        office.node.change(attributes.set(id)).await;
+        let input = MakeLocalInput { accounts: vec![id.0], ..MakeLocalInput::default() };
+        assert_eq!(make_local(&office.admin, &input).await.unwrap()[0].converted, [expected]);
+        let is_open = office.node.directory.sender_restrictions(id).unwrap().is_unrestricted();
+        assert_eq!(is_open, expected == ConvertedSetting::AnySender);
     }
 }

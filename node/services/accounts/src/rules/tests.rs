@@ -341,18 +341,26 @@ async fn changed_group_affects_only_those_who_join_or_leave() {
 async fn misplaced_mailboxes_move_only_within_the_schedule() {
     let company = Company::start().await;
     let (node, directory) = (&company.node, &company.node.directory);
+    node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
+    let add_site = async |number: u8, site: &str| {
+        let (id, host) = (u64::from(number), format!("n{number}.example.test"));
+        let (site, level, key) = (site.into(), posthouse_cluster::LEVEL, vec![number; 32]);
+        node.change(Change::PutNode(NodeInfo {
+            id,
+            host,
+            site,
+            level,
+            key,
+            ..NodeInfo::default()
+        }))
+        .await;
+        let store =
+            StoreInfo { id: StoreId(id), home: id, replicas: vec![id], ..StoreInfo::default() };
+        node.change(Change::PutStore(store)).await;
+    };
+    add_site(1, "main").await;
     company.sync(vec![company.user(1, "Anna", "Berg")]).await;
-    node.change(Change::PutNode(NodeInfo {
-        id: 2,
-        host: "n2.example.test".into(),
-        site: "branch".into(),
-        level: posthouse_cluster::LEVEL,
-        key: vec![2; 32],
-        ..NodeInfo::default()
-    }))
-    .await;
-    let store = StoreInfo { id: StoreId(9), home: 2, replicas: vec![2], ..StoreInfo::default() };
-    node.change(Change::PutStore(store)).await;
+    add_site(2, "branch").await;
     node.change(Change::put(id(1), &AccountSite { site: "branch".into() })).await;
     assert_eq!((due_moves(directory, &actor()).len(), stranded(directory)), (0, vec![id(1)]));
 
@@ -365,4 +373,72 @@ async fn misplaced_mailboxes_move_only_within_the_schedule() {
     }
     node.change(Change::All(due_moves(directory, &actor()))).await;
     assert!(due_moves(directory, &actor()).is_empty());
+}
+
+#[tokio::test]
+async fn rules_of_a_removed_connection_pass_only_to_a_successor_without_rules() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    let template = company.template(json!({"name": "t"})).await;
+    company.set(json!([{"kind": "everyone", "template": template, "retention": {"all": 0}}])).await;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    assert!(!directory.is_expiry_suspended(&company.account(1)));
+    company.node.change(Change::RemoveSource(company.source.id)).await;
+    assert!(directory.is_expiry_suspended(&company.account(1)));
+    templates::remove(&company.admin, template).await.unwrap();
+
+    let successor = SourceSpec { id: SourceId(new_id()), ..company.source.clone() };
+    company.node.change(Change::PutSource(Box::new(successor.clone()))).await;
+    assert!(directory.inherit_account_rules(&successor, [id(2)]).is_none());
+    company.node.change(directory.inherit_account_rules(&successor, [id(1)]).unwrap()).await;
+    assert_eq!(directory.account_rules(successor.id), directory.account_rules(company.source.id));
+    assert!(directory.inherit_account_rules(&successor, [id(1)]).is_none());
+}
+
+#[tokio::test]
+async fn local_user_keeps_the_values_of_the_rules() {
+    let company = Company::start().await;
+    let (node, directory) = (&company.node, &company.node.directory);
+    let global = RetentionPolicy { all: Some(30), ..RetentionPolicy::default() };
+    node.change(global.set(RetentionScope::All)).await;
+    let template = json!({"name": "t", "quota_bytes": 1000, "own_domain_only": true,
+        "protocols": {"pop3": false}});
+    let template = company.template(template).await;
+    let users = [1, 2].map(|number| company.user(number, "Anna", "Berg"));
+    company.sync(users.into_iter().chain([company.group(20, &[1])]).collect()).await;
+    let rule = json!({"kind": "group", "value": id(20).0, "template": template,
+        "retention": {"all": 3650}});
+    company.set(json!([rule])).await;
+    let leaver = (id(2), SourceState::Removed.reason().to_owned());
+    node.change(company.batch(Vec::new(), vec![leaver])).await;
+
+    let accounts = vec![id(1).0, id(2).0];
+    let input = posthouse_api_types::MakeLocalInput { accounts, ..Default::default() };
+    for result in crate::links::make_local(&company.admin, &input).await.unwrap() {
+        assert_eq!(result.problem, None);
+        assert_eq!(result.converted, [posthouse_api_types::ConvertedSetting::RuleValues]);
+    }
+    assert_eq!(company.account(1).origin, AccountOrigin::Local);
+    assert_eq!([1, 2].map(|one| directory.retention(id(one)).unwrap().all), [Some(3650), Some(0)]);
+    assert_eq!(directory.quota(&company.account(1)), (Some(1000), None));
+    assert!(directory.mail_limits(id(1)).unwrap().own_domain_only);
+    assert!(node.auth.disabled_services(id(1)).contains(Service::Pop3));
+}
+
+#[tokio::test]
+async fn domain_that_a_rule_names_is_in_use() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    let other = directory.domain_by_name("other.test").unwrap();
+    let template = company.template(json!({"name": "t", "addresses": ["{g}@other.test"]})).await;
+    for (rule, is_used) in [
+        (json!({"kind": "everyone", "domain": OTHER.0}), true),
+        (json!({"kind": "everyone", "addresses": ["{name}@other.test"]}), true),
+        (json!({"kind": "everyone", "template": template}), true),
+        (json!({"kind": "everyone", "addresses": ["{name}"]}), false),
+    ] {
+        company.set(json!([rule])).await;
+        let result = crate::domain_names::check_removal(directory, &other);
+        assert_eq!(result.is_err(), is_used, "{rule}");
+    }
 }

@@ -376,3 +376,41 @@ fn derived_text_keeps_links_and_is_recognised_with_or_without_them() {
         assert_eq!(rendered.add_to(message.as_bytes()), Err(SkipReason::AlreadyPresent), "{quote}");
     }
 }
+
+#[tokio::test]
+async fn disclaimer_of_an_account_rule_replaces_that_of_the_domain() {
+    use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
+    use posthouse_directory::{
+        Account, AccountKind, AccountOrigin, AccountRule, AccountRules, Actor, Change,
+        DirectoryOptions, Domain, DomainId, RuleDisclaimer, SourceId, User, new_id,
+    };
+
+    let folder = tempfile::tempdir().unwrap();
+    let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
+    let node = Node::open(Environment::real(), options).await.unwrap();
+    let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
+    let directory = Directory::open(&node, options).await.unwrap();
+    let change = async |change: Change| {
+        directory.change(Actor::System("test".into()), change).await.unwrap();
+    };
+    let (id, user, source) = (DomainId(new_id()), AccountId(new_id()), SourceId(new_id()));
+    let (name, description) = ("x.test".to_owned(), String::new());
+    change(Change::PutDomain(Domain { id, name, aliases: Vec::new(), primary: true, description }))
+        .await;
+    let origin = AccountOrigin::Mapped { source, key: vec![1], dn: "cn=anna".into() };
+    let anna = Account::new(user, id, "anna", AccountKind::User(User::default()));
+    change(Change::PutAccount(Box::new(Account { origin, ..anna }))).await;
+    let general = Disclaimer { enabled: true, text: "General".into(), ..Disclaimer::default() };
+    change(Change::put(id, &general)).await;
+
+    let message = b"From: anna@x.test\r\n\r\nHello\r\n";
+    for (ruled, expected) in [(None, "General"), (Some("Branch"), "Branch"), (Some(""), "Hello")] {
+        let disclaimer =
+            ruled.map(|text| RuleDisclaimer { text: text.into(), ..RuleDisclaimer::default() });
+        let rules = vec![AccountRule { disclaimer, ..AccountRule::default() }];
+        change(Change::put(source, &AccountRules { default_site: None, rules })).await;
+        let selected = select(&directory, user, message).unwrap();
+        let sent = selected.map_or(message.to_vec(), |one| one.rendered.add_to(message).unwrap());
+        assert_eq!(String::from_utf8(sent).unwrap().trim_end().lines().last(), Some(expected));
+    }
+}

@@ -1,7 +1,9 @@
 //! Releases messages that their senders have put on hold into the spool at the scheduled time.
 
+use std::time::Duration;
+
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Feature};
+use posthouse_directory::{AccountId, AccountState, Feature, SourceState};
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_mailbox::SentCopy;
 use posthouse_store::{
@@ -21,6 +23,16 @@ const REMOVED: &str = "scheduled message cancelled: an administrator has removed
 const WITHDRAWN: &str = "scheduled message cancelled for the recipients whom it no longer reaches";
 const RECIPIENT_CHANGED: &str =
     "scheduled message cancelled: a recipient refuses the sender, or has other targets";
+
+/// How long a due message waits for its sender's directory to be connected again. It is short,
+/// because waiting messages take up room in the batch of due ones.
+const RECONNECTION_WAIT: Duration = Duration::from_hours(4);
+
+/// Returns whether an overdue message is neither sent nor cancelled yet, because it is unknown
+/// whether its sender has left.
+fn awaits_reconnection(sender: &AccountState, overdue: Duration) -> bool {
+    sender.view().source_state() == Some(SourceState::Disconnected) && overdue < RECONNECTION_WAIT
+}
 
 /// What happens to a message at its send time.
 enum Release {
@@ -43,6 +55,10 @@ impl QueueContext {
         let Ok(due) = replica.due_submissions(now).await else { return };
         let mut page = Vec::new();
         for held in due {
+            let owner = self.directory.account(AccountId(held.owner.0));
+            if owner.is_some_and(|it| awaits_reconnection(&it.state, now.since(held.send_at))) {
+                continue;
+            }
             let stores = self.stores.with_timeout(STORE_TIMEOUT);
             if let Err(error) = stores.preserve_scheduled(store.id(), &held).await {
                 tracing::warn!(target: "warning", %error, "cannot keep a scheduled message for a legal hold");
@@ -182,5 +198,22 @@ impl QueueContext {
         let (stores, now) = (self.stores.clone(), self.env.clock.now());
         let write = async move { stores.record_audit_entry(mailbox, &entry, now).await };
         self.env.spawner.spawn("note-sent", Box::pin(write));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_message_of_a_disconnected_sender_waits_and_not_for_ever() {
+        for (state, overdue, waits) in [
+            (SourceState::Disconnected, Duration::ZERO, true),
+            (SourceState::Disconnected, RECONNECTION_WAIT, false),
+            (SourceState::Disabled, Duration::ZERO, false),
+            (SourceState::Enabled, Duration::ZERO, false),
+        ] {
+            assert_eq!(awaits_reconnection(&state.encode(), overdue), waits, "{state:?}");
+        }
     }
 }

@@ -72,7 +72,8 @@ impl ExpiryRunner<'_> {
             let outcome = self.directory.rule_outcome(account.id).ok()?;
             let general = outcome.retention_over(domain.ok()?.with_defaults(all.ok()?));
             let rules = effective_policy(&account, own.ok()?, general);
-            expires_mail(&rules).then_some((account, rules))
+            let expires = expires_mail(&rules) && !self.directory.is_expiry_suspended(&account);
+            expires.then_some((account, rules))
         };
         let all: Vec<(Account, RetentionPolicy)> =
             self.directory.users().filter_map(with_policy).collect();

@@ -295,3 +295,54 @@ async fn previews_count_the_recoverable_items_that_would_be_purged() {
     let (_, hold) = posthouse_archive::holds(&fixture.directory).remove(0);
     assert_eq!(fixture.runner().purged_by_release(&hold).await.items, 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn account_rules_decide_expiry_and_their_leavers_keep_all_mail() {
+    use posthouse_directory::{
+        AccountOrigin, AccountRule, AccountRules, RuleAttribute, RuleCondition, SourceId,
+        SourceState,
+    };
+
+    let (fixture, source) = (RetentionFixture::new().await, SourceId(new_id()));
+    let rule = |condition, json| AccountRule {
+        condition,
+        retention: Some(rules(json)),
+        ..AccountRule::default()
+    };
+    let legal =
+        RuleCondition::Attribute { attribute: RuleAttribute::Department, pattern: "legal".into() };
+    let list =
+        vec![rule(legal, r#"{"trash": 0}"#), rule(RuleCondition::Everyone, r#"{"all": 30}"#)];
+    fixture.change(Change::put(source, &AccountRules { default_site: None, rules: list })).await;
+    assert!(fixture.runner().is_due());
+    let mut users = Vec::new();
+    for (name, department, has_left, kept) in [
+        ("anna", Some("Legal"), false, "INBOX:1 Trash:1"),
+        ("ben", Some("Sales"), false, ""),
+        ("carl", Some(""), true, "INBOX:1 Trash:1"),
+        ("local", None, true, "INBOX:1"),
+    ] {
+        let mut user = fixture.user(name).await;
+        if let (Some(department), AccountKind::User(own)) = (department, &mut user.kind) {
+            department.clone_into(&mut own.person.department);
+            user.origin = AccountOrigin::Mapped { source, key: name.into(), dn: "cn=a".into() };
+            fixture.change(Change::PutAccount(Box::new(user.clone()))).await;
+        }
+        if has_left {
+            let state = SourceState::Disabled.encode();
+            fixture.change(Change::SetState { account: user.id, state }).await;
+        }
+        for folder in ["INBOX", "Trash"] {
+            fixture.append(&user, folder, 400, &[MESSAGE]).await;
+        }
+        fixture.backdate(&user, 40).await;
+        users.push((user, kept));
+    }
+    let (scope, domain) = (RetentionScope::Domain(DOMAIN), rules(r#"{"trash": 30}"#));
+    assert_eq!(fixture.runner().preview(scope, &domain).await.messages, 3);
+    fixture.change(domain.set(scope)).await;
+    assert_eq!(fixture.expire().await, (3, 0));
+    for (user, kept) in users {
+        assert_eq!(fixture.contents(&user).await.join(" "), kept, "{}", user.name);
+    }
+}

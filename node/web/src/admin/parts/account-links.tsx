@@ -33,7 +33,7 @@ export function describeCaveat(caveat: Schemas["LinkCaveat"]): string {
     administrator: t("Whoever controls the entry gains administrative rights."),
     stays_disabled: t("The account stays disabled until you enable it."),
     settings_lost: t("The app passwords, devices, rules, shares and role of the removed account are dropped."),
-    on_hold: t("The removed account’s mailbox is on legal hold and stays retained. The hold is not carried over."),
+    on_hold: t("The removed account’s mailbox is on legal hold and stays retained. The hold extends to the account that stays."),
   };
   return texts[caveat];
 }
@@ -41,8 +41,10 @@ export function describeCaveat(caveat: Schemas["LinkCaveat"]): string {
 function describeSetting(setting: Schemas["ConvertedSetting"]): string {
   const texts: Record<Schemas["ConvertedSetting"], string> = {
     sender_restrictions: t("Keeps its sender restrictions."),
+    any_sender: t("Loses its sender restrictions, and accepts mail from everybody."),
     forwarding: t("Keeps its forwarding."),
     members: t("Keeps its members."),
+    rule_values: t("Keeps the quotas, restrictions and retention periods of its account rules."),
     without_mailbox: t("Is hidden, and its mail protocols are turned off."),
   };
   return texts[setting];

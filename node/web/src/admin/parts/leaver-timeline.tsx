@@ -17,7 +17,7 @@ export type StepKind = Schemas["LeaverStepKind"];
 export const STEP_LABELS: Record<StepKind, string> = {
   reply: t("Answer senders automatically"),
   manager_access: t("Let the manager read the mailbox"),
-  manager_forward: t("Copy new mail to the manager"),
+  manager_forward: t("Copy new mail to the manager, including private messages"),
   end_shares: t("Suspend shares and published calendars"),
   reject: t("Refuse new mail"),
   cancel_meetings: t("Cancel organised meetings"),

@@ -42,7 +42,10 @@ pub(in crate::api) fn users_of_schedule(context: &HttpContext, name: &str) -> Ve
 }
 
 /// Returns the stored form of the name of an existing schedule.
-fn existing_schedule(context: &HttpContext, name: &str) -> Result<String, Problem> {
+pub(in crate::api) fn existing_schedule(
+    context: &HttpContext,
+    name: &str,
+) -> Result<String, Problem> {
     let name = validate::line("schedule", name)?.to_lowercase();
     match context.directory.time_range(&name)? {
         Some(_) => Ok(name),

@@ -6,11 +6,11 @@
 use posthouse_directory::{AccountId, Change, DocumentSpace};
 use serde_json::{Map, Value};
 
-use super::{ReportedPassword, StolenPassword};
 use crate::{
     Authenticator, OidcLink,
     context::AuthContext,
     credential::{document_key, fixed, parse_random_key, put_credential},
+    policy::source_access::{ReportedPassword, StolenPassword},
     state::verifier_cache,
     verify::certificates::is_registered_by_administrator,
 };
