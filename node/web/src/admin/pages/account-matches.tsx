@@ -9,7 +9,13 @@ import { Confirm, Empty, Loaded } from "../../shared/parts/feedback";
 import { Listing, Pages } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useChange } from "../../shared/parts/sharing/home";
-import { describeCaveat, LinkDialog, ManualLinkDialog, MAX_PAIRS, RelinkButton } from "../parts/account-links";
+import {
+  describeCaveat,
+  LinkDialog,
+  ManualLinkDialog,
+  MAX_PAIRS,
+  RelinkButton,
+} from "../parts/account-links";
 
 type Match = Schemas["AccountMatch"];
 
@@ -35,30 +41,70 @@ export function AccountMatchesPage(): ReactElement {
   const [isManual, setManual] = useState(false);
   const query = from && into ? { from, into } : {};
   const sources = useQuery({ queryKey: ["sources"], queryFn: () => api("get", "/sources") });
-  const matches = useQuery({ queryKey: ["account-matches", query], queryFn: () => api("get", "/account-matches", { query }) });
-  const former = useQuery({ queryKey: ["former-entries"], queryFn: () => api("get", "/former-entries") });
-  const connections = (sources.data ?? []).map((source) => ({ value: source.id, label: source.name }));
+  const matches = useQuery({
+    queryKey: ["account-matches", query],
+    queryFn: () => api("get", "/account-matches", { query }),
+  });
+  const former = useQuery({
+    queryKey: ["former-entries"],
+    queryFn: () => api("get", "/former-entries"),
+  });
+  const connections = (sources.data ?? []).map((source) => ({
+    value: source.id,
+    label: source.name,
+  }));
   // The entries are sorted by account. An account that has had several is linked on its own page.
-  const unlinked = (former.data ?? []).filter(({ is_local, account }, at, all) => is_local && all[at - 1]?.account.id !== account.id && all[at + 1]?.account.id !== account.id);
+  const unlinked = (former.data ?? []).filter(
+    ({ is_local, account }, at, all) =>
+      is_local && all[at - 1]?.account.id !== account.id && all[at + 1]?.account.id !== account.id,
+  );
   return (
-    <Page title={t("Account matches")} about={t("These directory entries and contacts probably belong to existing accounts. A linked account keeps its mail, rights and devices.")}
-      actions={(
+    <Page
+      title={t("Account matches")}
+      about={t(
+        "These directory entries and contacts probably belong to existing accounts. A linked account keeps its mail, rights and devices.",
+      )}
+      actions={
         <>
-          {unlinked.length > 0 && <RelinkButton label={t("Link local accounts again")} entries={unlinked.slice(0, MAX_PAIRS)} />}
-          <Button variant="default" onClick={() => setManual(true)}>{t("Link or merge other accounts")}</Button>
+          {unlinked.length > 0 && (
+            <RelinkButton
+              label={t("Link local accounts again")}
+              entries={unlinked.slice(0, MAX_PAIRS)}
+            />
+          )}
+          <Button variant="default" onClick={() => setManual(true)}>
+            {t("Link or merge other accounts")}
+          </Button>
         </>
-      )}>
+      }
+    >
       {connections.length > 1 && (
         <Group align="flex-end">
-          <Select label={t("Acquisition: old directory")} data={connections} value={from} onChange={setFrom} clearable />
-          <Select label={t("Acquisition: new directory")} data={connections.filter((one) => one.value !== from)} value={into} onChange={setInto} clearable />
+          <Select
+            label={t("Acquisition: old directory")}
+            data={connections}
+            value={from}
+            onChange={setFrom}
+            clearable
+          />
+          <Select
+            label={t("Acquisition: new directory")}
+            data={connections.filter((one) => one.value !== from)}
+            value={into}
+            onChange={setInto}
+            clearable
+          />
         </Group>
       )}
       <Loaded query={matches}>
         {({ items, unmatched }) => (
           <>
             <Matches key={JSON.stringify(query)} items={items} />
-            {unmatched > 0 && <Text size="sm" c="dimmed">{t("Users without a new account: {n}", { n: unmatched })}</Text>}
+            {unmatched > 0 && (
+              <Text size="sm" c="dimmed">
+                {t("Users without a new account: {n}", { n: unmatched })}
+              </Text>
+            )}
           </>
         )}
       </Loaded>
@@ -74,7 +120,10 @@ function Matches({ items }: { items: Match[] }): ReactElement {
   const [pairs, setPairs] = useState<Schemas["LinkPair"][]>();
   const [dismissed, setDismissed] = useState<Match>();
   const dismiss = useChange(
-    (match: Match) => api("post", "/account-matches/dismiss", { body: { keep: match.keep.id, other: otherOf(match).id } }),
+    (match: Match) =>
+      api("post", "/account-matches/dismiss", {
+        body: { keep: match.keep.id, other: otherOf(match).id },
+      }),
     () => setDismissed(undefined),
   );
   const isChosen = (match: Match) => decided[keyOf(match)] ?? match.doubts.length === 0;
@@ -87,31 +136,80 @@ function Matches({ items }: { items: Match[] }): ReactElement {
   const shown = Math.min(page, Math.max(1, Math.ceil(items.length / PAGE_SIZE)));
   return (
     <Stack>
-      {items.length === 0 ? <Empty title={t("No matches are waiting")} /> : (
+      {items.length === 0 ? (
+        <Empty title={t("No matches are waiting")} />
+      ) : (
         <>
           <Group>
-            <Button disabled={chosen.length === 0} onClick={() => setPairs(chosen.flatMap((match) => match.pairs).slice(0, MAX_PAIRS))}>
+            <Button
+              disabled={chosen.length === 0}
+              onClick={() => setPairs(chosen.flatMap((match) => match.pairs).slice(0, MAX_PAIRS))}
+            >
               {t("Preview the selected matches ({n})", { n: chosen.length })}
             </Button>
           </Group>
-          <Listing label={t("Account matches")} rows={items.slice((shown - 1) * PAGE_SIZE, shown * PAGE_SIZE)} rowKey={keyOf}
+          <Listing
+            label={t("Account matches")}
+            rows={items.slice((shown - 1) * PAGE_SIZE, shown * PAGE_SIZE)}
+            rowKey={keyOf}
             choice={{ name: (match) => match.keep.name, isChosen, choose }}
             columns={[
               { title: t("Existing account"), cell: (match) => <Account account={match.keep} /> },
-              { title: t("New account"), cell: (match) => (match.new ? <Account account={match.new} /> : "—") },
-              { title: t("Contacts"), cell: (match) => match.contacts.map((contact) => contact.display_name || contact.name).join(", ") || "—" },
-              { title: t("Evidence"), cell: (match) => match.evidence.map(describeEvidence).join(", ") },
-              { title: t("Assessment"), cell: (match) => (match.doubts.length === 0 ? t("Ready to link") : <Text size="sm" c="orange">{match.doubts.map(describeCaveat).join(" ")}</Text>) },
-              { title: t("Decision"), cell: (match) => <Button variant="subtle" size="compact-sm" onClick={() => setDismissed(match)}>{t("Not the same")}</Button> },
-            ]} />
+              {
+                title: t("New account"),
+                cell: (match) => (match.new ? <Account account={match.new} /> : "—"),
+              },
+              {
+                title: t("Contacts"),
+                cell: (match) =>
+                  match.contacts
+                    .map((contact) => contact.display_name || contact.name)
+                    .join(", ") || "—",
+              },
+              {
+                title: t("Evidence"),
+                cell: (match) => match.evidence.map(describeEvidence).join(", "),
+              },
+              {
+                title: t("Assessment"),
+                cell: (match) =>
+                  match.doubts.length === 0 ? (
+                    t("Ready to link")
+                  ) : (
+                    <Text size="sm" c="orange">
+                      {match.doubts.map(describeCaveat).join(" ")}
+                    </Text>
+                  ),
+              },
+              {
+                title: t("Decision"),
+                cell: (match) => (
+                  <Button variant="subtle" size="compact-sm" onClick={() => setDismissed(match)}>
+                    {t("Not the same")}
+                  </Button>
+                ),
+              },
+            ]}
+          />
           <Pages total={items.length} size={PAGE_SIZE} page={shown} onPage={setPage} />
         </>
       )}
       {pairs && <LinkDialog pairs={pairs} close={() => setPairs(undefined)} />}
       {dismissed && (
-        <Confirm opened title={t("Dismiss the match for {name}?", { name: dismissed.keep.name })} action={t("Dismiss match")} busy={dismiss.isPending} error={dismiss.error}
-          onConfirm={() => dismiss.mutate(dismissed)} onClose={() => setDismissed(undefined)}>
-          <Text>{t("Both accounts stay. If the existing user is disabled, the new user receives the name and the addresses that its entry lists, but not the mailbox.")}</Text>
+        <Confirm
+          opened
+          title={t("Dismiss the match for {name}?", { name: dismissed.keep.name })}
+          action={t("Dismiss match")}
+          busy={dismiss.isPending}
+          error={dismiss.error}
+          onConfirm={() => dismiss.mutate(dismissed)}
+          onClose={() => setDismissed(undefined)}
+        >
+          <Text>
+            {t(
+              "Both accounts stay. If the existing user is disabled, the new user receives the name and the addresses that its entry lists, but not the mailbox.",
+            )}
+          </Text>
         </Confirm>
       )}
     </Stack>
@@ -119,11 +217,17 @@ function Matches({ items }: { items: Match[] }): ReactElement {
 }
 
 function Account({ account }: { account: Schemas["LinkAccountView"] }): ReactElement {
-  const details = [account.display_name, account.connection, said(account.disabled_because)].filter(Boolean);
+  const details = [account.display_name, account.connection, said(account.disabled_because)].filter(
+    Boolean,
+  );
   return (
     <div>
-      <Text size="sm" className="wrap">{account.name}</Text>
-      <Text size="xs" c="dimmed" title={account.dn}>{details.join(" · ")}</Text>
+      <Text size="sm" className="wrap">
+        {account.name}
+      </Text>
+      <Text size="xs" c="dimmed" title={account.dn}>
+        {details.join(" · ")}
+      </Text>
     </div>
   );
 }

@@ -1,6 +1,15 @@
 // The steps that follow when the directory disables or deletes a user of a domain.
 
-import { Alert, Checkbox, Fieldset, Group, NumberInput, Stack, Text, Textarea } from "@mantine/core";
+import {
+  Alert,
+  Checkbox,
+  Fieldset,
+  Group,
+  NumberInput,
+  Stack,
+  Text,
+  Textarea,
+} from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import type { ReactElement } from "react";
@@ -29,18 +38,37 @@ const MAX_DAYS = 3650;
 const PREVIEW_ROWS = 10;
 
 /** The enclosing dialog saves the policy. */
-export function LeaverPolicy({ domain, readOnly }: { domain: string; readOnly?: boolean }): ReactElement {
-  const query = useQuery({ queryKey: ["leavers", "policy", domain], queryFn: () => api("get", "/domains/{id}/leaver-policy", { at: { id: domain } }), gcTime: 0 });
+export function LeaverPolicy({
+  domain,
+  readOnly,
+}: {
+  domain: string;
+  readOnly?: boolean;
+}): ReactElement {
+  const query = useQuery({
+    queryKey: ["leavers", "policy", domain],
+    queryFn: () => api("get", "/domains/{id}/leaver-policy", { at: { id: domain } }),
+    gcTime: 0,
+  });
   if (!query.data) return <ProblemAlert error={query.error} />;
   return <PolicyFields domain={domain} before={query.data} readOnly={readOnly} />;
 }
 
-function PolicyFields({ domain, before, readOnly }: { domain: string; before: Policy; readOnly?: boolean }): ReactElement {
+function PolicyFields({
+  domain,
+  before,
+  readOnly,
+}: {
+  domain: string;
+  before: Policy;
+  readOnly?: boolean;
+}): ReactElement {
   const queries = useQueryClient();
   const [policy, setPolicy, changed] = useDraft(before);
   const base = useBase(before, { isEdited: changed });
   const save = useMutation({
-    mutationFn: () => api("put", "/domains/{id}/leaver-policy", { at: { id: domain }, body: policy, base }),
+    mutationFn: () =>
+      api("put", "/domains/{id}/leaver-policy", { at: { id: domain }, body: policy, base }),
     onSuccess: (saved) => {
       // The server adds the steps that a removal includes.
       setPolicy(saved);
@@ -59,20 +87,46 @@ function PolicyFields({ domain, before, readOnly }: { domain: string; before: Po
   return (
     <Fieldset legend={t("Leaver policy")} disabled={readOnly}>
       <Stack gap="xs">
-        <Text size="sm" c="dimmed">{t("These steps start a number of days after the directory has disabled or deleted a user. Deleting a user includes cancelling the meetings and wiping the devices.")}</Text>
+        <Text size="sm" c="dimmed">
+          {t(
+            "These steps start a number of days after the directory has disabled or deleted a user. Deleting a user includes cancelling the meetings and wiping the devices.",
+          )}
+        </Text>
         {STEPS.map(({ step, min, usual }) => (
           <Group key={step} justify="space-between" wrap="nowrap" mih={36}>
-            <Checkbox label={STEP_LABELS[step]} checked={daysOf(step) !== undefined} onChange={(e) => setDays(step, e.currentTarget.checked ? usual : undefined)} />
+            <Checkbox
+              label={STEP_LABELS[step]}
+              checked={daysOf(step) !== undefined}
+              onChange={(e) => setDays(step, e.currentTarget.checked ? usual : undefined)}
+            />
             {daysOf(step) !== undefined && (
-              <NumberInput aria-label={t("Days until: {step}", { step: STEP_LABELS[step] })} w={96} min={min} max={MAX_DAYS} allowDecimal={false} allowNegative={false}
-                value={daysOf(step)} onChange={(value) => { if (typeof value === "number") setDays(step, value); }} />
+              <NumberInput
+                aria-label={t("Days until: {step}", { step: STEP_LABELS[step] })}
+                w={96}
+                min={min}
+                max={MAX_DAYS}
+                allowDecimal={false}
+                allowNegative={false}
+                value={daysOf(step)}
+                onChange={(value) => {
+                  if (typeof value === "number") setDays(step, value);
+                }}
+              />
             )}
           </Group>
         ))}
         {daysOf("reply") !== undefined && (
-          <Textarea label={t("Text for senders")} autosize minRows={2} value={policy.reply_text ?? ""} error={fieldError(save.error, "reply_text")}
-            description={t("Leave this empty for the standard text. Placeholders: {list}", { list: "{name}, {manager}, {manager_address}" })}
-            onChange={(e) => setPolicy({ ...policy, reply_text: e.currentTarget.value })} />
+          <Textarea
+            label={t("Text for senders")}
+            autosize
+            minRows={2}
+            value={policy.reply_text ?? ""}
+            error={fieldError(save.error, "reply_text")}
+            description={t("Leave this empty for the standard text. Placeholders: {list}", {
+              list: "{name}, {manager}, {manager_address}",
+            })}
+            onChange={(e) => setPolicy({ ...policy, reply_text: e.currentTarget.value })}
+          />
         )}
         {changed && <Preview domain={domain} policy={policy} />}
       </Stack>
@@ -83,13 +137,24 @@ function PolicyFields({ domain, before, readOnly }: { domain: string; before: Po
 function Preview({ domain, policy }: { domain: string; policy: Policy }): ReactElement {
   const [steps] = useDebouncedValue(policy.steps, 300);
   const { data, error } = useQuery({
-    queryKey: ["leaver-preview", domain, steps], gcTime: 0, retry: false,
-    queryFn: () => api("post", "/domains/{id}/leaver-policy/preview", { at: { id: domain }, body: { steps, reply_text: "" } }),
+    queryKey: ["leaver-preview", domain, steps],
+    gcTime: 0,
+    retry: false,
+    queryFn: () =>
+      api("post", "/domains/{id}/leaver-policy/preview", {
+        at: { id: domain },
+        body: { steps, reply_text: "" },
+      }),
   });
   if (!data) return <ProblemAlert error={error} />;
   return (
     <Alert color="blue" variant="light" role="status">
-      <Text size="sm">{t("Present leavers whom this change affects: {total}. Waiting for confirmation afterwards: {unconfirmed}.", { total: data.total, unconfirmed: data.unconfirmed })}</Text>
+      <Text size="sm">
+        {t(
+          "Present leavers whom this change affects: {total}. Waiting for confirmation afterwards: {unconfirmed}.",
+          { total: data.total, unconfirmed: data.unconfirmed },
+        )}
+      </Text>
       {data.total > 0 && <LeaverList leavers={data.items.slice(0, PREVIEW_ROWS)} />}
     </Alert>
   );

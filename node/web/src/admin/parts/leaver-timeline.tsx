@@ -50,23 +50,46 @@ const STATE_LABELS: Record<Schemas["LeaverStepState"], string> = {
 export function Timeline({ leaver }: { leaver: Leaver }): ReactElement {
   return (
     <Stack gap="xs">
-      <Text size="sm">{t("Leaver policy: {status}", { status: STATUS_LABELS[leaver.status] })}</Text>
-      {leaver.manager && <Text size="sm">{t("Manager who stands in: {address}", { address: leaver.manager })}</Text>}
+      <Text size="sm">
+        {t("Leaver policy: {status}", { status: STATUS_LABELS[leaver.status] })}
+      </Text>
+      {leaver.manager && (
+        <Text size="sm">{t("Manager who stands in: {address}", { address: leaver.manager })}</Text>
+      )}
       {leaver.steps.length > 0 && (
-        <Listing label={t("Leaver policy")} rows={leaver.steps} rowKey={(one) => one.step} dense
+        <Listing
+          label={t("Leaver policy")}
+          rows={leaver.steps}
+          rowKey={(one) => one.step}
+          dense
           columns={[
             { title: t("Step|leaver"), cell: (one) => STEP_LABELS[one.step] },
-            { title: t("When|leaver"), cell: (one) => (one.at == null ? t("Day {n}|leaver", { n: one.after_days }) : when(one.at)) },
+            {
+              title: t("When|leaver"),
+              cell: (one) =>
+                one.at == null ? t("Day {n}|leaver", { n: one.after_days }) : when(one.at),
+            },
             { title: t("Status"), cell: (one) => STATE_LABELS[one.state] },
-          ]} />
+          ]}
+        />
       )}
     </Stack>
   );
 }
 
 /** The timeline of a user, with the exemption. The enclosing dialog saves it. */
-export function UserTimeline({ user, readOnly }: { user: string; readOnly?: boolean }): ReactElement | null {
-  const query = useQuery({ queryKey: ["leavers", "user", user], queryFn: () => api("get", "/users/{id}/departure", { at: { id: user } }), gcTime: 0 });
+export function UserTimeline({
+  user,
+  readOnly,
+}: {
+  user: string;
+  readOnly?: boolean;
+}): ReactElement | null {
+  const query = useQuery({
+    queryKey: ["leavers", "user", user],
+    queryFn: () => api("get", "/users/{id}/departure", { at: { id: user } }),
+    gcTime: 0,
+  });
   if (!query.data) return <ProblemAlert error={query.error} />;
   if (query.data.status === "not_applicable") return null;
   const hasNothingToShow = query.data.status === "not_left" && query.data.steps.length === 0;
@@ -82,29 +105,47 @@ function Exemption({ leaver, readOnly }: { leaver: Leaver; readOnly?: boolean })
   const queries = useQueryClient();
   const [exempt, setExempt, changed] = useDraft(leaver.status === "exempt");
   const save = useMutation({
-    mutationFn: () => api("put", "/users/{id}/leaver-exemption", { at: { id: leaver.id }, body: { exempt } }),
+    mutationFn: () =>
+      api("put", "/users/{id}/leaver-exemption", { at: { id: leaver.id }, body: { exempt } }),
     onSuccess: () => queries.invalidateQueries({ queryKey: ["leavers"] }),
   });
   useSection(changed, save.mutateAsync);
   return (
-    <Checkbox label={t("Exempt from the leaver policy")} checked={exempt} disabled={readOnly} onChange={(e) => setExempt(e.currentTarget.checked)}
-      description={t("For an absence such as parental leave. Steps that have started are undone.")} />
+    <Checkbox
+      label={t("Exempt from the leaver policy")}
+      checked={exempt}
+      disabled={readOnly}
+      onChange={(e) => setExempt(e.currentTarget.checked)}
+      description={t("For an absence such as parental leave. Steps that have started are undone.")}
+    />
   );
 }
 
 /** Leavers, each with the next step. */
-export function LeaverList({ leavers, onOpen }: { leavers: Leaver[]; onOpen?: (leaver: Leaver) => void }): ReactElement {
+export function LeaverList({
+  leavers,
+  onOpen,
+}: {
+  leavers: Leaver[];
+  onOpen?: (leaver: Leaver) => void;
+}): ReactElement {
   const next = ({ steps }: Leaver) => {
     const step = steps.find((one) => one.state === "planned" || one.state === "unconfirmed");
     return step?.at == null ? "—" : `${STEP_LABELS[step.step]}, ${when(step.at)}`;
   };
   return (
-    <Listing label={t("Leavers")} rows={leavers} rowKey={(one) => one.id} onOpen={onOpen} dense
+    <Listing
+      label={t("Leavers")}
+      rows={leavers}
+      rowKey={(one) => one.id}
+      onOpen={onOpen}
+      dense
       columns={[
         { title: t("Mailbox"), cell: (one) => one.mail },
         { title: t("Left|leaver"), cell: (one) => (one.since == null ? "—" : when(one.since)) },
         { title: t("Status"), cell: (one) => STATUS_LABELS[one.status] },
         { title: t("Next step|leaver"), cell: next },
-      ]} />
+      ]}
+    />
   );
 }

@@ -8,8 +8,15 @@ import { PermissionsContext, rightsLabel, useRights, useSession } from "../../sh
 
 type Role = Schemas["AdminRole"];
 
-export function usePermissions(id: string, enabled = true): UseQueryResult<Schemas["AccountPermissions"]> {
-  return useQuery({ queryKey: ["permissions", id], queryFn: () => api("get", "/accounts/{id}/permissions", { at: { id } }), enabled });
+export function usePermissions(
+  id: string,
+  enabled = true,
+): UseQueryResult<Schemas["AccountPermissions"]> {
+  return useQuery({
+    queryKey: ["permissions", id],
+    queryFn: () => api("get", "/accounts/{id}/permissions", { at: { id } }),
+    enabled,
+  });
 }
 
 /** Within this element, `useRights` tells what may be done with this account. If the request fails, nothing is offered. */
@@ -17,7 +24,11 @@ export function ForAccount({ id, children }: { id: string; children: ReactNode }
   const { full } = useRights();
   const { data, isPending } = usePermissions(id, !full);
   if (full) return children;
-  return !isPending && <PermissionsContext value={{ change: data?.change ?? false }}>{children}</PermissionsContext>;
+  return (
+    !isPending && (
+      <PermissionsContext value={{ change: data?.change ?? false }}>{children}</PermissionsContext>
+    )
+  );
 }
 
 /** Shows its children only if the account may be changed. */
@@ -30,5 +41,8 @@ export function IfChangeable({ id, children }: { id: string; children: ReactNode
 /** Returns the roles that the administrator may assign, and the current one, so that a field can show it. */
 export function useRoleChoices(current?: Role): { value: Role; label: string }[] {
   const roles = useSession().data?.grantable_roles ?? [];
-  return [...new Set(current ? [...roles, current] : roles)].map((value) => ({ value, label: rightsLabel(value) }));
+  return [...new Set(current ? [...roles, current] : roles)].map((value) => ({
+    value,
+    label: rightsLabel(value),
+  }));
 }

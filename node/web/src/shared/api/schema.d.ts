@@ -9897,7 +9897,7 @@ export interface components {
          * @description A value of a directory entry that becomes a local setting.
          * @enum {string}
          */
-        ConvertedSetting: "sender_restrictions" | "forwarding" | "members" | "without_mailbox";
+        ConvertedSetting: "sender_restrictions" | "any_sender" | "forwarding" | "members" | "without_mailbox" | "rule_values";
         /** @description A new API token. */
         CreatedApiToken: components["schemas"]["ApiTokenView"] & {
             /** @description The value for the header `Authorization: Bearer`. It cannot be retrieved again. */

@@ -26,39 +26,92 @@ export function AppliedRules({ id }: { id: string }): ReactElement {
   const at = { id };
   const { full } = useRights();
   const hasSeveralSites = useHasSeveralSites();
-  const query = useQuery({ queryKey: ["users", id, "applied-rules"], queryFn: () => api("get", "/users/{id}/applied-rules", { at }), staleTime: 0 });
+  const query = useQuery({
+    queryKey: ["users", id, "applied-rules"],
+    queryFn: () => api("get", "/users/{id}/applied-rules", { at }),
+    staleTime: 0,
+  });
   const [dropping, setDropping] = useState<Value>();
-  const exempt = useChange((value: Value) => api("put", "/users/{id}/exceptions/{value}", { at: { id, value } }));
+  const exempt = useChange((value: Value) =>
+    api("put", "/users/{id}/exceptions/{value}", { at: { id, value } }),
+  );
   const action = ({ origin, effective: { value } }: Setting): ReactNode => {
     const setting = VALUE_LABELS[value];
     if (origin === "exception") {
-      return <Button size="compact-sm" variant="default" aria-label={t("Remove the exception: {setting}", { setting })} onClick={() => setDropping(value)}>{t("Remove the exception")}</Button>;
+      return (
+        <Button
+          size="compact-sm"
+          variant="default"
+          aria-label={t("Remove the exception: {setting}", { setting })}
+          onClick={() => setDropping(value)}
+        >
+          {t("Remove the exception")}
+        </Button>
+      );
     }
     // The exception for the site is the user's own site.
-    return origin === "rule" && value !== "site" && (
-      <Button size="compact-sm" variant="default" aria-label={t("Exempt the user: {setting}", { setting })} onClick={() => exempt.mutate(value)}>{t("Exempt the user")}</Button>
+    return (
+      origin === "rule" &&
+      value !== "site" && (
+        <Button
+          size="compact-sm"
+          variant="default"
+          aria-label={t("Exempt the user: {setting}", { setting })}
+          onClick={() => exempt.mutate(value)}
+        >
+          {t("Exempt the user")}
+        </Button>
+      )
     );
   };
   return (
     <Loaded query={query}>
       {({ settings }) => (
         <Stack>
-          <Text size="sm" c="dimmed">{t("An exception is a value that was set for this user, or an exemption from the rules. It stays when the rules or the user’s entry change.")}</Text>
+          <Text size="sm" c="dimmed">
+            {t(
+              "An exception is a value that was set for this user, or an exemption from the rules. It stays when the rules or the user’s entry change.",
+            )}
+          </Text>
           <ProblemAlert error={exempt.error} />
-          <Listing label={t("Account rules")} rows={settings.filter((row) => hasSeveralSites || row.effective.value !== "site")} rowKey={(row) => row.effective.value}
-            columns={full ? [...COLUMNS, { title: t("Actions"), cell: action }] : COLUMNS} />
-          {dropping && <DropException id={id} value={dropping} close={() => setDropping(undefined)} />}
+          <Listing
+            label={t("Account rules")}
+            rows={settings.filter((row) => hasSeveralSites || row.effective.value !== "site")}
+            rowKey={(row) => row.effective.value}
+            columns={full ? [...COLUMNS, { title: t("Actions"), cell: action }] : COLUMNS}
+          />
+          {dropping && (
+            <DropException id={id} value={dropping} close={() => setDropping(undefined)} />
+          )}
         </Stack>
       )}
     </Loaded>
   );
 }
 
-function DropException({ id, value, close }: { id: string; value: Value; close: () => void }): ReactElement {
-  const drop = useChange(() => api("delete", "/users/{id}/exceptions/{value}", { at: { id, value } }), close);
+function DropException({
+  id,
+  value,
+  close,
+}: {
+  id: string;
+  value: Value;
+  close: () => void;
+}): ReactElement {
+  const drop = useChange(
+    () => api("delete", "/users/{id}/exceptions/{value}", { at: { id, value } }),
+    close,
+  );
   return (
-    <Confirm opened title={t("Remove the exception: {setting}", { setting: VALUE_LABELS[value] })} action={t("Remove the exception")}
-      busy={drop.isPending} error={drop.error} onConfirm={() => drop.mutate()} onClose={close}>
+    <Confirm
+      opened
+      title={t("Remove the exception: {setting}", { setting: VALUE_LABELS[value] })}
+      action={t("Remove the exception")}
+      busy={drop.isPending}
+      error={drop.error}
+      onConfirm={() => drop.mutate()}
+      onClose={close}
+    >
       <Text>
         {t("The user’s own value is discarded. The rules or the default apply again.")}
         {value === "retention" && ` ${t("Mail that is older than their periods will be deleted.")}`}

@@ -23,7 +23,12 @@ export const VALUE_LABELS: Record<Schemas["RuleValue"], string> = {
   site: t("Site"),
 };
 
-export const RETENTION_FOLDERS = [["trash", t("Trash")], ["junk", t("Junk")], ["sent", t("Sent")], ["all", t("All other folders")]] as const;
+export const RETENTION_FOLDERS = [
+  ["trash", t("Trash")],
+  ["junk", t("Junk")],
+  ["sent", t("Sent")],
+  ["all", t("All other folders")],
+] as const;
 
 /** Returns the rule kinds that a connection supports. */
 export function ruleKinds(isScim: boolean): { value: Rule["kind"]; label: string }[] {
@@ -49,22 +54,37 @@ export function moveUp<T>(items: T[], index: number): T[] {
 
 /** Removes the blank lines that the field for address patterns keeps while it is edited. */
 export function toRequest(draft: Rules): Rules {
-  const tidy = (rule: Rule): Rule => ({ ...rule, addresses: rule.addresses?.map((line) => line.trim()).filter(Boolean) });
+  const tidy = (rule: Rule): Rule => ({
+    ...rule,
+    addresses: rule.addresses?.map((line) => line.trim()).filter(Boolean),
+  });
   return { default_site: draft.default_site, rules: draft.rules?.map(tidy) };
 }
 
 function describeRetention(retention: Retention): string {
-  const periods = [...RETENTION_FOLDERS.map(([key, label]) => [label, retention[key]] as const), ...Object.entries(retention.folders ?? {})];
-  return periods.flatMap(([name, days]) => (days ? [`${name}: ${plural(days, "{n} day", "{n} days")}`] : [])).join(", ") || t("No automatic deletion");
+  const periods = [
+    ...RETENTION_FOLDERS.map(([key, label]) => [label, retention[key]] as const),
+    ...Object.entries(retention.folders ?? {}),
+  ];
+  return (
+    periods
+      .flatMap(([name, days]) => (days ? [`${name}: ${plural(days, "{n} day", "{n} days")}`] : []))
+      .join(", ") || t("No automatic deletion")
+  );
 }
 
 function describeDevicePolicy(policy: Schemas["DevicePolicy"]): string {
-  const pin = policy.pin_required ? [
-    t("PIN of at least {n} characters", { n: policy.pin_min_length ?? 0 }),
-    !policy.allow_simple_pin && t("no simple PIN"),
-    policy.lock_minutes && t("lock after {n} min", { n: policy.lock_minutes }),
-  ] : [];
-  return [...pin, policy.encryption_required && t("device encryption")].filter(Boolean).join(", ") || t("No requirements");
+  const pin = policy.pin_required
+    ? [
+        t("PIN of at least {n} characters", { n: policy.pin_min_length ?? 0 }),
+        !policy.allow_simple_pin && t("no simple PIN"),
+        policy.lock_minutes && t("lock after {n} min", { n: policy.lock_minutes }),
+      ]
+    : [];
+  return (
+    [...pin, policy.encryption_required && t("device encryption")].filter(Boolean).join(", ") ||
+    t("No requirements")
+  );
 }
 
 const MAX_DISCLAIMER_LENGTH = 60;
@@ -100,7 +120,11 @@ export function describeSetting({ value, setting }: Schemas["UserSetting"]): str
   }
 }
 
-export function describeOrigin({ origin, rule, rule_name: name }: Omit<Schemas["ExplainedSetting"], "effective">): string {
+export function describeOrigin({
+  origin,
+  rule,
+  rule_name: name,
+}: Omit<Schemas["ExplainedSetting"], "effective">): string {
   const label = rule ? `${t("Rule {number}", { number: rule })}${name && ` (${name})`}` : "";
   switch (origin) {
     case "rule":
