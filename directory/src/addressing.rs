@@ -34,6 +34,9 @@ pub struct Addressing {
     pub manual: ManualAddressing,
     pub rules: RuleAddressing,
     pub fallback: Option<FallbackPrimary>,
+    /// The addresses that a rule or an administrator has given. The directory knows nothing of them,
+    /// so another entry that lists one gets it only once this account is no longer in use.
+    pub reserved: Vec<HostedAddress>,
     /// Whether the user lacks the address `name@domain`, because an alias, a local group or a
     /// mailing list had it first.
     pub is_name_withheld: bool,

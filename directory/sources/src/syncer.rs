@@ -99,6 +99,8 @@ struct SyncState {
     failover_at: Option<Instant>,
     /// See [`crate::plan::PlanConfig::unseen`].
     unseen: Option<HashSet<Vec<u8>>>,
+    /// The keys of the former entries that the last listing lacked.
+    unlisted: HashSet<Vec<u8>>,
     ignored: listing::IgnoredEntries,
     indirect: indirect::IndirectState,
     /// The keys of the accounts whose mail attributes refer to unknown accounts.

@@ -11,6 +11,8 @@ const INVALID_NAME_REMEDY: &str = "In the directory, give the user an address in
 const TAKEN_REMEDY: &str = "If both accounts stand for the same person or group, link them under \
     Accounts › Account matches, or with posthouse user link. Otherwise, correct the entry in the \
     directory, or rename or delete the other account.";
+const ADDRESS_REMEDY: &str = "Correct the entry in the directory, or take the address from the other \
+    account. If both stand for the same person, link them under Accounts › Account matches.";
 const OUTRANKED_REMEDY: &str = "Remove the address from one of the entries in the directory.";
 
 /// A current difference between a synchronised account and its entry in the source.
@@ -85,7 +87,8 @@ impl Index {
         let remedy = match self.former_user_named(account.domain, name).filter(|_| is_user) {
             Some(former) => former_user_remedy(&former),
             None if is_user && name::local(name).is_none() => INVALID_NAME_REMEDY.to_owned(),
-            None => TAKEN_REMEDY.to_owned(),
+            None if is_blocked => TAKEN_REMEDY.to_owned(),
+            None => ADDRESS_REMEDY.to_owned(),
         };
         Some(SyncConflict {
             account: account.id,

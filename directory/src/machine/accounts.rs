@@ -158,11 +158,13 @@ impl CommandContext<'_> {
 
     /// Records the addresses that an administrator added to a mapped account, so that the next sync
     /// preserves them.
-    fn record_extra_addresses(&self, before: &Account, account: &Account) -> CommandResult<()> {
+    fn record_extra_addresses(&mut self, before: &Account, account: &Account) -> CommandResult<()> {
         let extra = rows::extra_addresses(self.db, account.id)?;
         let is_extra = |a: &&String| extra.contains(a) || !before.addresses.contains(a);
         let extra: Vec<String> = account.addresses.iter().filter(is_extra).cloned().collect();
-        Ok(rows::put_extra_addresses(self.db, account.id, &extra)?)
+        rows::put_extra_addresses(self.db, account.id, &extra)?;
+        let added = extra.into_iter().filter(|address| !before.addresses.contains(address));
+        self.reserve(account, &Vec::from_iter(added))
     }
 
     /// Writes a normalised account with its claims and its audit entry. Refuses names and addresses

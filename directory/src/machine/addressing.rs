@@ -1,5 +1,7 @@
 //! Applies the changes to a mapped account's [`Addressing`], and releases addresses.
 
+use std::collections::BTreeSet;
+
 use rusqlite::Connection;
 
 use super::{
@@ -11,7 +13,7 @@ use super::{
 use crate::{
     Account, AccountId, AccountOrigin, AddressTenure, Addressing, ChangeRefusedError, Document,
     FallbackPrimary, Feature, HostedAddress, ManualAddressing, RuleAddressing,
-    claim::{is_mapped, local_addresses, name_address},
+    claim::{ParsedAddress, is_mapped, local_addresses, name_address, parse_address},
     name,
 };
 
@@ -41,6 +43,23 @@ impl CommandContext<'_> {
         self.save_document(account, Some(&after).filter(|one| **one != Addressing::default()))?;
         self.effect.accounts.insert(account);
         Ok(true)
+    }
+
+    /// Adds to [`Addressing::reserved`], and drops what is no longer an extra address.
+    pub(super) fn reserve(&mut self, account: &Account, addresses: &[String]) -> CommandResult<()> {
+        let known = load(self.db, account.id)?.reserved;
+        if (known.is_empty() && addresses.is_empty()) || !self.supports(Feature::AddressOwners)? {
+            return Ok(());
+        }
+        let parse = |text: &String| match parse_address(text, account.domain, self.db)? {
+            ParsedAddress::Local(domain, local) => Some(HostedAddress { domain, local }),
+            ParsedAddress::External(_) => None,
+        };
+        let wanted: BTreeSet<_> = addresses.iter().filter_map(parse).chain(known).collect();
+        let extra: BTreeSet<_> =
+            rows::extra_addresses(self.db, account.id)?.iter().filter_map(parse).collect();
+        let reserved = wanted.intersection(&extra).cloned().collect();
+        self.edit_addressing(account.id, |addressing| addressing.reserved = reserved).map(drop)
     }
 
     /// Keeps `name@domain` primary when a mapped user gains a first address that the entry lacks.
@@ -125,13 +144,15 @@ impl CommandContext<'_> {
         let generated = rules.generated.iter().map(|one| one.address.clone());
         let gained: Vec<_> = generated.filter(|address| !known.contains(address)).collect();
         self.check_free(&before, gained.clone(), None)?;
-        let mut extra = rows::extra_addresses(self.db, id)?;
+        let mut added = Vec::new();
         for address in &gained {
             name::local(&address.local)
                 .ok_or(ChangeRefusedError::BadName(address.local.clone()))?;
-            extra.push(self.full_address(address)?);
+            added.push(self.full_address(address)?);
         }
+        let extra = [rows::extra_addresses(self.db, id)?, added.clone()].concat();
         rows::put_extra_addresses(self.db, id, &extra)?;
+        self.reserve(&before, &added)?;
         let has_changed = self.edit_addressing(id, |addressing| addressing.rules = rules)?;
         if has_changed || !gained.is_empty() {
             self.reapply_entry(&before)?;

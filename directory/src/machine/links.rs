@@ -15,8 +15,8 @@ use super::{
 };
 use crate::{
     Account, AccountId, AccountKind, AccountMerge, AccountOrigin, AccountState, AccountStates,
-    ChangeRefusedError, DocumentSpace, FallbackPrimary, FormerEntry, HostedAddress, LocalState,
-    LostAddresses, MergedAccount, SourceState,
+    Addressing, ChangeRefusedError, DocumentSpace, FallbackPrimary, FormerEntry, HostedAddress,
+    LocalState, LostAddresses, MergedAccount, SourceState,
     claim::{is_mapped, listed_addresses, local_addresses, name_address},
 };
 
@@ -165,6 +165,9 @@ impl CommandContext<'_> {
             user.password = None;
         }
         rows::put_extra_addresses(self.db, keep.id, &extra)?;
+        if !is_mapped(keep) {
+            self.reserve(&linked, &linked.addresses)?;
+        }
         self.save_account(Some(keep), linked)?;
         self.upsert(entry)
     }
@@ -202,9 +205,10 @@ impl CommandContext<'_> {
             primary if primary == by_name && keep.name == entry.name => Some(FallbackPrimary::Name),
             primary => primary.map(|address| FallbackPrimary::Address(address.into())),
         };
-        let rules = addressing::load(self.db, twin.id)?.rules;
+        let Addressing { rules, reserved, .. } = addressing::load(self.db, twin.id)?;
         self.edit_addressing(keep.id, |addressing| {
             addressing.rules = rules;
+            addressing.reserved.extend(reserved);
             addressing.fallback = addressing.fallback.take().or(fallback);
             if !is_mapped(keep) && keep.domain != twin.domain {
                 addressing.manual.domain = Some(keep.domain);

@@ -250,6 +250,7 @@ impl CommandContext<'_> {
             self.effect.accounts.insert(account.id);
         }
         rows::put_extra_addresses(self.db, account.id, &extra)?;
+        self.reserve(account, &[])?;
         let gained = has_name_claims && extra.iter().any(|address| !known.contains(address));
         for address in extra {
             if !account.addresses.contains(&address) {
@@ -401,7 +402,9 @@ impl CommandContext<'_> {
         let before = self.require_account(owner)?;
         // A leaver never takes an address from an account that is in use, although the source may
         // still list the address for the leaver.
-        if self.may_be_in_use(&before)? && !claimant.state.is_in_use() {
+        let reserved = addressing::load(self.db, owner)?.reserved;
+        let is_reserved = reserved.iter().any(|address| address.key() == claim.key);
+        if self.may_be_in_use(&before)? && (is_reserved || !claimant.state.is_in_use()) {
             return Ok(false);
         }
         let is_claimed = |address: &String| {

@@ -153,6 +153,8 @@ pub(super) struct Model {
     people: BTreeMap<Who, Person>,
     /// The owner of each address that is not merely formed from a username.
     assigned: BTreeMap<Address, Owner>,
+    /// The addresses that came from a pattern or a local account.
+    reserved: BTreeSet<Address>,
     /// The people who have at some time had no address, so that an alias may have lost them.
     unreachable: BTreeSet<Who>,
     /// Every address that an account has had.
@@ -178,6 +180,7 @@ impl Default for Model {
             people: BTreeMap::new(),
             seen: assigned.keys().cloned().collect(),
             assigned,
+            reserved: BTreeSet::new(),
             unreachable: BTreeSet::new(),
         }
     }

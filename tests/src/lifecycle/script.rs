@@ -77,16 +77,16 @@ impl Unit {
 pub enum Group {
     Crew,
     /// It contains [`Group::Crew`].
-    Everybody,
+    Company,
 }
 
 impl Group {
-    pub(super) const ALL: [Self; 2] = [Self::Crew, Self::Everybody];
+    pub(super) const ALL: [Self; 2] = [Self::Crew, Self::Company];
 
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Crew => "crew",
-            Self::Everybody => "everybody",
+            Self::Company => "company",
         }
     }
 }

@@ -91,6 +91,9 @@ impl SyncerInner {
         let (mut result, mut warnings) =
             read_entries(&mut reader, mode, state, (&known, selective)).await?;
         drop(known);
+        let unlisted = self.unlisted_former_entries(&result);
+        let newly_unlisted = unlisted.iter().flat_map(|keys| keys.difference(&state.unlisted));
+        result.deleted.extend(newly_unlisted.cloned());
         // The state is replaced only once the changes have been written.
         let (mut indirect, mut completion) = (state.indirect.clone(), Completion::new(accounts));
         indirect
@@ -146,6 +149,9 @@ impl SyncerInner {
             .await?;
         indirect.publish(&self.directory, spec).await;
         state.indirect = indirect;
+        if let Some(unlisted) = unlisted {
+            state.unlisted = unlisted;
+        }
         self.record_ignored(spec.id, &refetched, &mut state.ignored);
         state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
         state.always_full = status.full && (lacks_permission || reader.watermark().is_none());
@@ -155,6 +161,14 @@ impl SyncerInner {
         }
         state.record_completion(mode, started, has_pending_removals);
         Ok(status)
+    }
+
+    /// Returns the keys of the former entries that a listing lacks, or `None` without a listing. Such
+    /// an entry has no account whose removal would update its groups.
+    fn unlisted_former_entries(&self, result: &ReadResult) -> Option<HashSet<Vec<u8>>> {
+        let listed = result.listed_keys.as_ref()?;
+        let keys = self.directory.former_entries().into_iter().map(|(_, entry)| entry.key);
+        Some(keys.filter(|key| !listed.contains(key)).collect())
     }
 
     /// Returns whether the source's state of any account is unknown, which a full sync corrects.

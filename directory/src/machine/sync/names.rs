@@ -102,8 +102,8 @@ impl CommandContext<'_> {
         self.write_account(Some(holder), account)
     }
 
-    /// Takes a login name or a principal from an account whose entry is gone. Returns false if the
-    /// owner keeps it.
+    /// Takes a login name or a principal from an account whose entry or source is gone. Returns
+    /// false if the owner keeps it.
     pub(super) fn reclaim_login(&mut self, owner: AccountId, claim: &Claim) -> CommandResult<bool> {
         if !matches!(claim.space, ClaimSpace::Login | ClaimSpace::Principal)
             || !self.supports(Feature::AccountLinks)?
@@ -111,7 +111,8 @@ impl CommandContext<'_> {
             return Ok(false);
         }
         let before = self.require_account(owner)?;
-        if !is_mapped(&before) || !before.state.view().has_left_source() {
+        let is_disconnected = before.state.source_state() == Some(SourceState::Disconnected);
+        if !is_mapped(&before) || !(is_disconnected || before.state.view().has_left_source()) {
             return Ok(false);
         }
         let mut account = before.clone();

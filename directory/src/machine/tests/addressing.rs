@@ -132,3 +132,30 @@ fn mapped_user_moves_to_another_domain_unless_the_name_is_taken() {
     fixture.ok(by_hand(None));
     assert_eq!(fixture.account(id(20)).domain, OTHER);
 }
+
+#[test]
+fn entry_takes_no_address_that_the_directory_never_gave_until_its_user_leaves() {
+    let by_hand = Change::PutAccount(Box::new(entry(20, "zb", &["zoe.berg"])));
+    for changes in [
+        vec![generate(&["zoe.berg"])],
+        vec![generate(&["zoe.berg"]), generate(&["zoe.meier"])],
+        vec![by_hand],
+    ] {
+        let mut fixture = TestDirectory::new().with_source();
+        fixture.sync(vec![entry(20, "zb", &[])], &[]);
+        changes.into_iter().for_each(|change| _ = fixture.ok(change));
+        let outcome = fixture.sync(vec![entry(21, "new", &["zoe.berg@example.test"])], &[]);
+        assert_eq!(outcome.collisions.len(), 1);
+        assert_eq!(fixture.targets("zoe.berg@example.test"), ["zb"]);
+        fixture.sync(Vec::new(), &[20]);
+        assert_eq!(fixture.targets("zoe.berg@example.test"), ["new"]);
+    }
+    // Once the entry has listed the address, the directory decides about it.
+    let mut fixture = TestDirectory::new().with_source();
+    fixture.sync(vec![entry(20, "zb", &[])], &[]);
+    fixture.ok(generate(&["chief"]));
+    fixture.sync(vec![entry(20, "zb", &["chief@example.test", "zoe@example.test"])], &[]);
+    let moved = [entry(20, "zb", &["zoe@example.test"]), entry(21, "new", &["chief@example.test"])];
+    fixture.sync(moved.into(), &[]);
+    assert_eq!(fixture.targets("chief@example.test"), ["new"]);
+}

@@ -309,7 +309,11 @@ async fn dismiss(session: &CliSession, name: &str, entry: Option<&str>) -> Resul
     let input = DismissMatchInput { keep, other };
     let done = session.post_as::<DismissedMatchView>("account-matches/dismiss", &input).await?;
     let text = match done.body.released.join(", ") {
-        released if released.is_empty() => "The match was dismissed.".to_owned(),
+        released if released.is_empty() => {
+            "The match was dismissed. While both accounts want the same \
+            name or address, rename one of them."
+                .to_owned()
+        }
         released => format!("The match was dismissed, and the new user receives {released}."),
     };
     session.print_success(&text, &done.json)
@@ -375,8 +379,9 @@ async fn relink(
     all.retain(|it| dn.as_ref().is_none_or(|dn| it.dn.eq_ignore_ascii_case(dn)));
     all.retain(|it| name.is_some() || it.is_local);
     let by_account = all.chunk_by(|a, b| a.account.id == b.account.id);
-    let chosen: Vec<_> =
-        by_account.filter(|entries| entries.len() == 1).flatten().cloned().collect();
+    let (clear, unclear): (Vec<_>, Vec<_>) = by_account
+        .partition(|entries| entries.iter().all(|it| it.dn.eq_ignore_ascii_case(&entries[0].dn)));
+    let chosen = clear.concat();
     ensure!(!all.is_empty(), "no former directory entry was found");
     let several = Vec::from_iter(all.iter().map(|it| it.dn.as_str())).join("; ");
     ensure!(!chosen.is_empty(), "specify the account and one of its entries with --dn: {several}");
@@ -395,5 +400,9 @@ async fn relink(
         results
             .extend(session.post_as::<Vec<LinkResult>>("former-entries/link", &input).await?.body);
     }
-    report(session, &results, &format!("{} of {} entries were found.", results.len(), chosen.len()))
+    let mut closing = format!("{} of {} entries were found.", results.len(), clear.len());
+    for account in unclear.iter().filter_map(|entries| Some(&entries.first()?.account.name)) {
+        closing += &format!("\n{account} has several former entries; choose one with --dn.");
+    }
+    report(session, &results, &closing)
 }

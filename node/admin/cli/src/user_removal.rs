@@ -24,7 +24,7 @@ pub struct RemoveUser {
     #[arg(long)]
     dry_run: bool,
     /// Do not ask before deleting the mailbox.
-    #[arg(long, requires = "with_mailbox")]
+    #[arg(long)]
     yes: bool,
 }
 

@@ -5,7 +5,8 @@
 
 use posthouse_api_types::AccountInput;
 use posthouse_directory::{
-    Account, AccountOrigin, Change, Directory, DomainId, HostedAddress, ManualAddressing, name,
+    Account, AccountKind, AccountOrigin, Change, Directory, DomainId, HostedAddress,
+    ManualAddressing, name,
 };
 
 use crate::{
@@ -52,7 +53,16 @@ pub(crate) fn apply(
     let requested = match input.primary_address.clone().filter(|text| !is_echo(text)) {
         Some(text) => {
             let mut normal = normalise_addresses(directory, domain, "primary_address", &[text])?;
-            Some(normal.pop().unwrap_or_default())
+            let text = normal.pop().unwrap_or_default();
+            let is_contact = matches!(draft.account.kind, AccountKind::Contact(_));
+            if !is_contact
+                && name::split(&text).is_some()
+                && directory.hosted_address(&text, domain).is_none()
+            {
+                let problem = format!("{text} is not an address in a hosted domain");
+                return Err(AccountError::invalid("primary_address", problem));
+            }
+            Some(text)
         }
         None => None,
     };

@@ -22,6 +22,12 @@ pub async fn set(
 ) -> Result<Arc<Account>, AccountError> {
     let user = account::find(context, "user", id)?;
     let wanted = validate(context, &user, input)?;
+    if wanted.to.is_empty() && !input.to.is_empty() {
+        return Err(AccountError::invalid(
+            "to",
+            "mail cannot be forwarded only to the user's own mailbox",
+        ));
+    }
     let directory = &context.directory;
     let known = view(directory, user.id).unwrap_or_default().to;
     let is_unknown = |to: &&String| {

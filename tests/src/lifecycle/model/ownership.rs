@@ -2,7 +2,8 @@
 //!
 //! 1. Local users and aliases keep their names and addresses.
 //! 2. A deleted user's name passes to an entry that has it. Any other taken name stays taken.
-//! 3. An address that an enabled entry lists passes to it from any other synchronised account.
+//! 3. An address that an enabled entry lists passes to it from any other synchronised account,
+//!    unless a colleague has it from a pattern or a local account. No step asks for such an address.
 //! 4. Otherwise an account keeps every address that it has had. The exception is a leaver's
 //!    address that is the username of somebody who has no other address.
 //! 5. A pattern gives the first free one of `given.surname`, `given.surname2` and so on.
@@ -31,6 +32,7 @@ impl Model {
         for entry in present.iter().filter(|entry| entry.is_enabled) {
             self.succeed_leaver(entry.who);
             if let Some(address) = self.pattern_address(entry) {
+                self.reserved.insert(address.clone());
                 self.assigned.insert(address, Owner::Person(entry.who));
             }
         }

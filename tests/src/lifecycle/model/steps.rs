@@ -153,6 +153,9 @@ impl Model {
             Standing::Mapped(other) if *who != entry.who => {
                 person.username.as_ref() == Some(address)
                     || self.pattern_address(other).as_ref() == Some(address)
+                    || (other.is_enabled
+                        && self.reserved.contains(address)
+                        && self.owns(*who, address))
             }
             // Only a decision about the username releases what such an account's entry listed.
             Standing::Deleted { entry: old, is_unproven: true } => {
@@ -244,6 +247,7 @@ impl Model {
         let Standing::Local { name, .. } = person.standing else { return None };
         let username = person.username.filter(|name| name.domain == Domain::Example)?;
         let address = mail.then(|| Address::new(&name.local_part(), Domain::Example));
+        self.reserved.extend(self.addresses_of(who));
         let entry = self.new_entry(who, Forest::Main, username.local, name);
         self.link(Entry { addresses: Vec::from_iter(address), ..entry })
     }
@@ -373,7 +377,7 @@ mod tests {
             ),
             (format!("rules; {first}; {namesake}"), "zoe.weiss2@example.test", 2),
             (format!("rules; {first}; move who=1 unit=branch"), "zoe.weiss@branch.test", 1),
-            (format!("{first}; join-group who=1 group=crew"), "everybody@example.test", 1),
+            (format!("{first}; join-group who=1 group=crew"), "company@example.test", 1),
         ] {
             let mut model = Model::default();
             for step in script::parse(&text).unwrap() {

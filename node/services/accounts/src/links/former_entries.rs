@@ -48,10 +48,8 @@ impl Relink {
     pub async fn begin(context: &AdminContext, input: &RelinkInput) -> Result<Self, AccountError> {
         check_permitted(context)?;
         let directory = &context.directory;
-        let accounts = BTreeSet::from_iter(input.entries.iter().map(|id| id.account));
-        if accounts.len() < input.entries.len() || accounts.len() > LinkInput::MAX_PAIRS {
-            let text =
-                format!("specify one entry each for at most {} accounts", LinkInput::MAX_PAIRS);
+        if input.entries.len() > LinkInput::MAX_PAIRS {
+            let text = format!("specify at most {} entries", LinkInput::MAX_PAIRS);
             return Err(AccountError::invalid("entries", text));
         }
         let (mut entries, mut changes) = (Vec::new(), Vec::new());
@@ -61,6 +59,11 @@ impl Relink {
             let entry = entry.ok_or_else(|| AccountError::unknown("former entry", "entries"))?;
             entries.push((AccountId(id.account), entry));
             changes.push(Change::remove::<FormerEntry>((id.account, id.id)));
+        }
+        // A user who was deleted and created again has several entries of one DN, of which one exists.
+        let dns = BTreeSet::from_iter(entries.iter().map(|(id, it)| (*id, it.dn.to_lowercase())));
+        if BTreeSet::from_iter(dns.iter().map(|(id, _)| id)).len() < dns.len() {
+            return Err(AccountError::invalid("entries", "specify one entry for each account"));
         }
         // Any connection may be the successor of one that was removed.
         let has_orphans = entries.iter().any(|(_, it)| source_name(directory, it.source).is_none());
