@@ -38,7 +38,7 @@ scenario("a rule is previewed and saved, and an exception from it is removed", a
   await choose("Match by", "Job title");
   await editor.getByLabel("Pattern", { exact: true }).fill("buy*");
   await choose("Template", "buyers");
-  await editor.getByText("Set retention periods").click();
+  await editor.getByRole("switch", { name: "Set retention periods" }).check();
   await editor.getByLabel("Trash").fill("30");
   await editor.getByRole("button", { name: "Preview the rules" }).click();
   await expect(editor.getByRole("row", { name: /dora.*Maximum number of messages.*unlimited.*5000.*Rule 1/ })).toBeVisible();
