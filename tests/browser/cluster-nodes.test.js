@@ -163,7 +163,7 @@ scene("sites", "sites come from a rule or the user, and misplaced mailboxes are 
   await editor.getByRole("button", { name: "Add a rule" }).click();
   await choose(editor, "Match by", "Office");
   await choose(editor, "Site", "branch");
-  await editor.getByLabel("Pattern").fill("ham*");
+  await editor.getByLabel("Pattern", { exact: true }).fill("ham*");
   await editor.getByRole("button", { name: "Preview the rules" }).click();
   await rows(page, "Preview the rules", /dora.*Site.*branch.*Rule 1/, 1);
   await shot(page, "sites-rules");

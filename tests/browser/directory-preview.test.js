@@ -15,7 +15,7 @@ scenario("the preview appears in view, and a skipped domain becomes an alias", a
   const { page } = await openConsole(browser, { path: "/sources", title: "Directories", viewport: { width: 1280, height: 800 } });
   await loaded(page);
   const dialog = page.getByRole("dialog");
-  await page.getByRole("row", { name: new RegExp(`^${CONNECTION}`) }).getByRole("button").click();
+  await page.getByRole("row", { name: new RegExp(`^${CONNECTION}`) }).getByRole("button").first().click();
   await dialog.getByRole("button", { name: "Test and preview" }).click();
   await expect(dialog.getByText(/^Connected to /)).toBeInViewport();
   await expect(dialog.getByText(/anna@example.test belongs to a local account/)).toBeInViewport();

@@ -79,7 +79,7 @@ fn csv_import_creates_users_once_and_reports_invalid_rows() -> Result<()> {
     assert_eq!(zoe["display_name"], "Zo\u{eb} Berg");
     assert_eq!((&zoe["quota_bytes"], &zoe["description"]), (&json!(5_000_000), &json!("Sales")));
     assert_eq!(zoe["has_password"], true);
-    assert_eq!(zoe["addresses"], json!([]), "a letter that addresses do not have");
+    assert_eq!(zoe["addresses"], json!(["zoe.berg"]), "the name is transliterated");
     assert_eq!(node.json(["user", "show", "ben"])?["addresses"], json!(["ben.clark"]));
     let members = node.json(["group", "show", "sales"])?["members"].as_array().unwrap().len();
     assert_eq!(members, 2);
