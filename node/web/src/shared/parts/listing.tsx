@@ -75,7 +75,7 @@ export function Listing<T>(props: {
   }
   return (
     <Paper withBorder>
-      <Table.ScrollContainer minWidth={560}>
+      <Table.ScrollContainer minWidth={560} scrollAreaProps={{ viewportProps: { tabIndex: props.onOpen || choice ? undefined : 0 } }}>
         <Table verticalSpacing={props.dense ? 4 : "sm"} horizontalSpacing="md" highlightOnHover={Boolean(props.onOpen)} aria-label={props.label}>
           <Table.Thead>
             <Table.Tr>
