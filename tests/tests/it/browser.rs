@@ -208,6 +208,11 @@ fn administrator_creates_and_revokes_an_api_token() -> Result<()> {
 }
 
 #[test]
+fn accounts_are_linked_and_leavers_confirmed_in_the_console() -> Result<()> {
+    run_console_scenarios("lifecycle.test.js")
+}
+
+#[test]
 fn account_rule_is_previewed_saved_and_explained() -> Result<()> {
     run_console_scenarios("account-rules.test.js")
 }

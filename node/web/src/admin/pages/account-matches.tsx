@@ -55,8 +55,11 @@ export function AccountMatchesPage(): ReactElement {
   }));
   // The entries are sorted by account. An account that has had several is linked on its own page.
   const unlinked = (former.data ?? []).filter(
-    ({ is_local, account }, at, all) =>
-      is_local && all[at - 1]?.account.id !== account.id && all[at + 1]?.account.id !== account.id,
+    ({ is_local, account, dn }, at, all) =>
+      is_local &&
+      dn !== "" &&
+      all[at - 1]?.account.id !== account.id &&
+      all[at + 1]?.account.id !== account.id,
   );
   return (
     <Page

@@ -123,6 +123,7 @@ export function LinkDialog({
       opened
       onClose={close}
       keep
+      wide
       save={t("Link accounts")}
       busy={link.isPending}
       error={link.error}

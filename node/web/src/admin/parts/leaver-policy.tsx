@@ -148,14 +148,16 @@ function Preview({ domain, policy }: { domain: string; policy: Policy }): ReactE
   });
   if (!data) return <ProblemAlert error={error} />;
   return (
-    <Alert color="blue" variant="light" role="status">
-      <Text size="sm">
-        {t(
-          "Present leavers whom this change affects: {total}. Waiting for confirmation afterwards: {unconfirmed}.",
-          { total: data.total, unconfirmed: data.unconfirmed },
-        )}
-      </Text>
+    <>
+      <Alert color="blue" variant="light" role="status">
+        <Text size="sm">
+          {t(
+            "Present leavers whom this change affects: {total}. Waiting for confirmation afterwards: {unconfirmed}.",
+            { total: data.total, unconfirmed: data.unconfirmed },
+          )}
+        </Text>
+      </Alert>
       {data.total > 0 && <LeaverList leavers={data.items.slice(0, PREVIEW_ROWS)} />}
-    </Alert>
+    </>
   );
 }

@@ -35,6 +35,8 @@ export function Editor(props: {
   extra?: ReactNode;
   /** Stays open when somebody clicks beside it, even without anything to save. */
   keep?: boolean;
+  /** Makes room for a table with many columns. */
+  wide?: boolean;
   children: ReactNode;
 }) {
   const phone = useIsPhone();
@@ -61,7 +63,7 @@ export function Editor(props: {
       opened={props.opened}
       onClose={props.onClose}
       title={props.title}
-      size="lg"
+      size={props.wide ? "70rem" : "lg"}
       styles={{ title: { fontWeight: 600, fontSize: "var(--mantine-font-size-lg)" }, content: { scrollPaddingBlock: "5rem" } }}
       fullScreen={phone}
       closeButtonProps={{ "aria-label": t("Close") }}

@@ -71,7 +71,7 @@ function EntryActions({ user }: { user: Schemas["UserView"] }): ReactElement {
           <Text size="sm" className="wrap">
             {t("Former directory entry")}: {entry.dn || entry.connection}
           </Text>
-          <RelinkButton label={t("Link again")} entries={[entry]} />
+          {entry.dn && <RelinkButton label={t("Link again")} entries={[entry]} />}
         </Group>
       ))}
       {opened && <MakeLocalDialog of={{ accounts: [user.id] }} close={() => setOpened(false)} />}
