@@ -167,8 +167,8 @@ async fn domain_administrator_is_told_which_groups_and_aliases_are_out_of_reach(
         let path = format!("{kind}/{id}");
         assert_eq!(is_accepted(&mut clerk, "DELETE", &path, Value::Null).await, expected);
     }
-    let stranger = node.user("anna", Rights::None, node.domain("other.test").await).await;
-    let path = format!("accounts/{}/permissions", stranger.0);
+    let outsider = node.user("anna", Rights::None, node.domain("other.test").await).await;
+    let path = format!("accounts/{}/permissions", outsider.0);
     send(&mut clerk, "GET", &path, Value::Null, 404).await;
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn leaver_reply(
     }
     let own = directory.leaver_steps(leaver.domain).ok()?.reply_text;
     let manager = directory.leaver_manager(leaver.id).and_then(|id| directory.account(id));
-    // The reply goes to strangers, so it names nobody whom the address book hides.
+    // The reply goes to external senders, so it names nobody whom the address book hides.
     let contact = manager.filter(|manager| manager.published).and_then(|manager| {
         Some((manager.display_name_or_login().to_owned(), directory.address_of(&manager)?))
     });
