@@ -43,6 +43,9 @@ pub struct SenderResolution {
     pub refused_by: BTreeSet<AccountId>,
     /// See [`Resolution::via`].
     pub via: BTreeSet<AccountId>,
+    /// Whether the mail limits have kept a user's forward from a target. If the forward reaches no
+    /// other, that user's mailbox is among `targets`. The limits are not applied to other targets.
+    pub is_forward_limited: bool,
 }
 
 /// The result of resolving an address.

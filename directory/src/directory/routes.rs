@@ -9,12 +9,19 @@ use crate::{
 };
 
 impl Directory {
-    /// Returns `false` if no account can refuse a sender, so that [`Self::resolve_for`] is not needed.
+    /// Returns `false` if no account can refuse a sender.
     pub fn has_sender_restrictions(&self) -> bool {
         self.read(|index| index.has_sender_restrictions())
     }
 
-    /// Resolves `address` without the accounts that refuse `sender`, wherever they are on the way.
+    /// Returns `false` if the sender cannot affect a route, so that [`Self::resolve_for`] is not
+    /// needed.
+    pub fn routes_by_sender(&self) -> bool {
+        self.read(|index| index.has_sender_restrictions() || index.has_mail_limits())
+    }
+
+    /// Resolves `address` without the accounts that refuse `sender`, wherever they are on the way,
+    /// and without the forwards that the mail limits forbid.
     pub fn resolve_for(
         &self,
         address: &str,
@@ -40,8 +47,9 @@ impl Directory {
         address: &str,
         sender: SenderIdentity<'_>,
     ) -> Result<Option<Vec<DeliveryTarget>>, UnreadableDocument> {
-        let SenderResolution { mut targets, refused_by, .. } = self.resolve_for(address, sender)?;
-        let mut is_restricted = !refused_by.is_empty();
+        let SenderResolution { mut targets, refused_by, is_forward_limited, .. } =
+            self.resolve_for(address, sender)?;
+        let mut is_restricted = is_forward_limited || !refused_by.is_empty();
         if let SenderIdentity::User(user) = sender {
             // The other server of a split domain may know the address.
             if targets.is_empty() && !is_restricted {

@@ -7,6 +7,12 @@ use crate::{
 };
 
 impl Index {
+    /// Returns `false` if no account can have mail limits.
+    pub(crate) fn has_mail_limits(&self) -> bool {
+        let own_limits = self.documents.get(&DocumentSpace::MailLimits);
+        own_limits.is_some_and(|all| !all.is_empty()) || self.rules.set_user_values
+    }
+
     /// Returns the limits set directly on an account.
     pub(crate) fn own_mail_limits(
         &self,
@@ -48,8 +54,7 @@ impl Index {
             self.get::<crate::DomainLimits>(sender.domain)?;
         }
         let mut limited = MailLimitViolations::default();
-        let own_limits = self.documents.get(&DocumentSpace::MailLimits);
-        if own_limits.is_none_or(|all| all.is_empty()) && !self.rules.set_user_values {
+        if !self.has_mail_limits() {
             return Ok(limited);
         }
         let domain = |id| self.view(id).map(|account| account.domain);

@@ -44,6 +44,8 @@ struct PathFlags {
     forwarded: bool,
     /// Whether the mail must stay within the local domains.
     local_only: bool,
+    /// Whether the path passes through a user's forward, which must respect the mail limits.
+    limited: bool,
 }
 
 struct Resolver<'a> {
@@ -63,15 +65,19 @@ struct Resolver<'a> {
     deliveries: usize,
     /// The accounts whose forwards are currently being followed.
     active_forwards: HashSet<AccountId>,
-    /// The accounts whose forwards have been followed, with the flags that applied.
-    followed_forwards: HashSet<(PathFlags, AccountId)>,
+    /// The accounts whose forwards have been followed, and whether each produced a target.
+    followed_forwards: HashMap<(PathFlags, AccountId), bool>,
     /// The number of consecutive forwards on the current path.
     forward_depth: usize,
     /// The sender whose mail is routed, if sender restrictions are applied.
     sender: Option<SenderIdentity<'a>>,
     /// The accounts that were skipped because they refuse the sender.
     refused_by: BTreeSet<AccountId>,
-    /// Sender restrictions that were needed and could not be read.
+    /// The sender for whom the mail limits are applied to forwards, if they are.
+    limited_sender: Option<SenderIdentity<'a>>,
+    /// See [`SenderResolution::is_forward_limited`].
+    is_forward_limited: bool,
+    /// Sender restrictions or mail limits that were needed and could not be read.
     unreadable: Option<UnreadableDocument>,
 }
 
@@ -90,11 +96,14 @@ impl Index {
         sender: SenderIdentity<'_>,
         now: Timestamp,
     ) -> Result<SenderResolution, UnreadableDocument> {
-        let mut resolver = Resolver { sender: Some(sender), ..Resolver::new(self, now) };
+        let limited_sender = (sender != SenderIdentity::Report).then_some(sender);
+        let mut resolver =
+            Resolver { sender: Some(sender), limited_sender, ..Resolver::new(self, now) };
         resolver.start(address);
-        let Resolver { resolution, refused_by, unreadable, .. } = resolver;
+        let Resolver { resolution, refused_by, is_forward_limited, unreadable, .. } = resolver;
         let Resolution { targets, via, .. } = resolution;
-        unreadable.map_or(Ok(SenderResolution { targets, refused_by, via }), Err)
+        unreadable
+            .map_or(Ok(SenderResolution { targets, refused_by, via, is_forward_limited }), Err)
     }
 
     fn classify_address(&self, local: &str, host: &str) -> Option<ParsedAddress> {
@@ -141,10 +150,12 @@ impl<'a> Resolver<'a> {
             ignore_forwarding: false,
             deliveries: 0,
             active_forwards: HashSet::new(),
-            followed_forwards: HashSet::new(),
+            followed_forwards: HashMap::new(),
             forward_depth: 0,
             sender: None,
             refused_by: BTreeSet::new(),
+            limited_sender: None,
+            is_forward_limited: false,
             unreadable: None,
         }
     }
@@ -161,6 +172,9 @@ impl<'a> Resolver<'a> {
             Some(ParsedAddress::External(address)) => self.add_remote(address),
             Some(ParsedAddress::Local(domain, local)) => {
                 self.resolution.local_domain = true;
+                if name::is_role(&local) {
+                    self.limited_sender = None;
+                }
                 self.visit(domain, local.clone());
                 let base = || index.is_role_subaddress(&local);
                 if self.resolution.targets.is_empty() && (name::is_role(&local) || base()) {
@@ -181,6 +195,23 @@ impl<'a> Resolver<'a> {
         false
     }
 
+    /// Returns whether the mail limits keep a forward from reaching the target, and records that.
+    /// The sender has not chosen the forward, so it is skipped and the recipient is not refused.
+    fn is_beyond_limits(&mut self, target: &DeliveryTarget) -> bool {
+        let user = match self.limited_sender.filter(|_| self.flags.limited) {
+            Some(SenderIdentity::User(user)) => Some(user),
+            Some(_) => None,
+            None => return false,
+        };
+        let limited = self.index.apply_mail_limits(user, &mut vec![target.clone()]);
+        match limited {
+            Ok(violations) if !violations.any() => return false,
+            Ok(_) => self.is_forward_limited = true,
+            Err(error) => self.unreadable = Some(error),
+        }
+        true
+    }
+
     fn trace(&mut self, address: &str, found: String) {
         if self.resolution.steps.len() < MAX_STEPS {
             self.resolution.steps.push(ResolveStep { address: address.to_owned(), found });
@@ -194,6 +225,9 @@ impl<'a> Resolver<'a> {
 
     /// Adds a target. Returns false once the target limit is exceeded.
     fn add(&mut self, target: DeliveryTarget) -> bool {
+        if self.is_beyond_limits(&target) {
+            return true;
+        }
         if self.resolution.targets.len() >= MAX_TARGETS && !self.seen.contains(&target) {
             self.resolution.limit = Some(format!("more than {MAX_TARGETS} targets"));
             return false;

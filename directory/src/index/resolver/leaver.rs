@@ -204,8 +204,8 @@ impl<'a> Resolver<'a> {
         Route { to, copy }: &Route,
         allow_external: bool,
     ) -> bool {
-        if self.followed_forwards.contains(&(self.flags, account.id)) {
-            self.deliveries += 1;
+        if let Some(delivered) = self.followed_forwards.get(&(self.flags, account.id)) {
+            self.deliveries += usize::from(*delivered);
             return true;
         }
         // Stop if this account's forward is already being followed, because the forwards then form
@@ -215,8 +215,11 @@ impl<'a> Resolver<'a> {
         }
         self.resolution.diverted.insert(account.id);
         let before = self.deliveries;
-        let flags =
-            PathFlags { forwarded: true, local_only: self.flags.local_only || !allow_external };
+        let flags = PathFlags {
+            forwarded: true,
+            local_only: self.flags.local_only || !allow_external,
+            limited: self.limited_sender.is_some(),
+        };
         let previous_flags = std::mem::replace(&mut self.flags, flags);
         self.forward_depth += 1;
         for to in to {
@@ -225,7 +228,6 @@ impl<'a> Resolver<'a> {
         self.forward_depth -= 1;
         self.flags = previous_flags;
         self.active_forwards.remove(&account.id);
-        self.followed_forwards.insert((self.flags, account.id));
         let undelivered = self.deliveries == before;
         if undelivered {
             self.trace(
@@ -233,7 +235,9 @@ impl<'a> Resolver<'a> {
                 "the forwarding address has no recipient; mail is delivered to the mailbox".into(),
             );
         }
-        !(*copy || undelivered) || self.add(DeliveryTarget::Mailbox(account.id))
+        let within_limit = !(*copy || undelivered) || self.add(DeliveryTarget::Mailbox(account.id));
+        self.followed_forwards.insert((self.flags, account.id), self.deliveries > before);
+        within_limit
     }
 
     fn forward_to(&mut self, account: &AccountView<'_>, reason: &str, to: &ForwardTo) {

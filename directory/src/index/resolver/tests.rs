@@ -1,10 +1,10 @@
-//! Tests of mail routing for leavers.
+//! Tests of mail routing for leavers and for users whose mail is forwarded.
 
 use posthouse_cluster::Timestamp;
 
 use crate::{
-    Account, AccountKind, AccountState, Change, DeliveryTarget, LeaverMail, LeaverPolicy,
-    QueuedRecipientFlags, User,
+    Account, AccountKind, AccountState, Change, DeliveryTarget, Forwarding, LeaverMail,
+    LeaverPolicy, MailLimits, QueuedRecipientFlags, SenderIdentity, User,
     testing::{DOMAIN, NOW, OTHER, TestDirectory, account, alias, group, id, user},
 };
 
@@ -14,6 +14,10 @@ fn disabled_user(number: u128, name: &str) -> Account {
 
 fn forward(to: &str, copy: bool) -> LeaverMail {
     LeaverMail::Forward { to: to.into(), copy }
+}
+
+fn set_forwarding(fixture: &mut TestDirectory, user: u128, to: &str) {
+    fixture.ok(Change::put(id(user), &Forwarding { to: vec![to.into()], copy: false }));
 }
 
 fn set_policy(fixture: &mut TestDirectory, mail: LeaverMail, outside: bool) {
@@ -213,4 +217,36 @@ fn long_forward_chain_ends_in_a_mailbox() {
     }
     assert_eq!(fixture.targets("u0@example.test"), ["u8"]);
     assert_eq!(fixture.targets("u99@example.test"), ["u99"]);
+}
+
+#[test]
+fn forward_that_the_mail_limits_forbid_leaves_the_mail_in_the_mailbox() {
+    let mut fixture = TestDirectory::new();
+    for (number, name) in [(10, "ben"), (11, "anna"), (12, "carl"), (13, "dora")] {
+        fixture.put(user(number, name, &[]));
+    }
+    fixture.put(Account { domain: OTHER, ..user(14, "otto", &[]) });
+    fixture.put(group(20, "Team", &["team"], &[11, 12]));
+    fixture.put(alias(30, "postmaster", &["anna"]));
+    fixture.ok(MailLimits::OWN_DOMAIN_ONLY.set(id(10)));
+    set_forwarding(&mut fixture, 11, "otto@other.test");
+    set_forwarding(&mut fixture, 12, "otto@other.test");
+    set_forwarding(&mut fixture, 13, "ben@example.test");
+    set_forwarding(&mut fixture, 14, "pal@remote.test");
+    let mailbox = |number| DeliveryTarget::Mailbox(id(number));
+    let remote = || DeliveryTarget::Remote("pal@remote.test".into());
+    let (ben, dora) = (SenderIdentity::User(id(10)), SenderIdentity::User(id(13)));
+    let index = fixture.shared.index.read();
+    for (sender, name, targets, is_limited) in [
+        (ben, "team", vec![mailbox(11), mailbox(12)], true),
+        (dora, "team", vec![remote()], false),
+        (ben, "postmaster", vec![remote()], false),
+        (ben, "dora", vec![mailbox(10)], false),
+        (SenderIdentity::Anonymous, "dora", vec![mailbox(13)], true),
+        (SenderIdentity::Report, "dora", vec![mailbox(10)], false),
+    ] {
+        let found = index.resolve_for(&format!("{name}@example.test"), sender, NOW).unwrap();
+        let found = (found.targets, found.is_forward_limited);
+        assert_eq!(found, (targets, is_limited), "{sender:?} to {name}");
+    }
 }

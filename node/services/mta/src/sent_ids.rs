@@ -97,7 +97,8 @@ pub(crate) fn is_restricted(directory: &Directory, address: &str) -> bool {
         return true;
     };
     let limited = directory.apply_mail_limits(None, &mut found.targets);
-    !(found.refused_by.is_empty() && limited.is_ok_and(|limited| !limited.any()))
+    let is_open = found.refused_by.is_empty() && !found.is_forward_limited;
+    !(is_open && limited.is_ok_and(|limited| !limited.any()))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, Forwarding,
-    MailLimits, SendAs, SenderRestrictions, User, key, new_id,
+    Account, AccountId, AccountKind, AccountState, Change, Domain, DomainId, DomainLimits, Forward,
+    ForwardTo, Forwarding, GroupInfo, LeaverMail, LeaverPolicy, MailLimits, SendAs,
+    SenderRestrictions, SourceAttributes, User, key, new_id,
 };
 use posthouse_store::{Flags, Message, NewItem, Request};
 
@@ -137,6 +138,58 @@ async fn restriction_spares_other_alias_targets() {
     site.wait_for_inbox("anna", 4).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(hop.seen.lock().unwrap().messages.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn external_forward_of_a_colleague_neither_refuses_nor_frees_a_restricted_sender() {
+    const HOME: &str = "home@partner.test";
+    let site = TestServer::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    let domain = site.directory.domains()[0].id;
+    site.change(OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    let policy = LeaverPolicy { mail: LeaverMail::Keep, outside: true };
+    site.change(LeaverPolicy::set(domain, Some(&policy))).await;
+    let ben = site.directory.account(id(&site, "ben")).unwrap();
+    let mut client = site.authenticated("ben").await;
+
+    for name in ["copied", "moved", "synced", "left"] {
+        let user = site.add_user(name, User::default()).await;
+        let changes = match name {
+            "synced" => {
+                let forward = Some(Forward { to: ForwardTo::Address(HOME.into()), copy: false });
+                vec![SourceAttributes { forward, ..SourceAttributes::default() }.set(user)]
+            }
+            "left" => {
+                let mut leaver = Account::clone(&site.directory.account(user).unwrap());
+                leaver.state = AccountState::Disabled("left".into());
+                let mail = LeaverMail::Forward { to: HOME.into(), copy: false };
+                vec![Change::PutAccount(Box::new(leaver)), LeaverMail::set(user, Some(&mail))]
+            }
+            _ => {
+                let forwarding = Forwarding { to: vec![HOME.into()], copy: name == "copied" };
+                vec![Change::put(user, &forwarding)]
+            }
+        };
+        site.change(Change::All(changes)).await;
+        let (group_name, alias_name) = (format!("{name}.group"), format!("{name}.alias"));
+        let members = AccountKind::Group(GroupInfo { members: vec![user], ..GroupInfo::default() });
+        let mut group = Account::new(AccountId(new_id()), domain, group_name.as_str(), members);
+        group.addresses.push(group_name.clone());
+        site.change(Change::PutAccount(Box::new(group))).await;
+        site.add_alias(&alias_name, &[name]).await;
+
+        for local in [name, group_name.as_str(), alias_name.as_str()] {
+            let to = [format!("{local}@example.test")];
+            let reply = client.transaction("ben@example.test", &[to[0].as_str()], MESSAGE).await;
+            assert!(reply.starts_with("250"), "{local}: {reply}");
+            let invited = site.new_mta().check_invitation_recipients(&ben, &to).await;
+            assert_eq!(invited, Ok(()), "{local}");
+        }
+        site.wait_for_inbox(name, 3).await;
+    }
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert!(hop.seen.lock().unwrap().messages.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

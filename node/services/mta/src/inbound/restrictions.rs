@@ -62,8 +62,8 @@ impl Mta {
 
     /// Removes the targets that the sender may not reach and returns whether any were removed.
     /// Rejects the recipient if no target remains. Also rejects it if the sender is limited to its
-    /// own domain and the removed targets were more than copies, because they would otherwise be
-    /// left out silently.
+    /// own domain and a group or alias leads out of it, because these targets would otherwise be
+    /// left out silently. A recipient's own forward is only skipped.
     pub(super) fn apply_restrictions(
         &self,
         sender: SenderKind<'_>,
@@ -86,8 +86,8 @@ impl Mta {
         if is_role {
             return Ok(is_restricted);
         }
-        // If the user who owns the address remains a target, the removed targets would only have
-        // received copies, so the recipient need not be rejected.
+        // An alias that an earlier release has given a user's address is that user's forward. If
+        // the user remains a target, only copies were removed.
         let text = address.to_string();
         let owns_address = |target: &DeliveryTarget| match target {
             DeliveryTarget::Mailbox(account) => self.directory.is_address_of(*account, &text),
@@ -117,19 +117,20 @@ impl Mta {
         resolved.map_err(|_| Reply::ConfigurationError)
     }
 
-    /// Routes the mail around the accounts that refuse the sender, and returns whether there are any.
+    /// Routes the mail around the accounts that refuse the sender and the forwards that the mail
+    /// limits forbid, and returns whether there are any.
     fn remove_refusing(
         &self,
         sender: SenderIdentity<'_>,
         address: &Address,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<bool, Reply> {
-        if !self.directory.has_sender_restrictions() {
+        if !self.directory.routes_by_sender() {
             return Ok(false);
         }
-        let SenderResolution { targets: mut permitted, refused_by, .. } =
+        let SenderResolution { targets: mut permitted, refused_by, is_forward_limited, .. } =
             self.resolve_for(address, sender)?;
-        if refused_by.is_empty() {
+        if refused_by.is_empty() && !is_forward_limited {
             return Ok(false);
         }
         permitted.retain(is_deliverable);

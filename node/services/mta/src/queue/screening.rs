@@ -250,8 +250,12 @@ impl ActiveEntry<'_> {
         let (mut permitted, mut excluded) = (Vec::new(), Vec::new());
         for to in recipients {
             let all = directory.resolve(&to.address);
+            let is_within_limits = || {
+                directory.resolve_for(&to.address, sender).is_ok_and(|it| !it.is_forward_limited)
+            };
             let is_direct = all.via.is_empty()
-                && !all.diverted.iter().any(|user| directory.contains::<Forwarding>(*user));
+                && !all.diverted.iter().any(|user| directory.contains::<Forwarding>(*user))
+                && (all.diverted.is_empty() || is_within_limits());
             // A user or room that is named directly was checked when it was invited, or is the
             // organiser, who must get all replies.
             if is_direct || self.context.itip.room_for_address(&to.address).is_some() {

@@ -199,7 +199,7 @@ impl Mta {
         let author = self.local_author(mail);
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
         for member in members {
-            let SenderResolution { mut targets, refused_by, via } =
+            let SenderResolution { mut targets, refused_by, via, .. } =
                 self.directory.resolve_for(member, author.into())?;
             if let Some(tracker) = &self.tracker {
                 tracker.record_group_use(via, self.env.clock.now().0);
