@@ -2,7 +2,9 @@
 
 use posthouse_cluster::Timestamp;
 
-use crate::{AccountId, Directory, DocumentSpace, former_address::is_placeholder, machine};
+use crate::{
+    AccountId, Directory, DocumentSpace, HostedAddress, former_address::is_placeholder, machine,
+};
 
 impl Directory {
     /// Returns whether [`Self::updated_address`] can change any address.
@@ -36,6 +38,12 @@ impl Directory {
     pub fn names_removed_account(&self, address: &str) -> bool {
         let last_owner = self.past_and_present_owners(address).pop();
         is_placeholder(address) || last_owner.is_some_and(|id| self.account(id).is_none())
+    }
+
+    /// If a stored recipient stands for a deleted account and no alias has taken its place, returns
+    /// the address that the account had. That address may belong to another account by now.
+    pub fn deleted_recipient(&self, address: &str) -> Option<HostedAddress> {
+        self.read(|index| index.deleted_recipient(address))
     }
 
     /// Returns the accounts that have or had exactly this address, including removed ones.

@@ -7,7 +7,8 @@ use posthouse_cluster::Timestamp;
 use super::Index;
 use crate::{
     AccountId, AddressHistory, DocumentSpace, DomainId, FormerDomainName, FormerOwner,
-    claim::{DomainLookup, mail_key},
+    HostedAddress, LostAddresses,
+    claim::{DomainLookup, mail_key, parse_mail_key},
     former_address::{placeholder, placeholder_account},
     key, name,
 };
@@ -47,6 +48,30 @@ impl Index {
             owners.extend(self.recipients(domain, &local));
         }
         owners
+    }
+
+    /// See [`crate::Directory::deleted_recipient`].
+    pub(crate) fn deleted_recipient(&self, address: &str) -> Option<HostedAddress> {
+        let (local, host) = name::split(address)?;
+        let domain = self.domain_by_name(&host)?;
+        if let Some(account) = placeholder_account(&local) {
+            let local = self.reused_local_part(account, domain).unwrap_or(local);
+            return Some(HostedAddress { domain, local });
+        }
+        let last = self.former_owners(domain, &local).pop()?;
+        let address = HostedAddress { domain, local };
+        (self.view(last.account).is_none() && self.address_owners(&address).is_empty())
+            .then_some(address)
+    }
+
+    /// Returns an address in `domain` that has passed from the account to another one.
+    fn reused_local_part(&self, account: AccountId, domain: DomainId) -> Option<String> {
+        let lost = self.get::<LostAddresses>(account).ok()??;
+        let is_reused = |one: &FormerOwner| one.account == account && one.reused.is_some();
+        lost.keys.iter().filter_map(|key| parse_mail_key(key)).find_map(|(home, local)| {
+            (home == domain && self.former_owners(home, local).iter().any(is_reused))
+                .then(|| local.to_owned())
+        })
     }
 
     /// See [`crate::Directory::updated_address`].

@@ -156,9 +156,11 @@ impl<'a> Resolver<'a> {
         }
         let forward = index.forward_of(account.id);
         if !account.has_left(self.now) {
-            return match &forward {
-                Some(forward) if !self.ignore_forwarding => {
-                    self.follow_forward(account, "forwarded", forward, true)
+            return match forward {
+                Some(mut forward) if !self.ignore_forwarding => {
+                    // Otherwise the mail would reach only mailboxes that nobody reads.
+                    forward.copy |= forward.to.iter().all(|to| self.is_gone(to));
+                    self.follow_forward(account, "forwarded", &forward, true)
                 }
                 _ => self.add(DeliveryTarget::Mailbox(account.id)),
             };
@@ -193,6 +195,20 @@ impl<'a> Resolver<'a> {
             LeaverMail::Forward { to, copy } => {
                 let forward = Route { to: vec![ForwardTo::Address(to)], copy: copy || replies };
                 self.follow_forward(account, "has left", &forward, policy.outside)
+            }
+        }
+    }
+
+    /// Returns whether a forward names a user who has left or an account that was deleted.
+    fn is_gone(&self, to: &ForwardTo) -> bool {
+        let index = self.index;
+        match to {
+            ForwardTo::Account(id) => index.view(*id).is_none_or(|it| it.has_left(self.now)),
+            ForwardTo::Address(address) => {
+                let name = index.effective_address(address);
+                let user = name.and_then(|(domain, local)| index.user_by_address(domain, &local));
+                user.is_some_and(|it| it.has_left(self.now))
+                    || index.deleted_recipient(address).is_some()
             }
         }
     }
@@ -256,11 +272,20 @@ impl<'a> Resolver<'a> {
             _ if self.forward_depth > MAX_FORWARDS => {}
             (_, Some(other)) => self.deliver_to(other.name, &other, self.path.len()),
             (ForwardTo::Address(to), _) => match parse_address(to, account.domain, index) {
-                Some(ParsedAddress::Local(domain, local)) => self.visit(domain, local),
+                Some(ParsedAddress::Local(domain, local)) => self.forward_to_local(domain, local),
                 Some(ParsedAddress::External(address)) => self.add_remote(address),
                 None => {}
             },
             (ForwardTo::Account(_), None) => {}
+        }
+    }
+
+    /// A catch-all must not receive all of a user's mail in the place of a deleted account.
+    fn forward_to_local(&mut self, domain: DomainId, local: String) {
+        let address = self.format_address(domain, &local);
+        match self.index.deleted_recipient(&address) {
+            Some(_) => self.trace(&address, "deleted account".into()),
+            None => self.visit(domain, local),
         }
     }
 }

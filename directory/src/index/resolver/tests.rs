@@ -250,3 +250,32 @@ fn forward_that_the_mail_limits_forbid_leaves_the_mail_in_the_mailbox() {
         assert_eq!(found, (targets, is_limited), "{sender:?} to {name}");
     }
 }
+
+#[test]
+fn user_keeps_the_mail_if_the_only_forwarding_target_is_gone() {
+    let put = |account: Account| Change::PutAccount(Box::new(account));
+    let disable = || put(disabled_user(11, "ben"));
+    let leaver_mail = |mail: LeaverMail| LeaverMail::set(id(11), Some(&mail));
+    let remove = || Change::RemoveAccount(id(11));
+    let cases: [(Vec<Change>, &[&str]); 7] = [
+        (vec![], &["ben"]),
+        (vec![disable()], &["anna", "ben"]),
+        (vec![disable(), leaver_mail(LeaverMail::Reject)], &["anna"]),
+        (vec![disable(), leaver_mail(forward("anna", false))], &["anna", "ben"]),
+        (vec![remove()], &["anna"]),
+        (vec![remove(), put(user(13, "ben", &[]))], &["anna"]),
+        (vec![remove(), put(alias(31, "ben", &["carl"]))], &["carl"]),
+    ];
+    for (row, (changes, expected)) in cases.into_iter().enumerate() {
+        let mut fixture = TestDirectory::new();
+        for (number, name) in [(10, "anna"), (11, "ben"), (12, "carl")] {
+            fixture.put(user(number, name, &[]));
+        }
+        fixture.put(alias(30, "*", &["carl"]));
+        set_forwarding(&mut fixture, 10, "ben@example.test");
+        for change in changes {
+            fixture.ok(change);
+        }
+        assert_eq!(fixture.targets("anna@example.test"), expected, "row {row}");
+    }
+}

@@ -10,7 +10,7 @@ use super::{CliSession, output::TableColumn};
 
 const FORWARDS: &[TableColumn<ForwardView>] = &[
     ("MAILBOX", |forward| json!(forward.from)),
-    ("FORWARDS TO", |forward| json!(forward.to)),
+    ("FORWARDS TO", |forward| json!(recipient(forward))),
     ("SOURCE", |forward| json!(forward.source)),
     ("EXTERNAL", |forward| json!(forward.external)),
     ("SUSPENDED", |forward| json!(forward.suspended)),
@@ -29,6 +29,11 @@ pub struct ForwardArguments {
     /// The number of forwards to skip. At most 1,000 are shown.
     #[arg(long, default_value_t = 0)]
     offset: usize,
+}
+
+pub(super) fn recipient(forward: &ForwardView) -> String {
+    let note = if forward.deleted { " (deleted account)" } else { "" };
+    format!("{}{note}", forward.to)
 }
 
 pub(super) async fn list(session: &CliSession, arguments: ForwardArguments) -> Result<()> {

@@ -37,7 +37,8 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
             ForwardSource::Directory => "the directory entry of",
         };
         let from = if forward.from == "*" { "all mailboxes" } else { &forward.from };
-        say!("→ {source} {} can forward mail to {}{note}", sanitized(from), sanitized(&forward.to));
+        let to = forwards::recipient(forward);
+        say!("→ {source} {} can forward mail to {}{note}", sanitized(from), sanitized(&to));
     }
     if resolution.forwards_incomplete {
         say!("{}", forwards::INCOMPLETE);

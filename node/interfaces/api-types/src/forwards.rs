@@ -54,6 +54,10 @@ pub struct ForwardView {
     /// Whether the forward is stopped by a policy of the domain, or because the author of its rule
     /// has lost access to the mailbox.
     pub suspended: bool,
+    /// Whether the recipient's account was deleted. `to` is then its former address. Another account
+    /// that has this address now does not receive the mail.
+    #[serde(default)]
+    pub deleted: bool,
 }
 
 /// A page of forwards, sorted by mailbox.

@@ -87,6 +87,7 @@ pub async fn all(context: &AdminContext) -> Forwards {
         items.extend(of_user(context, user));
     }
     items.extend(of_aliases(context));
+    mark_deleted(context, &mut items);
     items.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
     Forwards { items, incomplete: scripts.incomplete }
 }
@@ -115,7 +116,21 @@ pub async fn reached_from(context: &AdminContext, targets: &[DeliveryTarget]) ->
     if !domains.is_empty() {
         found.items.extend(of_mail_flow_rules(context, &[MailScope::Inbound, MailScope::Internal]));
     }
+    mark_deleted(context, &mut found.items);
     found
+}
+
+/// Shows deleted recipients under their former addresses. This comes last, because such an address
+/// can resolve to another account.
+fn mark_deleted(context: &AdminContext, forwards: &mut [ForwardView]) {
+    let directory = &context.directory;
+    for forward in forwards {
+        let former = directory.deleted_recipient(&forward.to);
+        if let Some(former) = former.filter(|one| context.caller.can_see(one.domain)) {
+            forward.to = directory.full_address(&former);
+            forward.deleted = true;
+        }
+    }
 }
 
 /// Returns the shared mailboxes among `owners` with a suspended forward of an earlier release.
@@ -144,7 +159,8 @@ fn mailbox_of(target: DeliveryTarget) -> Option<AccountId> {
 
 fn view(directory: &Directory, from: &str, to: String, source: ForwardSource) -> ForwardView {
     let external = rules::reaches_external(directory, &to);
-    ForwardView { user: None, from: from.to_owned(), to, source, external, suspended: false }
+    let from = from.to_owned();
+    ForwardView { user: None, from, to, source, external, suspended: false, deleted: false }
 }
 
 fn of_rules(context: &AdminContext, user: &Account, scripts: &Scripts) -> Vec<ForwardView> {
@@ -173,6 +189,7 @@ fn computed(context: &AdminContext, user: &Account, scripts: &Scripts) -> Option
             source: ForwardSource::SieveScript,
             external: true,
             suspended: !rules::computes_forward(&own.in_force()),
+            deleted: false,
         };
         ForwardView { suspended: view.suspended || is_suspended(context, user, &view), ..view }
     })

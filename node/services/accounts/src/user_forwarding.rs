@@ -34,7 +34,8 @@ pub async fn set(
         let hosted = directory.hosted_address(to, user.domain);
         hosted.is_some_and(|one| {
             context.caller.can_see(one.domain) && directory.address_owners(&one).is_empty()
-        }) && directory.resolve(to).targets.is_empty()
+        }) && (directory.resolve(to).targets.is_empty()
+            || directory.deleted_recipient(to).is_some())
     };
     if let Some(to) = wanted.to.iter().filter(|to| !known.contains(to)).find(is_unknown) {
         return Err(AccountError::invalid("to", format!("no account has the address {to}")));

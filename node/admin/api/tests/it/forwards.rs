@@ -1,7 +1,8 @@
 //! Tests the list of forwards, and the forwards in the address lookup.
 
 use posthouse_directory::{
-    AccountId, Actor, Delegate, DeliveryTarget, Forward, ForwardTo, Rights, SourceAttributes,
+    AccountId, Actor, Change, Delegate, DeliveryTarget, Forward, ForwardTo, Rights,
+    SourceAttributes,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_filter::rules::StoredScript;
@@ -21,7 +22,8 @@ async fn forward(admin: &mut Client, user: &str, to: &str) {
 /// Returns one line for each forward in the field `list` of a response.
 async fn lines(client: &mut Client, path: &str, list: &str) -> Vec<String> {
     let line = |one: &Value| {
-        let flags = ["external", "suspended"].into_iter().filter(|flag| one[flag] == true);
+        let flags =
+            ["external", "suspended", "deleted"].into_iter().filter(|flag| one[flag] == true);
         let fields = ["from", "to", "source"].map(|field| one[field].as_str().unwrap());
         fields.into_iter().chain(flags).collect::<Vec<_>>().join(" ").replace("@example.test", "@")
     };
@@ -162,6 +164,20 @@ async fn forwarding_of_a_user_is_validated_and_covers_all_addresses() {
     node.user("clerk", Rights::OwnDomain, node.domain).await;
     let mut clerk = node.login("clerk").await;
     send(&mut clerk, "PUT", "users/boss/forwarding", json!({"to": ["clerk"]}), 403).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleted_recipient_is_listed_under_its_former_address() {
+    let node = TestNode::start().await;
+    node.user("anna", Rights::None, node.domain).await;
+    let ben = node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    send(&mut admin, "PUT", "users/anna/forwarding", json!({"to": ["ben"]}), 200).await;
+    node.change(Change::RemoveAccount(ben)).await;
+    let expected = ["anna@ ben@ user_forwarding deleted"];
+    assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
+    send(&mut admin, "POST", "users", json!({"name": "ben"}), 201).await;
+    assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

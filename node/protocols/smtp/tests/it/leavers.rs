@@ -180,3 +180,13 @@ async fn deferred_local_copy_is_not_forwarded_twice() {
     let Resolution { targets, .. } = site.directory.resolve("full@example.test");
     assert_eq!(targets.len(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_that_forwards_to_a_deleted_account_keeps_the_message() {
+    let site = TestServer::new().await;
+    site.set_script("anna", "redirect \"ben@example.test\";").await;
+    site.change(Change::RemoveAccount(id(&site, "ben"))).await;
+    site.transfer().await.mail("bob@sender.test", &["anna@example.test"], MESSAGE).await;
+    site.wait_for_inbox("anna", 1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+}

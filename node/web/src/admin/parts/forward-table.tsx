@@ -28,6 +28,7 @@ function Target({ forward }: { forward: Forward }): ReactElement {
     <Group gap="xs">
       <span className="wrap">{forward.to}</span>
       {forward.external && <Badge color="orange" variant="light" size="sm">{t("external")}</Badge>}
+      {forward.deleted && <Badge color="red" variant="light" size="sm">{t("deleted account")}</Badge>}
       {forward.suspended && <Badge color="gray" variant="light" size="sm">{t("suspended")}</Badge>}
     </Group>
   );
@@ -44,7 +45,7 @@ export function ForwardTable({ forwards }: { forwards: Forward[] }): ReactElemen
     void (user ? navigate({ to: "/users/$id", params: { id: user }, search: { tab } }) : navigate({ to: from === "*" ? "/mail-flow-rules" : "/domains" }));
   };
   return (
-    <Listing label={t("Forwarding")} rows={forwards} rowKey={(one) => `${one.from} ${one.to} ${one.source}`} onOpen={open}
+    <Listing label={t("Forwarding")} rows={forwards} rowKey={(one) => `${one.from} ${one.to} ${one.source} ${one.deleted ? "deleted" : ""}`} onOpen={open}
       columns={[
         { title: t("Mailbox"), cell: (one) => (one.from === "*" ? t("All mailboxes") : one.from) },
         { title: t("Forwards to"), cell: (one) => <Target forward={one} /> },

@@ -172,6 +172,12 @@ impl<'a> ActionRunner<'a> {
             self.done.push(format!("{refusal} ({OWNER_HAS_LEFT})"));
             return Ok(false);
         }
+        // The other server of a split domain may have the address.
+        let deleted = context.directory.deleted_recipient(to);
+        if deleted.is_some_and(|address| !context.directory.is_split_domain(address.domain)) {
+            self.done.push(format!("kept the message because the account {to} was deleted"));
+            return Ok(false);
+        }
         let recipients = context.redirect_recipients(incoming, to, self.environment.is_own_script);
         // The forwarding limit has its own notification, and a loop is no error of this script.
         if recipients.is_empty() {
