@@ -9,7 +9,8 @@ use posthouse_api_types::{
     AddressConflictView, AddressOwnerInput, AliasConversion, AliasConversionInput, UserForwarding,
 };
 use posthouse_directory::{
-    Account, AccountId, AccountState, AddressOwner, AddressTenure, Change, HostedAddress,
+    Account, AccountId, AccountState, AddressOwner, AddressTenure, Change, DeliveryTarget,
+    HostedAddress,
 };
 
 use crate::{
@@ -126,6 +127,9 @@ fn plan_conversion(context: &AdminContext, owners: &[AddressOwner]) -> Option<Co
     for alias in &aliases {
         let others = aliases::forwarding_targets(directory, alias, Some(&user));
         copy |= others.len() < aliases::targets_of(alias).len();
+        // A group or another alias can lead back to the user, which a forward does not follow.
+        let reached = directory.resolve(&account::qualified_name(directory, alias)).targets;
+        copy |= reached.contains(&DeliveryTarget::Mailbox(user.id));
         to.extend(others);
     }
     if copy {

@@ -81,6 +81,23 @@ async fn aliases_of_users_become_their_forwarding_and_reach_the_same_recipients(
 }
 
 #[tokio::test]
+async fn user_whom_the_alias_reaches_indirectly_keeps_a_copy() {
+    let node = previous_release().await;
+    let members = vec![id(&node, "anna"), id(&node, "chen")];
+    let team = AccountKind::Group(GroupInfo { members, ..GroupInfo::default() });
+    add(&node, "team", &["team"], team).await;
+    add_alias(&node, "anna", &["team"]).await;
+    add_alias(&node, "desk", &["ben", "chen"]).await;
+    add_alias(&node, "ben", &["desk"]).await;
+    node.raise_level().await;
+    let input = AliasConversionInput { address: None, dry_run: false };
+    assert_eq!(convert(&context(&node, None), &input).await.unwrap().len(), 2);
+    for name in ["anna", "ben"] {
+        assert!(targets(&node, name).contains(&DeliveryTarget::Mailbox(id(&node, name))), "{name}");
+    }
+}
+
+#[tokio::test]
 async fn chosen_owner_keeps_the_address_unless_another_needs_it_as_a_name() {
     let node = previous_release().await;
     let (anna, ben) = (id(&node, "anna"), id(&node, "ben"));
