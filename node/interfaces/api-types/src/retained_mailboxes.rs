@@ -29,6 +29,10 @@ pub struct RetainedMailboxView {
     pub bytes: Option<u64>,
     /// Whether a hold prevents the mailbox from being erased or transferred.
     pub held: bool,
+    /// Whether the caller may open and dispose of the mailbox. This depends on the role that its
+    /// user had.
+    #[serde(default)]
+    pub changeable: bool,
     /// The transfer in progress, if any.
     pub successor: Option<MailboxTransferView>,
 }

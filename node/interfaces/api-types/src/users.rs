@@ -113,6 +113,9 @@ pub struct UserView {
     /// Whether the user has a photo. Present only when a single user is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub has_photo: Option<bool>,
+    /// Whether the caller may change and delete the user. Present only in lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changeable: Option<bool>,
     /// Whether the user can be removed. A user who still exists in an external directory can only
     /// be disabled.
     pub removable: bool,

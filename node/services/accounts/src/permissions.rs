@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use posthouse_api_types::{AccountPermissions, AdminRole};
-use posthouse_directory::{Account, AccountId, AccountOrigin, Rights};
+use posthouse_directory::{Account, AccountId, AccountOrigin, RetainedMailbox, Rights};
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, Administrator, account};
@@ -21,6 +21,23 @@ pub fn grantable_roles(caller: &Administrator) -> Vec<AdminRole> {
     let may_grant =
         |role: &Rights| changes_accounts(caller) && caller.check_can_grant(*role).is_ok();
     ROLES.into_iter().filter(may_grant).map(AdminRole::from).collect()
+}
+
+/// Returns whether the caller may change and delete a visible account.
+pub fn may_change(context: &AdminContext, account: &Account) -> bool {
+    changes_accounts(&context.caller) && account::check_can_modify(context, account).is_ok()
+}
+
+/// Fails unless the caller may open and dispose of a visible retained mailbox. If its domain is
+/// unknown, so is the role that its user had.
+pub fn check_can_open_retained(
+    caller: &Administrator,
+    retained: &RetainedMailbox,
+) -> Result<(), AccountError> {
+    if !changes_accounts(caller) {
+        return Err(AccountError::forbidden("your role cannot open retained mailboxes"));
+    }
+    caller.check_can_grant(if retained.domain.is_some() { retained.rights } else { Rights::Full })
 }
 
 /// Returns what the caller may do with an account of any kind.

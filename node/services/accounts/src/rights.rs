@@ -13,17 +13,14 @@ const GROUPS_PER_PAGE: usize = 1000;
 /// group's membership gains the rights of all groups that contain it. Proxy authorisation and
 /// archive search count as full rights, because they expose the mail of all domains.
 pub(crate) fn effective_rights(context: &AdminContext, account: &Account) -> Rights {
-    let (ancestors, rights) = match account.kind {
-        AccountKind::Group(_) => ancestor_groups(&context.directory, account.id),
-        // Disabled groups count, because they can be enabled again.
-        AccountKind::User(_) => (
-            ancestor_groups(&context.directory, account.id).0,
-            context.directory.rights(account.id),
-        ),
+    let rights = match account.kind {
+        AccountKind::Group(_) => ancestor_groups(&context.directory, account.id).1,
+        AccountKind::User(_) => context.directory.rights(account.id),
         _ => return Rights::None,
     };
-    let can_impersonate =
-        context.auth.proxies().iter().any(|(granted, _)| ancestors.contains(granted));
+    let proxies: Vec<_> = context.auth.proxies().into_iter().map(|(granted, _)| granted).collect();
+    // Disabled groups count, because they can be enabled again.
+    let can_impersonate = context.directory.with_nested_members(&proxies).contains(&account.id);
     let can_search_archive =
         posthouse_archive::SearchRight::for_account(&context.directory, account.id).is_some();
     if can_impersonate || can_search_archive { Rights::Full } else { rights }

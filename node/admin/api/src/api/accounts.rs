@@ -124,7 +124,7 @@ pub(super) fn list_with_usage(
         limit: page.limit.min(Page::MAX),
         ..filter
     };
-    match page.sort {
+    match page.sort.filter(|sort| sort.is_visible_to(caller.rights)) {
         Some(sort) => sort.list(context, &listing, usage, page.descending),
         None => context.directory.list(&listing),
     }

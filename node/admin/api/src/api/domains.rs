@@ -14,7 +14,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use crate::{
-    Caller, HttpContext, Input, Problem,
+    Caller, HttpContext, Input, Problem, help_desk,
     problem::{Params, PathParams},
     validate,
 };
@@ -109,7 +109,7 @@ async fn list_domains(
 ) -> Json<Vec<DomainView>> {
     let domains = context.directory.domains();
     let seen = domains.iter().filter(|domain| caller.can_see(domain.id));
-    Json(seen.map(|domain| domain_view(&context, domain)).collect())
+    Json(seen.map(|domain| help_desk::redact(&caller, domain_view(&context, domain))).collect())
 }
 
 /// Returns a domain.

@@ -8,7 +8,7 @@ use posthouse_api_types::FailureList;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use crate::{HttpContext, Problem, problem::Params, validate};
+use crate::{Caller, HttpContext, Problem, help_desk, problem::Params, validate};
 
 /// The failures to list.
 #[derive(Deserialize, IntoParams)]
@@ -31,9 +31,12 @@ impl Filter {
 #[operation(GET "/failures", Read, tag = "kerberos")]
 async fn list_failures(
     State(context): State<Arc<HttpContext>>,
+    caller: Caller,
     Params(filter): Params<Filter>,
 ) -> Result<Json<FailureList>, Problem> {
     let name = filter.name.map(|name| validate::line("name", &name)).transpose()?;
     let name = name.as_deref().filter(|name| !name.is_empty());
-    Ok(Json(context.nodes.login_failures(name, filter.limit).await))
+    let FailureList { items, silent } = context.nodes.login_failures(name, filter.limit).await;
+    let items = items.into_iter().map(|failure| help_desk::redact(&caller, failure)).collect();
+    Ok(Json(FailureList { items, silent }))
 }

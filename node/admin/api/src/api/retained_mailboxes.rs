@@ -9,14 +9,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
-use posthouse_accounts::{removal, restoration};
+use posthouse_accounts::{permissions, removal, restoration};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     MailboxTransferView, RetainedMailboxPage, RetainedMailboxView, TransferTargetInput, UserInput,
     UserView,
 };
 use posthouse_archive::MailboxHolds;
-use posthouse_directory::{AccountId, Change, RetainedMailbox, Rights};
+use posthouse_directory::{AccountId, Change, RetainedMailbox};
 use posthouse_mta::ScheduledMail;
 use posthouse_retention::retained::{
     self, RetainedFolder, RetainedMailboxReader, RetainedMessage, RetainedMessagePage,
@@ -75,16 +75,13 @@ pub(super) fn authorize_access(
     id: Uuid,
 ) -> Result<String, Problem> {
     let retained = find(context, caller, id)?;
-    caller.administrator().check_can_grant(if retained.domain.is_some() {
-        retained.rights
-    } else {
-        Rights::Full
-    })?;
+    permissions::check_can_open_retained(&caller.administrator(), &retained)?;
     Ok(retained.label(AccountId(id)))
 }
 
 async fn view(
     context: &HttpContext,
+    caller: &Caller,
     id: AccountId,
     retained: RetainedMailbox,
 ) -> RetainedMailboxView {
@@ -92,6 +89,8 @@ async fn view(
     RetainedMailboxView {
         id: id.0,
         mail: retained.label(id),
+        changeable: permissions::check_can_open_retained(&caller.administrator(), &retained)
+            .is_ok(),
         name: retained.name,
         display_name: retained.display_name,
         domain: retained.domain.map(|domain| domain.0),
@@ -130,7 +129,7 @@ async fn list_retained_mailboxes(
     all.sort_by_key(|(_, retained)| std::cmp::Reverse(retained.removed));
     let total = all.len();
     let page = all.into_iter().skip(params.offset).take(PAGE_SIZE);
-    let views: Vec<_> = page.map(|(id, retained)| view(&context, id, retained)).collect();
+    let views: Vec<_> = page.map(|(id, retained)| view(&context, &caller, id, retained)).collect();
     Json(RetainedMailboxPage {
         items: stream::iter(views).buffered(MAX_CONCURRENT_USAGE_REQUESTS).collect().await,
         total,
@@ -145,7 +144,7 @@ async fn get_retained_mailbox(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RetainedMailboxView>, Problem> {
     let retained = find(&context, &caller, id)?;
-    Ok(Json(view(&context, AccountId(id), retained).await))
+    Ok(Json(view(&context, &caller, AccountId(id), retained).await))
 }
 
 /// Permanently erases a retained mailbox, including its recoverable items. The request is rejected

@@ -22,7 +22,10 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{second_step, two_factor_policy};
-use crate::{Caller, HttpContext, Input, Problem, caller::session_token, cookie::Cookie};
+use crate::{
+    Caller, HttpContext, Input, Problem, caller::session_token, cookie::Cookie,
+    help_desk::Confidential,
+};
 
 /// A sign-in request.
 // This type holds a secret, so it must not implement `Debug`.
@@ -378,7 +381,10 @@ async fn own_failures(
     // Search by a name that no other account shares, so that other users' failures are not
     // disclosed. The search also finds attempts made under the account's other names.
     let Some(name) = unique_name(&context, account) else { return Json(Vec::new()) };
-    Json(context.nodes.login_failures(Some(&name), MAX_LISTED).await.items)
+    let mut failures = context.nodes.login_failures(Some(&name), MAX_LISTED).await.items;
+    // A user who is enabled again must not read an administrator's reason either.
+    failures.iter_mut().for_each(Confidential::conceal);
+    Json(failures)
 }
 
 fn unique_name(context: &HttpContext, account: &Account) -> Option<String> {

@@ -4,7 +4,8 @@ use std::{cmp::Reverse, sync::Arc};
 
 use posthouse_accounts::sites;
 use posthouse_directory::{
-    Account, AccountFilter, AccountKindView, AccountOriginView, AccountView, name::sort_key,
+    Account, AccountFilter, AccountKindView, AccountOriginView, AccountView, Rights, SourceState,
+    name::sort_key,
 };
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -26,7 +27,7 @@ pub(crate) enum SortBy {
     Mail,
     /// Accounts from an external directory first, then local ones.
     Origin,
-    /// Enabled accounts first, then disabled ones by reason.
+    /// Enabled accounts first, then the others by their state in the directory.
     State,
     /// Time of the last sign-in.
     #[serde(rename = "last_sign_on")]
@@ -61,6 +62,11 @@ impl SortBy {
         matches!(self, Self::UsedBytes | Self::QuotaUsed)
     }
 
+    /// Returns whether the role may see the key. The order would otherwise reveal it.
+    pub(super) fn is_visible_to(self, rights: Rights) -> bool {
+        rights != Rights::HelpDesk || !matches!(self, Self::Description)
+    }
+
     fn key(
         self,
         context: &HttpContext,
@@ -81,7 +87,8 @@ impl SortBy {
             (Self::Mail, _) => first(account.primary_address(), account.name),
             (Self::Origin, _) => number(u64::from(account.origin == AccountOriginView::Local)),
             (Self::State, _) => {
-                account.state.reason().map_or(number(0), |reason| (1, reason.to_owned()))
+                let source = account.state.source_state().map_or("", SourceState::reason);
+                (u64::from(account.state.reason().is_some()), source.to_owned())
             }
             (Self::LastLogin, _) => {
                 number(context.auth.last_login(account.id).map_or(0, |last| last.at.0))

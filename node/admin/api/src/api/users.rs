@@ -10,7 +10,7 @@ use axum::{
 };
 use posthouse_accounts::{
     directory_state::UserStates,
-    memberships,
+    memberships, permissions,
     removal::{self, RemovalParams},
     restrictions, sites, user_forwarding,
     user_patch::{self, UserChange},
@@ -35,6 +35,7 @@ use super::{
 use crate::{
     Caller, HttpContext, Input, Problem,
     context::UsageByAccount,
+    help_desk,
     problem::{Params, PathParams},
 };
 
@@ -94,6 +95,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         used_bytes: None,
         used_items: None,
         has_photo: None,
+        changeable: None,
         removable: !removal::exists_in_source(&context.directory, account),
         successor: removal::ongoing_transfer(&context.directory, account.id),
     }
@@ -142,13 +144,16 @@ async fn list_users(
         let ids: Vec<AccountId> = found.iter().map(|account| account.id).collect();
         usage = context.mailbox_usage(&ids).await;
     }
+    let admin = context.admin(&caller);
     let items = found.iter().map(|account| {
         let used = usage.get(&account.id);
-        UserView {
+        let view = UserView {
+            changeable: Some(permissions::may_change(&admin, account)),
             used_bytes: used.map(|used| used.bytes),
             used_items: used.map(|used| used.items),
             ..user_view(&context, account)
-        }
+        };
+        help_desk::redact(&caller, view)
     });
     Ok(Json(UserPage { items: items.collect(), total }))
 }
@@ -161,7 +166,7 @@ async fn get_user(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    Ok(Json(user_view_with_usage(&context, &account).await))
+    Ok(Json(help_desk::redact(&caller, user_view_with_usage(&context, &account).await)))
 }
 
 /// Returns a user's groups, and the other mailboxes in which the user has rights.

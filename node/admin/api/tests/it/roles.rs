@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::{
     calendars::send,
     mobile_devices::connect,
-    support::{Client, TestNode},
+    support::{Client, PASSWORD, TestNode},
 };
 
 /// Occurs in every text that the help desk must not see.
@@ -78,15 +78,64 @@ async fn help_desk_sees_groups_devices_rules_and_deleted_items_without_content()
     for (user, part) in [(anna, "rules"), (anna, "recoverable-items"), (ben, "rules")] {
         assert!(read(&mut admin, user, part).await.to_string().contains(MARKER), "{part}");
     }
-    // This also covers the operations that the help desk is given later.
+    assert_no_read_has_marker(&mut desk, &[anna, ben]).await;
+}
+
+/// Tries every read, so that it also covers the operations that the help desk is given later.
+async fn assert_no_read_has_marker(desk: &mut Client, users: &[AccountId]) {
     let reads = operations().iter().filter(|one| one.method == "GET");
     for operation in reads.filter(|one| !one.need.is_granted_by(Rights::None)) {
-        for user in [anna, ben] {
+        for user in users {
             let path = format!("/api/v1{}", operation.path.replace("{id}", &user.0.to_string()));
             let text = desk.get(&path).await.text();
             assert!(!text.contains(MARKER), "{path}: {text}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn help_desk_sees_no_notes_about_people() {
+    let node = TestNode::start().await;
+    node.user("desk", Rights::HelpDesk, node.domain).await;
+    node.user("reader", Rights::ReadOnly, node.domain).await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let ben = node.user("ben", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    // The notes are in the opposite order of the names.
+    for (user, note) in [(anna, format!("z {MARKER}")), (ben, format!("a {MARKER}"))] {
+        let change = json!({"enabled": false, "because": note, "description": note});
+        send(&mut admin, "PATCH", &format!("users/{}", user.0), change, 200).await;
+    }
+    let domain = json!({"name": "other.test", "description": MARKER});
+    send(&mut admin, "POST", "domains", domain, 201).await;
+    let sign_in = json!({"name": "anna", "password": PASSWORD});
+    send(&mut node.client(), "POST", "session", sign_in, 401).await;
+
+    let (mut desk, mut reader) = (node.login("desk").await, node.login("reader").await);
+    let user = format!("users/{}", anna.0);
+    for (path, pointer, for_desk) in [
+        (user.as_str(), "/disabled_because", json!("")),
+        (user.as_str(), "/description", json!("")),
+        (user.as_str(), "/on_hold", Value::Null),
+        ("users?search=anna", "/items/0/disabled_because", json!("")),
+        ("users?status=disabled&sort=description", "/items/0/name", json!("anna")),
+        ("domains", "/1/description", json!("")),
+        ("failures", "/items/0/reason", json!("the account is disabled")),
+    ] {
+        for (client, is_desk) in [(&mut desk, true), (&mut reader, false)] {
+            let found = send(client, "GET", path, Value::Null, 200).await;
+            let value = found.pointer(pointer).unwrap_or(&Value::Null);
+            assert_eq!(*value == for_desk, is_desk, "{path}{pointer}: {found}");
+        }
+    }
+    let by_state = send(&mut desk, "GET", "users?status=disabled&sort=state", Value::Null, 200);
+    assert_eq!(by_state.await["items"][0]["name"], "anna");
+    assert_no_read_has_marker(&mut desk, &[anna]).await;
+
+    send(&mut admin, "PATCH", &user, json!({"enabled": true}), 200).await;
+    let own =
+        send(&mut node.login("anna").await, "GET", "session/failures", Value::Null, 200).await;
+    assert_eq!(own[0]["reason"], "the account is disabled");
 }
 
 async fn is_accepted(client: &mut Client, method: &str, path: &str, body: Value) -> bool {
@@ -95,6 +144,12 @@ async fn is_accepted(client: &mut Client, method: &str, path: &str, body: Value)
     let is_accepted = response.status.is_success();
     assert!(is_accepted || response.status == 403, "{method} {path}: {}", response.text());
     is_accepted
+}
+
+async fn listed_as_changeable(client: &mut Client, list: &str, id: AccountId) -> Value {
+    let page = send(client, "GET", list, Value::Null, 200).await;
+    let mut items = page["items"].as_array().unwrap().iter();
+    items.find(|item| item["id"] == json!(id.0)).unwrap()["changeable"].clone()
 }
 
 /// Creates one user for each role, and signs them in.
@@ -131,6 +186,7 @@ async fn permissions_for_a_user_are_what_the_operations_accept() {
             let path = format!("accounts/{}/permissions", user.0);
             let told = send(client, "GET", &path, Value::Null, 200).await;
             assert_eq!(told["unlock"], may_unlock.contains(role), "{role:?}");
+            assert_eq!(listed_as_changeable(client, "users", user).await, told["change"]);
             let password = json!({"password": format!("purple {role:?} 8 staple")});
             for (permission, method, part, body) in [
                 ("change", "PATCH", "", json!({"description": "changed"})),
@@ -170,6 +226,26 @@ async fn domain_administrator_is_told_which_groups_and_aliases_are_out_of_reach(
     let outsider = node.user("anna", Rights::None, node.domain("other.test").await).await;
     let path = format!("accounts/{}/permissions", outsider.0);
     send(&mut clerk, "GET", &path, Value::Null, 404).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retained_mailboxes_are_listed_as_changeable_for_those_who_can_open_them() {
+    use Rights::{Full, HelpDesk, OwnDomain};
+    let node = TestNode::start().await;
+    let mut callers = callers(&node).await;
+    for (name, had, may_open) in
+        [("anna", Rights::None, &[OwnDomain, Full][..]), ("cleo", HelpDesk, &[Full])]
+    {
+        let user = node.user(name, had, node.domain).await;
+        let path = format!("users/{}?remove_mailbox=false", user.0);
+        assert!(is_accepted(&mut node.command_line(), "DELETE", &path, Value::Null).await);
+        let path = format!("retained-mailboxes/{}/folders", user.0);
+        for (role, client) in callers.iter_mut().filter(|(role, _)| *role != HelpDesk) {
+            let accepted = is_accepted(client, "GET", &path, Value::Null).await;
+            assert_eq!(accepted, may_open.contains(role), "{role:?}: {name}");
+            assert_eq!(listed_as_changeable(client, "retained-mailboxes", user).await, accepted);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
