@@ -91,3 +91,24 @@ scenario("each role is offered only the actions that it may take", async () => {
   await page.getByLabel("Admin role", { exact: true }).first().click();
   await expect(page.getByRole("option")).toHaveText(["None", "Domain administrator"]);
 });
+
+scenario("a domain administrator cannot select, disconnect or join what has a higher role", async () => {
+  await newUser("erik");
+  await newUser("fred", { rights: "full" });
+  await newUser("hanna", { rights: "own_domain" });
+  await api("POST", "/groups", { name: "crew-plain" });
+  await api("POST", "/groups", { name: "crew-auditors", rights: "read_only" });
+  await openConsole(browser, { name: "fred", path: "/users", title: "Users" });
+  const { page } = await openConsole(browser, { name: "hanna", path: "/users", title: "Users" });
+  await page.getByRole("checkbox", { name: "Select Erik Example" }).check();
+  await expect(page.getByRole("checkbox", { name: "Select Fred Example" })).toHaveCount(0);
+  await page.getByRole("button", { name: "Edit selected" }).click();
+  await page.getByLabel("Add to a group").fill("crew-");
+  await expect(page.getByRole("option")).toHaveText([/crew-plain/]);
+
+  await page.goto(`${URL}/admin/connections`);
+  await expect(page.getByRole("button", { name: /^Disconnect: .*hanna/ }).first()).toBeVisible();
+  await expect(page.getByRole("row", { name: /fred/ }).first()).toBeVisible();
+  await loaded(page);
+  await expect(page.getByRole("button", { name: /^Disconnect: .*fred/ })).toHaveCount(0);
+});

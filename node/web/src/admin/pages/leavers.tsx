@@ -14,6 +14,7 @@ import { Page } from "../../shared/parts/page";
 import { useChange } from "../../shared/parts/sharing/home";
 import { useRights } from "../../shared/session";
 import { type Leaver, LeaverList, Timeline, UserTimeline } from "../parts/leaver-timeline";
+import { ForAccount } from "../parts/permissions";
 
 /** The page size of the API. */
 const SIZE = 200;
@@ -67,7 +68,11 @@ export function LeaversPage(): ReactElement {
           )
         }
       </Loaded>
-      {opened && <Departure leaver={opened} close={() => setOpened(undefined)} />}
+      {opened && (
+        <ForAccount id={opened.id}>
+          <Departure leaver={opened} close={() => setOpened(undefined)} />
+        </ForAccount>
+      )}
     </Page>
   );
 }

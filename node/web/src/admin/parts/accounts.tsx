@@ -136,7 +136,7 @@ export interface RowContext {
 }
 
 /** A page that lists accounts of a kind, with search, sorting and leafing. */
-export function AccountsPage<T extends { id: string; name: string; display_name: string }>(props: {
+export function AccountsPage<T extends { id: string; name: string; display_name: string; changeable?: boolean | null }>(props: {
   title: string;
   about: string;
   kind: string;
@@ -195,12 +195,14 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   // but the heading that sorts them keeps the focus: they are the same list
   const [sorted, setSorted] = useState(false);
   if (sorted && !old) setSorted(false);
+  const canChoose = (row: T) => row.changeable !== false;
   const choose = (ids: string[], rows: T[]) => {
-    setChosen((before) => new Map([...[...before].filter(([id]) => !ids.includes(id)), ...rows.map((row) => [row.id, row] as const)]));
+    setChosen((before) => new Map([...[...before].filter(([id]) => !ids.includes(id)), ...rows.filter(canChoose).map((row) => [row.id, row] as const)]));
   };
   const choice: Choice<T> | undefined = props.several && rights.changeAccounts ? {
     name: (row) => row.display_name || row.name,
     isChosen: (row) => chosen.has(row.id),
+    canChoose,
     choose: (rows, on) => choose(rows.map((row) => row.id), on ? rows : []),
   } : undefined;
   const rememberView = () => void (lastView = { historyKey, search, domain, filters, page, order });

@@ -7,6 +7,7 @@ import { api } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useSaveBlocker } from "../../shared/parts/form";
 import { unselected } from "./people";
+import { useChangeableFilter } from "./permissions";
 
 export interface ChosenGroup {
   id: string;
@@ -29,9 +30,13 @@ export function GroupChoice(props: {
 }) {
   const [search, setSearch] = useState("");
   const [wanted] = useDebouncedValue(search.trim(), 200);
+  const keepChangeable = useChangeableFilter();
   const found = useQuery({
-    queryKey: ["groups", "choice", wanted],
-    queryFn: () => api("get", "/groups", { query: { search: wanted, limit: 20 } }),
+    queryKey: ["groups", "offered", wanted, props.localOnly],
+    queryFn: async () => {
+      const { items } = await api("get", "/groups", { query: { search: wanted, limit: 20 } });
+      return props.localOnly ? keepChangeable(items.filter((group) => !group.mapped && group.kind !== "dynamic")) : items;
+    },
     placeholderData: keepPreviousData,
   });
   useSaveBlocker(unselected(props.label, search));
@@ -41,7 +46,7 @@ export function GroupChoice(props: {
     if (!blurring.current) setSearch(text);
     blurring.current = false;
   };
-  const offered = (found.data?.items ?? []).filter((group) => !(props.localOnly && (group.mapped || group.kind === "dynamic"))).map(({ id, name }) => ({ id, name }));
+  const offered = (found.data ?? []).map(({ id, name }) => ({ id, name }));
   const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
   return (
     <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}

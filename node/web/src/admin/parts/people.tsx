@@ -7,6 +7,7 @@ import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useSaveBlocker } from "../../shared/parts/form";
 import { inSentence } from "./casing";
+import { useChangeableFilter } from "./permissions";
 
 /** An account that was chosen. */
 export interface Chosen {
@@ -60,13 +61,20 @@ export function People(props: {
   most?: number;
   /** Who is not offered. */
   self?: string;
+  /** Offers only accounts that the administrator may change. */
+  changeableOnly?: boolean;
   error?: string;
 }) {
   const combobox = useCombobox({ onDropdownClose: () => combobox.resetSelectedOption() });
   const kinds = props.kinds ?? ALL;
   const [search, setSearch] = useState("");
   const [wanted] = useDebouncedValue(search.trim(), 200);
-  const found = useQuery({ queryKey: ["candidates", wanted, kinds], queryFn: () => candidates(wanted, kinds), enabled: wanted !== "" });
+  const keepChangeable = useChangeableFilter();
+  const found = useQuery({
+    queryKey: ["candidates", wanted, kinds, props.changeableOnly],
+    queryFn: () => candidates(wanted, kinds).then((all) => (props.changeableOnly ? keepChangeable(all) : all)),
+    enabled: wanted !== "",
+  });
   useSaveBlocker(unselected(props.add, search));
   const taken = new Set([props.self, ...props.people.map((one) => one.id)]);
   const options = (found.data ?? []).filter((one) => !taken.has(one.id));

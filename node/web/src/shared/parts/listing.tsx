@@ -22,6 +22,8 @@ export interface Choice<T> {
   /** What a row is called. */
   name: (row: T) => string;
   isChosen: (row: T) => boolean;
+  /** Rows for which this is false have no checkbox. */
+  canChoose?: (row: T) => boolean;
   choose: (rows: T[], on: boolean) => void;
 }
 
@@ -32,6 +34,8 @@ export function Listing<T>(props: {
   rows: T[];
   rowKey: (row: T) => string | number;
   onOpen?: (row: T) => void;
+  /** Rows for which this is false do not open. */
+  canOpen?: (row: T) => boolean;
   choice?: Choice<T>;
   /** Reduces the spacing of the table, for long lists. */
   dense?: boolean;
@@ -41,20 +45,21 @@ export function Listing<T>(props: {
   const [first, ...others] = props.columns;
   if (!first) return null;
   const name = (row: T) =>
-    props.onOpen ? (
+    props.onOpen && props.canOpen?.(row) !== false ? (
       <UnstyledButton onClick={() => props.onOpen?.(row)} className="wrap" fz={props.dense && !phone ? "sm" : undefined}>
         <Text component="span" fw={600} fz="inherit" c="var(--mantine-color-anchor)">{first.cell(row)}</Text>
       </UnstyledButton>
     ) : (
       first.cell(row)
     );
-  const box = (row: T) => choice && (
+  const choosable = choice?.canChoose ? props.rows.filter(choice.canChoose) : props.rows;
+  const box = (row: T) => choice && choice.canChoose?.(row) !== false && (
     <Checkbox aria-label={t("Select {name}", { name: choice.name(row) })} checked={choice.isChosen(row)} onChange={(e) => choice.choose([row], e.currentTarget.checked)} />
   );
-  const chosen = choice ? props.rows.filter(choice.isChosen).length : 0;
+  const chosen = choice ? choosable.filter(choice.isChosen).length : 0;
   const all = choice && (
-    <Checkbox aria-label={t("Select all on this page")} checked={chosen > 0 && chosen === props.rows.length} indeterminate={chosen > 0 && chosen < props.rows.length}
-      onChange={(e) => choice.choose(props.rows, e.currentTarget.checked)} />
+    <Checkbox aria-label={t("Select all on this page")} checked={chosen > 0 && chosen === choosable.length} indeterminate={chosen > 0 && chosen < choosable.length} disabled={choosable.length === 0}
+      onChange={(e) => choice.choose(choosable, e.currentTarget.checked)} />
   );
   if (phone) {
     return (

@@ -8,6 +8,7 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { locale, t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { useRights } from "../../../shared/session";
+import { IfChangeable } from "../../parts/permissions";
 import { Sortable } from "../../parts/sortable";
 import { DisconnectDialog, DisconnectResult } from "./disconnect";
 
@@ -100,5 +101,6 @@ function Since({ connection: { since, expires } }: { connection: Connection }): 
 function DisconnectButton({ connection, onClick }: { connection: Connection; onClick: () => void }): ReactElement {
   if (connection.closing) return <Badge color="gray" variant="light">{t("Closing")}</Badge>;
   const client = [protocolName(connection), connection.user_name, connection.address].filter(Boolean).join(", ");
-  return <Button variant="default" size="compact-sm" aria-label={t("Disconnect: {client}", { client })} onClick={onClick}>{t("Disconnect")}</Button>;
+  const button = <Button variant="default" size="compact-sm" aria-label={t("Disconnect: {client}", { client })} onClick={onClick}>{t("Disconnect")}</Button>;
+  return connection.user ? <IfChangeable id={connection.user}>{button}</IfChangeable> : button;
 }

@@ -44,7 +44,7 @@ export function KeptPage() {
       <Loaded query={list}>
         {({ items, total }) => total === 0 ? <Empty title={words ? t("Nothing matches") : t("There are no retained mailboxes")} /> : (
           <>
-            <Listing label={t("Retained mailboxes")} rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
+            <Listing label={t("Retained mailboxes")} rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined} canOpen={(one) => one.changeable !== false}
               columns={[
                 { title: t("Mailbox"), cell: (one) => one.mail },
                 { title: t("Name"), cell: (one) => (one.removed ? one.display_name || "—" : t("unknown (the address is inferred)")) },

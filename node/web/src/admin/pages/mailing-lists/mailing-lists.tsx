@@ -8,6 +8,7 @@ import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { type Column, Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
+import { ForAccount, IfChangeable } from "../../parts/permissions";
 import { MembersDialog } from "./members";
 import { OptionsDialog } from "./options";
 import { PostsDialog } from "./posts";
@@ -29,7 +30,7 @@ export function MailingListsPage() {
       cell: (list) => (
         <Group gap="xs">
           <Button variant="default" size="xs" onClick={() => setDialog({ kind: "members", list })}>{t("Members")}</Button>
-          {changeAccounts && <Button variant="default" size="xs" onClick={() => setDialog({ kind: "posts", list })}>{t("Held posts")}</Button>}
+          <IfChangeable id={list.id}><Button variant="default" size="xs" onClick={() => setDialog({ kind: "posts", list })}>{t("Held posts")}</Button></IfChangeable>
         </Group>
       ),
     },
@@ -42,8 +43,8 @@ export function MailingListsPage() {
           ? <Empty title={t("There are no mailing lists")} />
           : <Listing label={t("Mailing lists")} columns={columns} rows={items} rowKey={(list) => list.id} onOpen={(list) => setDialog({ kind: "options", list })} />)}
       </Loaded>
-      {dialog?.kind === "options" && <OptionsDialog before={dialog.list} close={close} />}
-      {dialog?.kind === "members" && <MembersDialog list={dialog.list} close={close} />}
+      {dialog?.kind === "options" && (dialog.list ? <ForAccount id={dialog.list.id}><OptionsDialog before={dialog.list} close={close} /></ForAccount> : <OptionsDialog close={close} />)}
+      {dialog?.kind === "members" && <ForAccount id={dialog.list.id}><MembersDialog list={dialog.list} close={close} /></ForAccount>}
       {dialog?.kind === "posts" && <PostsDialog list={dialog.list} close={close} />}
     </Page>
   );

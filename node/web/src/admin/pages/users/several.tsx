@@ -102,8 +102,8 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
         <ProtocolChanges value={form.protocols} set={(protocols) => set({ protocols })} />
       </SimpleGrid>
       <Stack>
-        <People title={t("Groups to join")} add={t("Add to a group")} none={t("No groups selected")} kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />
-        <People title={t("Groups to leave")} add={t("Remove from a group")} none={t("No groups selected")} kinds={["group"]} people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
+        <People title={t("Groups to join")} add={t("Add to a group")} none={t("No groups selected")} kinds={["group"]} changeableOnly people={form.join} set={(join) => set({ join })} readOnly={busy} />
+        <People title={t("Groups to leave")} add={t("Remove from a group")} none={t("No groups selected")} kinds={["group"]} changeableOnly people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
       </Stack>
       <BulkStatus action={action} failedTitle={failedTitle} />
     </Editor>
