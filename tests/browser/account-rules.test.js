@@ -62,3 +62,21 @@ scenario("a rule is previewed and saved, and an exception from it is removed", a
   await expect(row).toContainText(/5000\s*Rule 1/);
   await assertAccessible(page);
 });
+
+scenario("a folder keeps its retention period while a longer name is typed in another row", async () => {
+  await api("POST", "/sources/scim", { name: "okta" });
+  const { page } = await openConsole(browser, { path: "/sources", title: "Directories" });
+  await page.getByRole("button", { name: "okta", exact: true }).click();
+  const dialog = page.getByRole("dialog", { name: "okta" });
+  await dialog.getByRole("button", { name: "Add a rule" }).click();
+  await dialog.getByRole("switch", { name: "Set retention periods" }).check();
+  const [names, days] = ["Folder", "Days"].map((label) => dialog.getByLabel(label, { exact: true }));
+  await dialog.getByRole("button", { name: "Add a folder" }).click();
+  await names.fill("Lists");
+  await days.fill("3650");
+  await dialog.getByRole("button", { name: "Add a folder" }).click();
+  await names.nth(1).pressSequentially("Lists/News");
+  await expect(names.nth(1)).toHaveValue("Lists/News");
+  await expect(names.first()).toHaveValue("Lists");
+  await expect(days.first()).toHaveValue("3650");
+});

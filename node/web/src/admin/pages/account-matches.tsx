@@ -24,6 +24,16 @@ const PAGE_SIZE = 100;
 const otherOf = (match: Match) => match.new ?? match.contacts[0];
 const keyOf = (match: Match) => `${match.keep.id} ${otherOf(match).id}`;
 
+/** Returns the pairs of as many whole matches as one request takes. The others stay in the list. */
+function pairsOfOneRequest(matches: Match[]): Schemas["LinkPair"][] {
+  const pairs: Schemas["LinkPair"][] = [];
+  for (const match of matches) {
+    if (pairs.length + match.pairs.length > MAX_PAIRS) break;
+    pairs.push(...match.pairs);
+  }
+  return pairs;
+}
+
 function describeEvidence(evidence: Schemas["MatchEvidence"]): string {
   const texts: Record<Schemas["MatchEvidence"], string> = {
     same_entry: t("same entry"),
@@ -87,7 +97,10 @@ export function AccountMatchesPage(): ReactElement {
             label={t("Acquisition: old directory")}
             data={connections}
             value={from}
-            onChange={setFrom}
+            onChange={(id) => {
+              setFrom(id);
+              if (id === into) setInto(null);
+            }}
             clearable
           />
           <Select
@@ -146,7 +159,7 @@ function Matches({ items }: { items: Match[] }): ReactElement {
           <Group>
             <Button
               disabled={chosen.length === 0}
-              onClick={() => setPairs(chosen.flatMap((match) => match.pairs).slice(0, MAX_PAIRS))}
+              onClick={() => setPairs(pairsOfOneRequest(chosen))}
             >
               {t("Preview the selected matches ({n})", { n: chosen.length })}
             </Button>
@@ -206,7 +219,10 @@ function Matches({ items }: { items: Match[] }): ReactElement {
           busy={dismiss.isPending}
           error={dismiss.error}
           onConfirm={() => dismiss.mutate(dismissed)}
-          onClose={() => setDismissed(undefined)}
+          onClose={() => {
+            dismiss.reset();
+            setDismissed(undefined);
+          }}
         >
           <Text>
             {t(

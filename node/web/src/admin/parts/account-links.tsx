@@ -1,6 +1,6 @@
 // The dialogs that link accounts to directory entries, merge them, and make them local.
 import { Alert, Button, Checkbox, Code, Stack, Text } from "@mantine/core";
-import { useQuery } from "@tanstack/react-query";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
@@ -285,22 +285,28 @@ export function MakeLocalDialog({
     queryFn: () => send({ ...of, enable, dry_run: true }),
     ...ONCE,
   });
-  const convert = useChange(async (ids: string[]) => {
-    for (let start = 0; start < ids.length; start += MAX_LOCAL_ACCOUNTS) {
-      const results = await send({
-        accounts: ids.slice(start, start + MAX_LOCAL_ACCOUNTS),
-        enable,
-        must_change: mustChange,
-      });
-      setDone((earlier) => [...earlier, ...results]);
-    }
+  const queries = useQueryClient();
+  const convert = useMutation({
+    mutationFn: async (ids: string[]) => {
+      for (let start = 0; start < ids.length; start += MAX_LOCAL_ACCOUNTS) {
+        const results = await send({
+          accounts: ids.slice(start, start + MAX_LOCAL_ACCOUNTS),
+          enable,
+          must_change: mustChange,
+        });
+        setDone((earlier) => [...earlier, ...results]);
+      }
+    },
+    // After an error, the earlier parts have been converted all the same.
+    onSettled: () => void queries.invalidateQueries(),
   });
   const ids = preview.data?.map((result) => result.account.id) ?? [];
   return (
     <Editor
       title={t("Make local")}
       opened
-      onClose={close}
+      // The passwords that have not arrived yet would be lost.
+      onClose={() => !convert.isPending && close()}
       keep
       save={t("Make local")}
       busy={convert.isPending}
@@ -310,7 +316,9 @@ export function MakeLocalDialog({
       {done.length > 0 ? (
         <Stack>
           <Alert color="orange" variant="light" role="status">
-            {t("Copy the passwords now. They are shown only once.")}
+            {convert.isPending
+              ? t("{done} of {total} processed", { done: done.length, total: ids.length })
+              : t("Copy the passwords now. They are shown only once.")}
           </Alert>
           <LocalResults results={done} />
         </Stack>

@@ -12,13 +12,13 @@ import {
 } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import type { ReactElement } from "react";
+import { type ReactElement, useState } from "react";
 
 import { useBase } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
-import { useDraft, useSection } from "../../shared/parts/form";
+import { useDraft, useSaveBlocker, useSection } from "../../shared/parts/form";
 import { LeaverList, STEP_LABELS, type StepKind } from "./leaver-timeline";
 
 type Policy = Schemas["DomainLeaverPolicy"];
@@ -100,18 +100,7 @@ function PolicyFields({
               onChange={(e) => setDays(step, e.currentTarget.checked ? usual : undefined)}
             />
             {daysOf(step) !== undefined && (
-              <NumberInput
-                aria-label={t("Days until: {step}", { step: STEP_LABELS[step] })}
-                w={96}
-                min={min}
-                max={MAX_DAYS}
-                allowDecimal={false}
-                allowNegative={false}
-                value={daysOf(step)}
-                onChange={(value) => {
-                  if (typeof value === "number") setDays(step, value);
-                }}
-              />
+              <Days step={step} min={min} days={daysOf(step)} set={(days) => setDays(step, days)} />
             )}
           </Group>
         ))}
@@ -131,6 +120,33 @@ function PolicyFields({
         {changed && <Preview domain={domain} policy={policy} />}
       </Stack>
     </Fieldset>
+  );
+}
+
+/** An empty field blocks saving, because the policy still has the last digit that was deleted. */
+function Days(props: {
+  step: StepKind;
+  min: number;
+  days?: number;
+  set: (days: number) => void;
+}): ReactElement {
+  const [isEmpty, setEmpty] = useState(false);
+  const step = STEP_LABELS[props.step];
+  useSaveBlocker(isEmpty && t("Enter the number of days for “{step}”.", { step }));
+  return (
+    <NumberInput
+      aria-label={t("Days until: {step}", { step })}
+      w={96}
+      min={props.min}
+      max={MAX_DAYS}
+      allowDecimal={false}
+      allowNegative={false}
+      value={isEmpty ? "" : props.days}
+      onChange={(value) => {
+        setEmpty(value === "");
+        if (value !== "") props.set(Number(value));
+      }}
+    />
   );
 }
 

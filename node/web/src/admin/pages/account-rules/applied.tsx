@@ -6,7 +6,7 @@ import { type ReactElement, type ReactNode, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
-import { Confirm, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Confirm, Loaded } from "../../../shared/parts/feedback";
 import { type Column, Listing } from "../../../shared/parts/listing";
 import { useChange } from "../../../shared/parts/sharing/home";
 import { useRights } from "../../../shared/session";
@@ -32,9 +32,7 @@ export function AppliedRules({ id }: { id: string }): ReactElement {
     staleTime: 0,
   });
   const [dropping, setDropping] = useState<Value>();
-  const exempt = useChange((value: Value) =>
-    api("put", "/users/{id}/exceptions/{value}", { at: { id, value } }),
-  );
+  const [exempting, setExempting] = useState<Value>();
   const action = ({ origin, effective: { value } }: Setting): ReactNode => {
     const setting = VALUE_LABELS[value];
     if (origin === "exception") {
@@ -57,7 +55,7 @@ export function AppliedRules({ id }: { id: string }): ReactElement {
           size="compact-sm"
           variant="default"
           aria-label={t("Exempt the user: {setting}", { setting })}
-          onClick={() => exempt.mutate(value)}
+          onClick={() => setExempting(value)}
         >
           {t("Exempt the user")}
         </Button>
@@ -73,13 +71,13 @@ export function AppliedRules({ id }: { id: string }): ReactElement {
               "An exception is a value that was set for this user, or an exemption from the rules. It stays when the rules or the user’s entry change.",
             )}
           </Text>
-          <ProblemAlert error={exempt.error} />
           <Listing
             label={t("Account rules")}
             rows={settings.filter((row) => hasSeveralSites || row.effective.value !== "site")}
             rowKey={(row) => row.effective.value}
             columns={full ? [...COLUMNS, { title: t("Actions"), cell: action }] : COLUMNS}
           />
+          {exempting && <Exempt id={id} value={exempting} close={() => setExempting(undefined)} />}
           {dropping && (
             <DropException id={id} value={dropping} close={() => setDropping(undefined)} />
           )}
@@ -89,15 +87,37 @@ export function AppliedRules({ id }: { id: string }): ReactElement {
   );
 }
 
-function DropException({
-  id,
-  value,
-  close,
-}: {
+interface QuestionProps {
   id: string;
   value: Value;
   close: () => void;
-}): ReactElement {
+}
+
+function Exempt({ id, value, close }: QuestionProps): ReactElement {
+  const exempt = useChange(
+    () => api("put", "/users/{id}/exceptions/{value}", { at: { id, value } }),
+    close,
+  );
+  return (
+    <Confirm
+      opened
+      title={t("Exempt the user: {setting}", { setting: VALUE_LABELS[value] })}
+      action={t("Exempt the user")}
+      busy={exempt.isPending}
+      error={exempt.error}
+      onConfirm={() => exempt.mutate()}
+      onClose={close}
+    >
+      <Text>
+        {t("The rules no longer set this value for the user.")}
+        {value === "retention" &&
+          ` ${t("Mail that is older than the default periods will be deleted.")}`}
+      </Text>
+    </Confirm>
+  );
+}
+
+function DropException({ id, value, close }: QuestionProps): ReactElement {
   const drop = useChange(
     () => api("delete", "/users/{id}/exceptions/{value}", { at: { id, value } }),
     close,

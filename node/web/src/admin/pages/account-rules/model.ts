@@ -61,6 +61,14 @@ export function toRequest(draft: Rules): Rules {
   return { default_site: draft.default_site, rules: draft.rules?.map(tidy) };
 }
 
+export type FolderPeriod = [name: string, days: number];
+
+/** Returns the rows of the form. The typed ones apply while they stand for `folders`, in which two rows of one name are merged. */
+export function folderRows(folders: Retention["folders"], typed: FolderPeriod[]): FolderPeriod[] {
+  const isCurrent = JSON.stringify(Object.fromEntries(typed)) === JSON.stringify(folders ?? {});
+  return isCurrent ? typed : Object.entries(folders ?? {});
+}
+
 function describeRetention(retention: Retention): string {
   const periods = [
     ...RETENTION_FOLDERS.map(([key, label]) => [label, retention[key]] as const),

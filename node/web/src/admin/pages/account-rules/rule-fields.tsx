@@ -12,15 +12,23 @@ import {
   Textarea,
   TextInput,
 } from "@mantine/core";
-import type { ReactElement, ReactNode } from "react";
+import { type ReactElement, type ReactNode, useState } from "react";
 
 import type { Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
+import { useSaveBlocker } from "../../../shared/parts/form";
 import { useDomains } from "../../parts/accounts";
 import { GroupChoice } from "../../parts/group-choice";
 import { SiteSelect } from "../sites/site-select";
 import { useTemplates } from "../users/templates";
-import { type Retention, RETENTION_FOLDERS, type Rule, ruleKinds } from "./model";
+import {
+  type FolderPeriod,
+  folderRows,
+  type Retention,
+  RETENTION_FOLDERS,
+  type Rule,
+  ruleKinds,
+} from "./model";
 
 interface Fields<T> {
   value: T;
@@ -198,9 +206,17 @@ function Optional<T extends object>(props: {
 }
 
 function RetentionFields({ value, change }: Fields<Retention>): ReactElement {
-  const folders = Object.entries(value.folders ?? {});
-  const setFolders = (rows: [string, number][]) => change({ folders: Object.fromEntries(rows) });
-  const setFolder = (index: number, row: [string, number]) =>
+  const [typed, setTyped] = useState<FolderPeriod[]>([]);
+  const folders = folderRows(value.folders, typed);
+  const setFolders = (rows: FolderPeriod[]) => {
+    setTyped(rows);
+    change({ folders: Object.fromEntries(rows) });
+  };
+  useSaveBlocker(
+    folders.length > Object.keys(value.folders ?? {}).length &&
+      t("A rule has two retention periods for the same folder."),
+  );
+  const setFolder = (index: number, row: FolderPeriod) =>
     setFolders(folders.map((old, at) => (at === index ? row : old)));
   return (
     <>

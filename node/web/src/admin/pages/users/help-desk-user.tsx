@@ -10,6 +10,7 @@ import { DeviceList } from "../../../shared/parts/devices/list";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
+import { useChange } from "../../../shared/parts/sharing/home";
 import { useRights } from "../../../shared/session";
 import { ForAccount, usePermissions } from "../../parts/permissions";
 import { AppliedRules } from "../account-rules/applied";
@@ -110,7 +111,7 @@ function Actions({ user, permissions }: { user: User; permissions: Permissions }
   const at = { id: user.id };
   const [isResetting, setResetting] = useState(false);
   const [isReset, setReset] = useState(false);
-  const unlock = useMutation({ mutationFn: () => api("post", "/users/{id}/unlock", { at }) });
+  const unlock = useChange(() => api("post", "/users/{id}/unlock", { at }));
   const signOut = useMutation({ mutationFn: () => api("post", "/users/{id}/sign-out", { at }) });
   return (
     <>
