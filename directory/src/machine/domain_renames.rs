@@ -1,11 +1,13 @@
-//! Makes the addresses of accounts follow the name of their domain.
+//! Makes the addresses of accounts and the patterns of templates follow the name of their domain.
+
+use serde_json::Value;
 
 use super::{
     context::{CommandContext, CommandResult},
     rows,
 };
 use crate::{
-    Account, AccountKind, Domain, DomainRenames, Feature,
+    Account, AccountKind, DocumentSpace, Domain, DomainRenames, Feature,
     claim::{Claim, ClaimSpace},
 };
 
@@ -47,6 +49,24 @@ impl CommandContext<'_> {
                 let extra = self.renamed_addresses(&before, &extra, renames)?;
                 rows::put_extra_addresses(self.db, id, &extra)?;
                 self.save_account(Some(&before), Account { addresses, ..before.clone() })?;
+            }
+        }
+        self.rename_template_patterns(renames)
+    }
+
+    /// Templates are edited as plain JSON, because their type is not known to this crate.
+    fn rename_template_patterns(&mut self, renames: &DomainRenames) -> CommandResult<()> {
+        for (key, text) in rows::documents(self.db, DocumentSpace::Template)? {
+            let Ok(before) = serde_json::from_str::<Value>(&text) else { continue };
+            let mut template = before.clone();
+            let patterns = template.get_mut("addresses").and_then(Value::as_array_mut);
+            for pattern in patterns.into_iter().flatten() {
+                if let Some(new) = pattern.as_str().and_then(|old| renames.renamed(old.trim())) {
+                    *pattern = new.into();
+                }
+            }
+            if template != before {
+                self.write_document(DocumentSpace::Template, key, Some(template.to_string()))?;
             }
         }
         Ok(())
