@@ -5,6 +5,7 @@
 
 mod addresses;
 mod apply;
+mod empty_units;
 mod matcher;
 mod outcome;
 mod pattern;

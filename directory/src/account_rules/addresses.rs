@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::{AddressPattern, NameParts, RuleOutcome, RuleValue};
 use crate::{
-    AccountEntry, AccountId, AccountOriginView, AccountView, Directory, GeneratedAddress,
+    AccountEntry, AccountId, AccountOriginView, AccountView, Directory, DomainId, GeneratedAddress,
     HostedAddress, RuleAddressing, claim::DomainLookup, index::Index, name,
 };
 
@@ -122,25 +122,35 @@ fn is_numbered(address: &HostedAddress, wanted: &HostedAddress) -> bool {
     address.domain == wanted.domain && number.is_some_and(|number| number.parse::<u32>().is_ok())
 }
 
+/// Returns the addresses that `patterns` give a user of the domain `home`.
+pub(super) fn expand_patterns(
+    index: &Index,
+    user: &AccountView<'_>,
+    home: DomainId,
+    patterns: &[AddressPattern],
+) -> Vec<HostedAddress> {
+    let person = user.person();
+    let parts = NameParts { name: user.name, given: person.given_name, surname: person.surname };
+    let expand = |pattern: &AddressPattern| {
+        let domain = pattern.domain.unwrap_or(home);
+        let local = parts.expand(&pattern.local)?;
+        index.has_domain(domain).then_some(HostedAddress { domain, local })
+    };
+    patterns.iter().filter_map(expand).collect()
+}
+
 /// Expands the patterns of the rule, and then those of the template.
 fn wanted_addresses(
     index: &Index,
     user: &AccountView<'_>,
     outcome: &RuleOutcome,
 ) -> Vec<HostedAddress> {
-    let person = user.person();
-    let parts = NameParts { name: user.name, given: person.given_name, surname: person.surname };
     let home = outcome.home.unwrap_or(user.domain);
-    let expand = |pattern: &AddressPattern| {
-        let domain = pattern.domain.unwrap_or(home);
-        let local = parts.expand(&pattern.local)?;
-        index.has_domain(domain).then_some(HostedAddress { domain, local })
-    };
-    let mut wanted: Vec<_> = outcome.patterns().iter().filter_map(expand).collect();
+    let mut wanted = expand_patterns(index, user, home, outcome.patterns());
     let texts = outcome.template().into_iter().flat_map(|template| &template.addresses);
     let additional =
         texts.filter_map(|text| AddressPattern::parse(text, |host| index.domain_by_name(host)));
-    for address in additional.filter_map(|pattern| expand(&pattern)) {
+    for address in expand_patterns(index, user, home, &Vec::from_iter(additional)) {
         // The username precedes the addresses of a template, so that none of them becomes primary.
         if wanted.is_empty() {
             wanted.push((home, user.name.to_owned()).into());

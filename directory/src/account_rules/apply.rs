@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{AffectedAccounts, RuleSet, RuleSubject, addresses::is_held_by, nested_members};
+use super::{
+    AffectedAccounts, RuleSet, RuleSubject, addresses::is_held_by, empty_units::EmptyUnits,
+    nested_members,
+};
 use crate::{
     AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin, Actor, Change,
     ChangeError, Directory, DocumentKey, DocumentSpace, RuleAddressing,
@@ -49,6 +52,19 @@ impl Directory {
     }
 
     fn addressing_changes(&self, accounts: AffectedAccounts) -> Vec<Change> {
+        let mut empty_units = EmptyUnits::default();
+        self.pending_addressing(accounts)
+            .into_iter()
+            .filter(|(entry, rules)| !empty_units.hold_back(self, &entry.view(), rules))
+            .map(|(entry, rules)| Change::SetRuleAddressing { account: entry.id(), rules })
+            .collect()
+    }
+
+    /// Returns the users whose addressing must change, with the planned one.
+    pub(super) fn pending_addressing(
+        &self,
+        accounts: AffectedAccounts,
+    ) -> Vec<(AccountEntry, RuleAddressing)> {
         let entries: Vec<AccountEntry> = match accounts {
             AffectedAccounts::All => {
                 self.sources().iter().flat_map(|source| self.accounts_of(source.id)).collect()
@@ -65,11 +81,9 @@ impl Directory {
             Some((entry, outcome))
         };
         let users: Vec<_> = entries.into_iter().filter_map(evaluate).collect();
-        let planned = users.iter().map(|(entry, _)| entry).zip(self.plan_addressing(&users));
-        let pending = planned.filter(|(entry, rules)| self.is_pending(entry, rules));
-        pending
-            .map(|(entry, rules)| Change::SetRuleAddressing { account: entry.id(), rules })
-            .collect()
+        let planned = self.plan_addressing(&users);
+        let planned = users.into_iter().map(|(entry, _)| entry).zip(planned);
+        planned.filter(|(entry, rules)| self.is_pending(entry, rules)).collect()
     }
 
     /// Returns whether the planned addressing of an active user differs from the stored one, or

@@ -61,7 +61,7 @@ pub fn preview(
     }
     let mut warnings = Vec::from_iter(stored.err().map(|error| error.to_string()));
     warnings.extend(problems::of_references(directory, proposed.stored()));
-    warnings.extend(problems::unmatched(&proposed, &matches, |_| true));
+    warnings.extend(problems::unmatched(&proposed, |index| matches.get(index) == Some(&0)));
     warnings.extend(limited_templates(directory, &proposed));
     warnings.extend(consequences(&comparison.blocked, shorter_retention));
     let counts = counts.into_iter().map(|(value, accounts)| RuleChangeCount { value, accounts });

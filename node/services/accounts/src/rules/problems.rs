@@ -11,20 +11,10 @@ use crate::{sites::no_store_message, templates};
 pub fn problems(directory: &Directory, source: &SourceSpec) -> Vec<String> {
     // Unreadable rules have their own finding.
     let Ok(rules) = directory.account_rules(source.id) else { return Vec::new() };
-    let mut matches = vec![0; rules.stored().rules.len()];
-    if rules.stored().rules.iter().any(tests_unit) {
-        for account in directory.accounts_of(source.id).iter().filter_map(|entry| entry.account()) {
-            let outcome = directory.outcome_under(&account, &rules).unwrap_or_default();
-            count(&mut matches, outcome.matching());
-        }
-    }
+    let empty = directory.empty_unit_rules(source.id, &rules);
     let mut all = of_references(directory, rules.stored());
-    all.extend(unmatched(&rules, &matches, tests_unit));
+    all.extend(unmatched(&rules, |index| empty.contains(&index)));
     all
-}
-
-fn tests_unit(rule: &AccountRule) -> bool {
-    matches!(rule.condition, RuleCondition::OrganisationalUnit(_))
 }
 
 /// Counts an account for each rule that it matches.
@@ -36,15 +26,11 @@ pub(super) fn count(matches: &mut [usize], matching: &[usize]) {
     }
 }
 
-/// Describes the selected rules that no account matches.
-pub(super) fn unmatched(
-    rules: &RuleSet,
-    matches: &[usize],
-    is_selected: fn(&AccountRule) -> bool,
-) -> Vec<String> {
-    let counted = rules.stored().rules.iter().zip(matches).zip(1_usize..);
-    let unmatched = counted.filter(|((rule, count), _)| **count == 0 && is_selected(rule));
-    let describe = |((rule, _), number): ((&AccountRule, _), usize)| match &rule.condition {
+/// Describes the rules that no account matches. `is_unmatched` gets the index of a rule.
+pub(super) fn unmatched(rules: &RuleSet, is_unmatched: impl Fn(usize) -> bool) -> Vec<String> {
+    let numbered = rules.stored().rules.iter().zip(1_usize..);
+    let unmatched = numbered.filter(|(_, number)| is_unmatched(number - 1));
+    let describe = |(rule, number): (&AccountRule, usize)| match &rule.condition {
         RuleCondition::OrganisationalUnit(unit) => {
             format!("rule {number}: no account is in {unit}; it may have been renamed or moved")
         }
