@@ -149,7 +149,7 @@ impl DocumentSpace {
             Self::Addressing | Self::Forwarding => Some(Feature::AddressOwners),
             Self::FormerEntry | Self::MergedAccount => Some(Feature::AccountLinks),
             Self::DismissedMatch => Some(Feature::AccountLinks),
-            Self::RuleExceptions => Some(Feature::AccountRules),
+            Self::RuleExceptions | Self::RetentionHistory => Some(Feature::AccountRules),
             Self::Standby => Some(Feature::Standby),
             Self::LeaverSteps | Self::LeaverExemption | Self::Departure => {
                 Some(Feature::LeaverSteps)

@@ -159,7 +159,7 @@ pub use resolve::{
     DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep, SenderResolution,
 };
 pub use retained_mailbox::RetainedMailbox;
-pub use retention::{RetentionPolicy, RetentionScope};
+pub use retention::{RetentionHistory, RetentionPolicy, RetentionScope};
 pub use send_as::SendAs;
 pub use service_override::{ClientPort, ClientPorts, ServiceOverride};
 pub use settings::*;

@@ -3,15 +3,16 @@
 //! A user inherits unset values from the account rules and then from the domain, and a domain
 //! inherits them from the global policy.
 
+mod history;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{
-    Account, AccountId, AccountOrigin, AccountRule, Change, Directory, Document, DocumentSpace,
-    DomainId, UnreadableDocument,
-};
+pub use history::RetentionHistory;
+
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, UnreadableDocument};
 
 /// The scope of a [`RetentionPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,11 +82,44 @@ impl RetentionPolicy {
         }
     }
 
+    /// Returns a policy under which nothing is deleted earlier than under either of the two. Where
+    /// only one has a period, the longest of the other counts, because the folder tree decides which
+    /// of its periods applies there.
+    fn longest(self, other: Self) -> Self {
+        let bounds = (self.longest_period(), other.longest_period());
+        let merge = |one: Option<u32>, two: Option<u32>| {
+            one.or(two).map(|_| longer(one.unwrap_or(bounds.0), two.unwrap_or(bounds.1)))
+        };
+        let folders = self.folders.keys().chain(other.folders.keys()).filter_map(|name| {
+            let days = merge(self.folders.get(name).copied(), other.folders.get(name).copied())?;
+            Some((name.clone(), days))
+        });
+        Self {
+            recoverable_items: Some(self.recovery_days().max(other.recovery_days())),
+            junk: merge(self.junk, other.junk),
+            trash: merge(self.trash, other.trash),
+            sent: merge(self.sent, other.sent),
+            all: self.all.zip(other.all).map(|(one, two)| longer(one, two)),
+            folders: folders.collect(),
+        }
+    }
+
+    /// Returns the longest period of any folder, which is 0 if the mail of some never expires.
+    fn longest_period(&self) -> u32 {
+        let special = [self.junk, self.trash, self.sent].into_iter().flatten();
+        special.chain(self.folders.values().copied()).fold(self.all.unwrap_or(0), longer)
+    }
+
     /// Returns the number of days for which deleted items stay recoverable. 0 means that they are
     /// erased immediately.
     pub fn recovery_days(&self) -> u32 {
         self.recoverable_items.unwrap_or(Self::DEFAULT_RECOVERY_DAYS).min(Self::MAX_RECOVERY_DAYS)
     }
+}
+
+/// Returns the longer of two expiry periods, of which 0 is unlimited.
+fn longer(one: u32, other: u32) -> u32 {
+    if one == 0 || other == 0 { 0 } else { one.max(other) }
 }
 
 impl Directory {
@@ -108,28 +142,18 @@ impl Directory {
 
     /// Returns the effective policy for the mailbox of a user or room, or for a retained mailbox.
     pub fn retention(&self, owner: AccountId) -> Result<RetentionPolicy, UnreadableDocument> {
-        let domain = match self.read(|index| index.view(owner).map(|account| account.domain)) {
-            None => self.retained_mailbox(owner)?.and_then(|retained| retained.domain),
-            domain => domain,
+        let of_domain = |domain| self.domain_retention(domain);
+        let inherited = match self.account(owner) {
+            Some(account) => {
+                self.inherited_retention(&account, self.environment().clock.now(), of_domain)?
+            }
+            None => match self.retained_mailbox(owner)?.and_then(|retained| retained.domain) {
+                Some(domain) => of_domain(domain)?,
+                None => self.configured_retention(RetentionScope::All)?,
+            },
         };
-        let inherited = match domain {
-            Some(domain) => self.domain_retention(domain)?,
-            None => self.configured_retention(RetentionScope::All)?,
-        };
-        let inherited = self.rule_outcome(owner)?.retention_over(inherited);
         let own = self.configured_retention(RetentionScope::User(owner))?;
         Ok(RetentionPolicy { recoverable_items: None, ..own }.with_defaults(inherited))
-    }
-
-    /// Returns whether no mail expires in a mailbox, because its owner has left and the account rules
-    /// can decide its retention. Leaver scripts clear the groups and move the entry, so the rules no
-    /// longer tell which periods applied.
-    pub fn is_expiry_suspended(&self, owner: &Account) -> bool {
-        let AccountOrigin::Mapped { source, .. } = owner.origin else { return false };
-        let decides = |rule: &AccountRule| rule.retention.is_some() || rule.domain.is_some();
-        let rules = self.account_rules(source).ok();
-        owner.has_left(self.environment().clock.now())
-            && rules.is_none_or(|rules| rules.stored().rules.iter().any(decides))
     }
 
     /// Returns the number of days for which items deleted from this mailbox stay recoverable. 0
@@ -137,5 +161,29 @@ impl Directory {
     pub fn recovery_days(&self, owner: AccountId) -> u32 {
         self.retention(owner)
             .map_or(RetentionPolicy::MAX_RECOVERY_DAYS, |policy| policy.recovery_days())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn longest_policy_shortens_no_period_of_either() {
+        let policy = |json: &str| serde_json::from_str::<RetentionPolicy>(json).unwrap();
+        for (one, other, expected) in [
+            (r#"{"all":90}"#, r#"{"all":30}"#, r#"{"bin":30,"all":90}"#),
+            (r#"{"all":0,"bin":365}"#, r#"{"all":30}"#, r#"{"bin":365,"all":0}"#),
+            (r#"{"junk":7}"#, r#"{"junk":7,"all":30}"#, r#"{"bin":30,"junk":7}"#),
+            (r#"{"all":90}"#, r#"{"sent":7}"#, r#"{"bin":30,"sent":90}"#),
+            (
+                r#"{"all":30,"folders":{"Cases":900}}"#,
+                r#"{"all":30,"folders":{"Cases/Old":7}}"#,
+                r#"{"bin":30,"all":30,"folders":{"Cases":900,"Cases/Old":900}}"#,
+            ),
+        ] {
+            assert_eq!(policy(one).longest(policy(other)), policy(expected), "{one} {other}");
+            assert_eq!(policy(other).longest(policy(one)), policy(expected), "{other} {one}");
+        }
     }
 }

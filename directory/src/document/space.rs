@@ -295,6 +295,8 @@ document_spaces! {
     LeaverExemption: "leaver exemption", "exemption from the leaver policy", Account;
     /// A [`crate::Departure`], which can outlive the user. Key: account.
     Departure: "departure", "departure", Nothing;
+    /// A [`crate::RetentionHistory`], which can outlive the user. Key: account.
+    RetentionHistory: "retention history", "retention history", Nothing;
 }
 
 impl DocumentSpace {
@@ -315,7 +317,7 @@ impl DocumentSpace {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
-            || matches!(self, Self::RemovedEvent)
+            || matches!(self, Self::RemovedEvent | Self::RetentionHistory)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
     }
 

@@ -123,6 +123,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Appearance => {
             vec![json::<directory::Appearance>(""), json::<String>("/logo")]
         }
+        DocumentSpace::RetentionHistory => vec![json::<directory::RetentionHistory>("")],
         DocumentSpace::Retention => vec![json::<directory::RetentionPolicy>("")],
         DocumentSpace::RetainedMailbox => {
             vec![json::<directory::RetainedMailbox>(""), json::<directory::StoreId>("/store")]

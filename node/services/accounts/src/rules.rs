@@ -8,9 +8,11 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use posthouse_api_types::{AccountRulesView, InvalidField, UserRulesView};
 use posthouse_directory::{
-    AccountOrigin, AccountRules, AffectedAccounts, Change, Directory, RuleValue, SourceId,
+    AccountOrigin, AccountRules, AffectedAccounts, Change, Directory, RuleSet, RuleValue, SourceId,
     SourceSpec,
 };
 use uuid::Uuid;
@@ -39,8 +41,10 @@ pub async fn set(
     check(directory, &rules)?;
     let text = format!("changed the account rules of the directory connection {}", source.name);
     let changes = vec![Change::put_unless_default(source.id, &rules), Change::Audit(text)];
+    let accepted = directory.accept_retention(source.id, &Arc::new(RuleSet::from(rules.clone())));
     directory.change(context.caller.actor.clone(), Change::All(changes)).await?;
     directory.follow_account_rules(AffectedAccounts::All).await;
+    directory.store_retention_histories(accepted).await?;
     Ok(form::view(directory, &rules))
 }
 

@@ -93,13 +93,13 @@ impl ExpiryRunner<'_> {
         stored.and_then(|stored| serde_json::from_slice(&stored).ok()).unwrap_or_default()
     }
 
-    /// Returns whether a run is due and at least one rule expires mail.
+    /// Returns whether a run is due. Runs are needed if a policy expires mail, and to record the
+    /// periods of account rules before they end.
     pub fn is_due(&self) -> bool {
         let directory = self.directory;
         self.last_run().at.abs_diff(self.now.0) >= RUN_INTERVAL_MS
             && (directory.get_all::<RetentionPolicy>().iter().any(|(_, rules)| expires_mail(rules))
-                || directory
-                    .has_account_rule(|rule| rule.retention.as_ref().is_some_and(expires_mail)))
+                || directory.has_account_rule(|rule| rule.retention.is_some()))
     }
 
     fn save_run(&self, run: &ExpiryRun) -> Change {
@@ -128,6 +128,7 @@ impl ExpiryRunner<'_> {
         should_continue: &(dyn Fn() -> bool + Sync),
     ) -> Result<ExpiryRun, RetentionError> {
         let mut run = ExpiryRun { at: self.now.0, ..ExpiryRun::default() };
+        self.directory.record_retention(self.now).await?;
         for account in self.directory.users() {
             if !should_continue() {
                 return Ok(run);
@@ -153,13 +154,12 @@ impl ExpiryRunner<'_> {
 
     fn rules(&self, account: &Account) -> Result<RetentionPolicy, UnreadableDocument> {
         // The entry may have changed since the run listed it, and the rules see its present state.
-        let present = self.directory.account(account.id);
-        let Some(account) = present.filter(|one| !self.directory.is_expiry_suspended(one)) else {
+        let Some(account) = self.directory.account(account.id) else {
             return Ok(RetentionPolicy::default());
         };
         let own = self.directory.configured_retention(RetentionScope::User(account.id))?;
-        let of_domain = self.directory.domain_retention(account.domain)?;
-        let general = self.directory.rule_outcome(account.id)?.retention_over(of_domain);
+        let of_domain = |domain| self.directory.domain_retention(domain);
+        let general = self.directory.inherited_retention(&account, self.now, of_domain)?;
         Ok(effective_policy(&account, own, general))
     }
 

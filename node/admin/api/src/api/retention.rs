@@ -75,8 +75,9 @@ impl RetentionTarget {
         context: &HttpContext,
         account: &posthouse_directory::Account,
     ) -> Result<Self, Problem> {
-        let of_domain = context.directory.domain_retention(account.domain)?;
-        let mut inherited = context.directory.rule_outcome(account.id)?.retention_over(of_domain);
+        let of_domain = |domain| context.directory.domain_retention(domain);
+        let now = context.env.clock.now();
+        let mut inherited = context.directory.inherited_retention(account, now, of_domain)?;
         if account.is_public() {
             inherited = RetentionPolicy {
                 recoverable_items: inherited.recoverable_items,

@@ -46,20 +46,17 @@ fn keep_retention(
 ) -> Result<Option<Change>, AccountError> {
     let scope = RetentionScope::User(account.id);
     let own = directory.configured_retention(scope)?;
-    let effective = directory.retention(account.id)?;
-    let effective = RetentionPolicy { recoverable_items: None, ..effective };
-    let kept = if directory.is_expiry_suspended(account) {
-        let never = |days: Option<u32>| days.map(|_| 0);
-        RetentionPolicy {
-            recoverable_items: None,
-            junk: never(effective.junk),
-            trash: never(effective.trash),
-            sent: never(effective.sent),
-            all: never(effective.all),
-            folders: effective.folders.into_keys().map(|name| (name, 0)).collect(),
-        }
-    } else {
-        own.clone().with_defaults(outcome.retention_over(RetentionPolicy::default()))
+    let kept = own.clone().with_defaults(outcome.retention_over(RetentionPolicy::default()));
+    // An own value would override the longer periods that are still in force.
+    let mut effective = directory.retention(account.id)?;
+    effective.folders.retain(|name, _| kept.folders.contains_key(name));
+    let kept = RetentionPolicy {
+        recoverable_items: None,
+        junk: kept.junk.and(effective.junk),
+        trash: kept.trash.and(effective.trash),
+        sent: kept.sent.and(effective.sent),
+        all: kept.all.map(|_| effective.all.unwrap_or(0)),
+        folders: effective.folders,
     };
     Ok((kept != own).then(|| kept.set(scope)))
 }

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use posthouse_api_types::{
     AccountRulesPreview, AccountRulesView, RuleExemptionsInput, SettingOrigin, Template,
     UserSetting,
@@ -5,7 +7,7 @@ use posthouse_api_types::{
 use posthouse_auth::Service;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountSite, AffectedAccounts, Change,
-    DeliveryTarget, DocumentSpace, DomainId, GroupInfo, NodeInfo, Person, RetentionPolicy,
+    DeliveryTarget, DocumentSpace, Domain, DomainId, GroupInfo, NodeInfo, Person, RetentionPolicy,
     RetentionScope, Rights, RuleSubject, RuleValue, RuleWatch, SourceId, SourceKind, SourceSpec,
     SourceState, StoreId, StoreInfo, SyncBatch, TimeRange, User, key, new_id,
 };
@@ -115,6 +117,22 @@ impl Company {
 
     fn account(&self, number: u8) -> Account {
         (*self.node.directory.account(id(number)).unwrap()).clone()
+    }
+
+    /// Returns the period for all folders that a user inherits in `days` days, after a run then.
+    async fn period_after(&self, number: u8, days: u64) -> Option<u32> {
+        let directory = &self.node.directory;
+        let now = self.node.env.clock.now().after(Duration::from_hours(days * 24));
+        directory.record_retention(now).await.unwrap();
+        let of_domain = |domain| directory.domain_retention(domain);
+        directory.inherited_retention(&self.account(number), now, of_domain).unwrap().all
+    }
+
+    /// Returns the entry of a user in another organisational unit.
+    fn user_in(&self, number: u8, unit: &str) -> Account {
+        let dn = format!("CN=u{number},OU={unit},DC=ad,DC=test");
+        let origin = AccountOrigin::Mapped { source: self.source.id, key: vec![number], dn };
+        Account { origin, ..self.user(number, "Anna", "Berg") }
     }
 
     fn primary(&self, number: u8) -> String {
@@ -371,6 +389,9 @@ async fn misplaced_mailboxes_move_only_within_the_schedule() {
         assert_eq!(due_moves(directory, &actor()).len(), expected, "{times}");
         assert!(stranded(directory).is_empty());
     }
+    company.set(json!([{"kind": "ou", "value": "OU=Gone,DC=ad,DC=test", "site": "main"}])).await;
+    assert_eq!((due_moves(directory, &actor()).len(), stranded(directory)), (0, vec![id(1)]));
+    company.set(json!([])).await;
     node.change(Change::All(due_moves(directory, &actor()))).await;
     assert!(due_moves(directory, &actor()).is_empty());
 }
@@ -382,9 +403,7 @@ async fn rules_of_a_removed_connection_pass_only_to_a_successor_without_rules() 
     let template = company.template(json!({"name": "t"})).await;
     company.set(json!([{"kind": "everyone", "template": template, "retention": {"all": 0}}])).await;
     company.sync(vec![company.user(1, "Anna", "Berg")]).await;
-    assert!(!directory.is_expiry_suspended(&company.account(1)));
     company.node.change(Change::RemoveSource(company.source.id)).await;
-    assert!(directory.is_expiry_suspended(&company.account(1)));
     templates::remove(&company.admin, template).await.unwrap();
 
     let successor = SourceSpec { id: SourceId(new_id()), ..company.source.clone() };
@@ -405,10 +424,11 @@ async fn local_user_keeps_the_values_of_the_rules() {
         "protocols": {"pop3": false}});
     let template = company.template(template).await;
     let users = [1, 2].map(|number| company.user(number, "Anna", "Berg"));
-    company.sync(users.into_iter().chain([company.group(20, &[1])]).collect()).await;
+    company.sync(users.into_iter().chain([company.group(20, &[1, 2])]).collect()).await;
     let rule = json!({"kind": "group", "value": id(20).0, "template": template,
         "retention": {"all": 3650}});
-    company.set(json!([rule])).await;
+    company.set(json!([rule, {"kind": "everyone", "retention": {"all": 60}}])).await;
+    company.sync(vec![company.group(20, &[1])]).await;
     let leaver = (id(2), SourceState::Removed.reason().to_owned());
     node.change(company.batch(Vec::new(), vec![leaver])).await;
 
@@ -419,7 +439,7 @@ async fn local_user_keeps_the_values_of_the_rules() {
         assert_eq!(result.converted, [posthouse_api_types::ConvertedSetting::RuleValues]);
     }
     assert_eq!(company.account(1).origin, AccountOrigin::Local);
-    assert_eq!([1, 2].map(|one| directory.retention(id(one)).unwrap().all), [Some(3650), Some(0)]);
+    assert_eq!([1, 2].map(|one| directory.retention(id(one)).unwrap().all), [Some(3650); 2]);
     assert_eq!(directory.quota(&company.account(1)), (Some(1000), None));
     assert!(directory.mail_limits(id(1)).unwrap().own_domain_only);
     assert!(node.auth.disabled_services(id(1)).contains(Service::Pop3));
@@ -440,5 +460,129 @@ async fn domain_that_a_rule_names_is_in_use() {
         company.set(json!([rule])).await;
         let result = crate::domain_names::check_removal(directory, &other);
         assert_eq!(result.is_err(), is_used, "{rule}");
+    }
+}
+
+#[tokio::test]
+async fn only_an_administrator_shortens_retention_at_once() {
+    #[derive(Clone, Copy, Debug)]
+    enum Event {
+        LosesGroup,
+        Becomes(SourceState),
+        RulesDeleted,
+        RulesUnreadable,
+        ConnectionRemoved,
+        OtherRulesApply,
+        MovesToOtherDomain,
+        DaysPass(u64),
+    }
+    use Event::*;
+    use SourceState::{Disabled, Shared};
+
+    // The expected periods are those at first, and after the grace period.
+    let cases: [(&[Event], [u32; 2]); 10] = [
+        (&[LosesGroup], [3650, 60]),
+        (&[LosesGroup, DaysPass(0), Becomes(Disabled)], [3650, 3650]),
+        (&[LosesGroup, DaysPass(0), Becomes(Shared)], [3650, 3650]),
+        (&[LosesGroup, DaysPass(0), DaysPass(31), Becomes(Disabled)], [60, 60]),
+        (&[Becomes(Disabled), LosesGroup, RulesDeleted], [3650, 3650]),
+        (&[RulesDeleted], [60, 60]),
+        (&[OtherRulesApply], [3650, 90]),
+        (&[RulesUnreadable, ConnectionRemoved], [3650, 3650]),
+        (&[RulesDeleted, MovesToOtherDomain], [60, 30]),
+        (&[LosesGroup, DaysPass(0), RulesDeleted], [3650, 60]),
+    ];
+    let all = |days| RetentionPolicy { all: Some(days), ..RetentionPolicy::default() };
+    for (events, expected) in cases {
+        let company = Company::start().await;
+        let (node, source) = (&company.node, company.source.id);
+        node.change(all(60).set(RetentionScope::All)).await;
+        node.change(all(30).set(RetentionScope::Domain(OTHER))).await;
+        company.sync(vec![company.user(1, "Anna", "Berg"), company.group(20, &[1])]).await;
+        company
+            .set(json!([{"kind": "group", "value": id(20).0, "retention": {"all": 3650}}]))
+            .await;
+        let store_rules = async |text: String| {
+            let (space, key) = (DocumentSpace::SiteRules, source.0.as_bytes().to_vec());
+            node.change(Change::PutDocument { space, key, value: Some(text) }).await;
+        };
+        for event in events {
+            match *event {
+                LosesGroup => company.sync(vec![company.group(20, &[])]).await,
+                Becomes(state) => {
+                    node.change(Change::SetState { account: id(1), state: state.encode() }).await;
+                }
+                RulesDeleted => company.set(json!([])).await,
+                RulesUnreadable => store_rules("{".into()).await,
+                ConnectionRemoved => {
+                    node.change(Change::RemoveSource(source)).await;
+                }
+                OtherRulesApply => {
+                    let rule = json!({"condition": "everyone", "retention": {"all": 90}});
+                    store_rules(json!({"rules": [rule]}).to_string()).await;
+                }
+                MovesToOtherDomain => {
+                    let rule = json!({"condition": "everyone", "domain": {"fixed": OTHER.0}});
+                    store_rules(json!({"rules": [rule]}).to_string()).await;
+                    node.directory.apply_account_rules(AffectedAccounts::All).await.unwrap();
+                }
+                DaysPass(days) => {
+                    company.period_after(1, days).await;
+                }
+            }
+        }
+        let periods = [company.period_after(1, 0).await, company.period_after(1, 31).await];
+        assert_eq!(periods, expected.map(Some), "{events:?}");
+    }
+}
+
+#[tokio::test]
+async fn users_of_a_renamed_unit_keep_their_domain_and_addresses() {
+    for (value, setting, ruled) in [
+        ("domain", json!(OTHER.0), "u1@other.test".to_owned()),
+        ("addresses", json!(["sales-{name}"]), address("sales-u1")),
+    ] {
+        let company = Company::start().await;
+        company.sync((1..=8).map(|one| company.user_in(one, "Sales")).collect()).await;
+        let rule = json!({"kind": "ou", "value": "OU=Sales,DC=ad,DC=test", value: setting});
+        company.set(json!([rule, {"kind": "everyone", "addresses": ["{name}"]}])).await;
+        company.sync(vec![company.user_in(2, "Staff")]).await;
+        assert_eq!(company.primary(2), address("u2"), "one user is transferred");
+        let removed = (id(3), SourceState::Removed.reason().to_owned());
+        company.node.change(company.batch(Vec::new(), vec![removed])).await;
+
+        company.sync([1, 4, 5, 6, 7, 8].map(|one| company.user_in(one, "Trade")).into()).await;
+        company.sync(vec![company.user_in(1, "Trade")]).await;
+        assert_eq!(company.primary(1), ruled);
+        assert_eq!(problems(&company.node.directory, &company.source).len(), 1);
+
+        let rule = json!({"kind": "ou", "value": "OU=Staff,DC=ad,DC=test", value: setting});
+        company.set(json!([rule, {"kind": "everyone", "addresses": ["{name}"]}])).await;
+        assert_eq!(company.primary(1), address("u1"), "the rule is changed");
+        company.sync(vec![company.user_in(2, "Trade")]).await;
+        assert_eq!(company.primary(2), address("u2"), "the only user is transferred");
+    }
+}
+
+#[tokio::test]
+async fn rules_and_templates_follow_a_renamed_domain() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    let template = json!({"name": "t", "addresses": ["{g}{surname}@other.test"]});
+    let template = company.template(template).await;
+    let rule = json!({"kind": "everyone", "template": template, "domain": OTHER.0,
+        "addresses": ["{given}@other.test"]});
+    company.set(json!([rule])).await;
+    // The first change leaves the former name as an alias, and the second one removes it.
+    for _ in 0..2 {
+        let (name, aliases, description) = ("new.test".into(), Vec::new(), String::new());
+        let domain = Domain { id: OTHER, name, aliases, primary: false, description };
+        company.node.change(Change::PutDomain(domain)).await;
+        let stored = directory.get::<Template>(template).unwrap().unwrap();
+        assert_eq!(stored.addresses, ["{g}{surname}@new.test"]);
+    }
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    for local in ["u1", "anna", "aberg"] {
+        assert!(company.reaches(&format!("{local}@new.test"), 1), "{local}");
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use posthouse_archive::MailboxHolds;
-use posthouse_directory::{Account, RetentionPolicy, RetentionScope};
+use posthouse_directory::{Account, DomainId, RetentionPolicy, RetentionScope, UnreadableDocument};
 use posthouse_store::MailboxId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -61,19 +61,17 @@ impl ExpiryRunner<'_> {
             true => Ok(proposed.clone()),
             false => self.directory.configured_retention(level),
         };
+        let of_domain = |domain: DomainId| -> Result<RetentionPolicy, UnreadableDocument> {
+            Ok(set(RetentionScope::Domain(domain))?.with_defaults(set(RetentionScope::All)?))
+        };
         let with_policy = |account: Account| {
-            let levels = [
-                RetentionScope::User(account.id),
-                RetentionScope::Domain(account.domain),
-                RetentionScope::All,
-            ];
-            let [own, domain, all] = levels.contains(&scope).then(|| levels.map(set))?;
+            let user = RetentionScope::User(account.id);
+            let levels = [user, RetentionScope::Domain(account.domain), RetentionScope::All];
             // Nothing expires in a mailbox that an unreadable policy covers.
-            let outcome = self.directory.rule_outcome(account.id).ok()?;
-            let general = outcome.retention_over(domain.ok()?.with_defaults(all.ok()?));
-            let rules = effective_policy(&account, own.ok()?, general);
-            let expires = expires_mail(&rules) && !self.directory.is_expiry_suspended(&account);
-            expires.then_some((account, rules))
+            let own = levels.contains(&scope).then(|| set(user))?.ok()?;
+            let general = self.directory.inherited_retention(&account, self.now, of_domain).ok()?;
+            let rules = effective_policy(&account, own, general);
+            expires_mail(&rules).then_some((account, rules))
         };
         let all: Vec<(Account, RetentionPolicy)> =
             self.directory.users().filter_map(with_policy).collect();

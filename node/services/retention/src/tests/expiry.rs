@@ -297,7 +297,7 @@ async fn previews_count_the_recoverable_items_that_would_be_purged() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn account_rules_decide_expiry_and_their_leavers_keep_all_mail() {
+async fn account_rules_decide_expiry_and_leavers_keep_their_former_periods() {
     use posthouse_directory::{
         AccountOrigin, AccountRule, AccountRules, RuleAttribute, RuleCondition, SourceId,
         SourceState,
@@ -319,7 +319,7 @@ async fn account_rules_decide_expiry_and_their_leavers_keep_all_mail() {
     for (name, department, has_left, kept) in [
         ("anna", Some("Legal"), false, "INBOX:1 Trash:1"),
         ("ben", Some("Sales"), false, ""),
-        ("carl", Some(""), true, "INBOX:1 Trash:1"),
+        ("carl", Some("Legal"), true, "INBOX:1 Trash:1"),
         ("local", None, true, "INBOX:1"),
     ] {
         let mut user = fixture.user(name).await;
@@ -329,14 +329,21 @@ async fn account_rules_decide_expiry_and_their_leavers_keep_all_mail() {
             fixture.change(Change::PutAccount(Box::new(user.clone()))).await;
         }
         if has_left {
+            fixture.expire().await;
+            if let AccountKind::User(own) = &mut user.kind {
+                own.person.department.clear();
+            }
+            fixture.change(Change::PutAccount(Box::new(user.clone()))).await;
             let state = SourceState::Disabled.encode();
             fixture.change(Change::SetState { account: user.id, state }).await;
         }
-        for folder in ["INBOX", "Trash"] {
-            fixture.append(&user, folder, 400, &[MESSAGE]).await;
-        }
-        fixture.backdate(&user, 40).await;
         users.push((user, kept));
+    }
+    for (user, _) in &users {
+        for folder in ["INBOX", "Trash"] {
+            fixture.append(user, folder, 400, &[MESSAGE]).await;
+        }
+        fixture.backdate(user, 40).await;
     }
     let (scope, domain) = (RetentionScope::Domain(DOMAIN), rules(r#"{"trash": 30}"#));
     assert_eq!(fixture.runner().preview(scope, &domain).await.messages, 3);
