@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
-use posthouse_groupware::{Calendar, filter::TimeRange, instances, itip, itip::suspension};
+use posthouse_groupware::{
+    Calendar, TimeZones, filter::TimeRange, instances, itip, itip::suspension,
+};
 use posthouse_store::{FolderUse, MailboxId, Object, ObjectMetadata, ObjectSelector, Refusal};
 
 use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, PutRequest};
@@ -19,12 +21,12 @@ pub struct ChangedMeetings {
     pub refused: usize,
 }
 
-/// Returns the new text of a meeting, or `None` to leave it alone.
-type MeetingEdit = fn(&Calendar<'_>) -> Option<Vec<u8>>;
+/// Returns the new text of a meeting at the given time, or `None` to leave it alone.
+type MeetingEdit = fn(&Calendar<'_>, &TimeZones, i64) -> Option<Vec<u8>>;
 
 impl CalendarService {
-    /// Works like [`Self::cancel_future_meetings`], but keeps the meetings in the calendar, so that
-    /// [`Self::resume_future_meetings`] can restore them.
+    /// Cancels the meetings and occurrences that a user organises and that have not begun. They stay
+    /// in the calendar, so that [`Self::resume_future_meetings`] can restore them.
     pub async fn suspend_future_meetings(
         self: &Arc<Self>,
         organizer: &Arc<Account>,
@@ -45,7 +47,8 @@ impl CalendarService {
         let mut outcome = ChangedMeetings::default();
         for view in self.calendars_of(organizer.id).await? {
             let meetings = (&view, self.suspended_meetings(&view).await?);
-            self.edit_meetings(organizer, meetings, suspension::resume, &mut outcome).await?;
+            let resume: MeetingEdit = |meeting, _, _| suspension::resume(meeting);
+            self.edit_meetings(organizer, meetings, resume, &mut outcome).await?;
         }
         Ok(outcome)
     }
@@ -59,7 +62,10 @@ impl CalendarService {
     ) -> Result<(), CalendarError> {
         for meeting in meetings {
             let stored = meeting.content.clone().unwrap_or_default();
-            let work = move |_: &Self| Ok::<_, CalendarError>(edit(&Calendar::parse(&stored)?));
+            let (zones, now) = (self.time_zones(view), self.now());
+            let work = move |_: &Self| {
+                Ok::<_, CalendarError>(edit(&Calendar::parse(&stored)?, &zones, now))
+            };
             let Some(text) = self.compute(false, work).await? else { continue };
             let (name, text) = (meeting.row.name.clone(), text.into());
             let request = PutRequest { name, existing: Some(meeting), text, send_messages: true };

@@ -71,7 +71,11 @@ async fn meetings_are_cancelled_after_confirmation_and_restored_after_the_return
     let calendar = format!("{calendars}/{}", own.unwrap()["id"].as_str().unwrap());
     let file = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:x\r\nBEGIN:VEVENT\r\nUID:1\r\n\
         DTSTAMP:20200101T000000Z\r\nDTSTART:20600105T100000Z\r\nDURATION:PT1H\r\n\
-        ORGANIZER:mailto:anna@example.test\r\nATTENDEE:mailto:ben@example.test\r\nEND:VEVENT\r\n\
+        ORGANIZER:mailto:anna@example.test\r\n\
+        ATTENDEE;PARTSTAT=ACCEPTED:mailto:ben@example.test\r\nEND:VEVENT\r\n\
+        BEGIN:VEVENT\r\nUID:2\r\nDTSTAMP:20200101T000000Z\r\nDTSTART:20200106T100000Z\r\n\
+        DURATION:PT1H\r\nRRULE:FREQ=WEEKLY\r\nORGANIZER:mailto:anna@example.test\r\n\
+        ATTENDEE;PARTSTAT=ACCEPTED:mailto:ben@example.test\r\nEND:VEVENT\r\n\
         END:VCALENDAR\r\n";
     crate::calendars::import(&mut admin, &calendar, file).await;
     sync(&node, entry, SourceState::Disabled).await;
@@ -92,14 +96,17 @@ async fn meetings_are_cancelled_after_confirmation_and_restored_after_the_return
 
     let store = node.context.stores.in_store(GroupId(1));
     let export = format!("/api/v1/{calendar}/export");
-    for (messages, dry_run) in [(0, true), (1, false)] {
+    for (messages, dry_run) in [(0, true), (2, false)] {
         send(&mut admin, "POST", "leavers/confirm", json!({"dry_run": dry_run}), 200).await;
         run_job(&node).await;
         let queue = store.spool(SpoolId::base(GroupId(1)), 10, None).await.unwrap();
         assert_eq!(queue.len(), messages);
-        assert_eq!(admin.get(&export).await.text().contains("STATUS:CANCELLED"), !dry_run);
+        let stored = admin.get(&export).await.text();
+        let marks = ["STATUS:CANCELLED", "WEEKLY;UNTIL="].map(|mark| stored.matches(mark).count());
+        assert_eq!(marks, [usize::from(!dry_run); 2]);
     }
     sync(&node, entry, SourceState::Enabled).await;
-    assert_eq!(store.spool(SpoolId::base(GroupId(1)), 10, None).await.unwrap().len(), 2);
-    assert!(!admin.get(&export).await.text().contains("STATUS:CANCELLED"));
+    assert_eq!(store.spool(SpoolId::base(GroupId(1)), 10, None).await.unwrap().len(), 4);
+    let stored = admin.get(&export).await.text();
+    assert!(!stored.contains("STATUS:CANCELLED") && !stored.contains("WEEKLY;UNTIL="));
 }

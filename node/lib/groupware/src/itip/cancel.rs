@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     calendar::Calendar,
-    content_line::{Component, EditProperties},
+    content_line::{Component, EditProperties, Property},
     date_time::{TimeBase, TimeReader, format_date_time, format_utc},
     recurrence::RecurrenceSet,
     time_zone::TimeZones,
@@ -121,15 +121,26 @@ fn end_series(changed: &mut Calendar<'_>, stored: &Meeting<'_>, id: i64, zones: 
     let Some(rule) = Component(part).property("RRULE").filter(|_| set.generates_utc(id)) else {
         return;
     };
+    let rule = rule_until(rule, &form, id, zones);
+    part.set_property("RRULE", &rule);
+}
+
+/// Returns the value of a recurrence rule with its end replaced by the UTC instant `last`.
+pub(super) fn rule_until(
+    rule: Property<'_>,
+    form: &DateTimeFormat,
+    last: i64,
+    zones: &TimeZones,
+) -> String {
     let until = match form.start.base {
-        TimeBase::Floating => format_date_time(form.local(id, zones), form.start.is_date),
-        _ => format_utc(id),
+        TimeBase::Floating => format_date_time(form.local(last, zones), form.start.is_date),
+        _ => format_utc(last),
     };
     let rule = rule.value().trim().to_ascii_uppercase();
     let is_end = |field: &&str| field.starts_with("COUNT=") || field.starts_with("UNTIL=");
     let fields: Vec<&str> =
         rule.split(';').filter(|field| !field.is_empty() && !is_end(field)).collect();
-    part.set_property("RRULE", &format!("{};UNTIL={until}", fields.join(";")));
+    format!("{};UNTIL={until}", fields.join(";"))
 }
 
 /// Marks a component as cancelled. The component stays in the calendar so that the user can still

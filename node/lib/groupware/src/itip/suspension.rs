@@ -1,71 +1,154 @@
-//! Cancels a meeting in its organizer's calendar in a way that can be undone.
+//! Cancels what is left of a meeting in its organizer's calendar, in a way that can be undone.
 
-use super::{cancel_sequence, object::components_mut};
-use crate::{
-    calendar::Calendar,
-    content_line::{Component, EditProperties},
+use ical::tree::{
+    cst::{IcalCst, IcalItem},
+    leaf::IcalLeaf,
+    line::IcalLine,
+    wire::IcalWire,
 };
 
-/// The status that a component had before its suspension. A CANCEL does not carry it.
-const FORMER_STATUS: &str = "X-POSTHOUSE-FORMER-STATUS";
+use super::{
+    cancel::rule_until,
+    cancel_sequence,
+    meeting::{Meeting, MeetingItem},
+    object::{DateTimeFormat, SCHEDULE_STATUS, component_at, components_mut, remove_times},
+};
+use crate::{
+    calendar::Calendar,
+    calendar_user::{NEEDS_ACTION, email_address, partstat},
+    content_line::{Component, EditProperties, Property, replace_value},
+    date_time::TimeReader,
+    recurrence::RecurrenceSet,
+    time_zone::TimeZones,
+};
 
-/// Returns the meeting with all its events cancelled, or `None` if they already are.
-pub fn suspend(meeting: &Calendar<'_>) -> Option<Vec<u8>> {
-    let takes_place =
-        |part: Component<'_>| part.is("VEVENT") && !part.has_value("STATUS", "CANCELLED");
-    meeting.items().find(|item| takes_place(*item))?;
-    let mut changed = meeting.editable();
-    for event in components_mut(&mut changed.tree).filter(|part| takes_place(Component(part))) {
-        let is_tentative = Component(event).has_value("STATUS", "TENTATIVE");
-        event.set_property(FORMER_STATUS, if is_tentative { "TENTATIVE" } else { "CONFIRMED" });
-        event.set_property("STATUS", "CANCELLED");
+/// The status that a component had before its suspension. Messages carry none of these properties.
+const FORMER_STATUS: &str = "X-POSTHOUSE-FORMER-STATUS";
+/// The properties that make a series, each with the name under which its former lines are kept.
+const RECURRENCE: [(&str, &str); 2] =
+    [("RRULE", "X-POSTHOUSE-FORMER-RRULE"), ("RDATE", "X-POSTHOUSE-FORMER-RDATE")];
+
+/// Returns the meeting without the instances that start at `now` or later, or `None` if there are
+/// none or the meeting is a draft.
+///
+/// A series that has begun is shortened, because a cancellation would also remove its past
+/// instances from the attendees' calendars.
+pub fn suspend(calendar: &Calendar<'_>, zones: &TimeZones, now: i64) -> Option<Vec<u8>> {
+    let meeting = Meeting::new(calendar, zones);
+    if is_draft(&meeting) {
+        return None;
     }
-    Some(changed.to_bytes())
+    let (mut changed, mut is_changed) = (calendar.editable(), false);
+    for item in meeting.items.iter().filter(|item| item.part.is("VEVENT") && !item.is_cancelled) {
+        let event = component_at(&mut changed.tree, item.index)?;
+        let start = item.timing.start.map(|(start, _)| start).or(item.recurrence_id);
+        if start.is_none_or(|start| start >= now) {
+            let is_tentative = item.part.has_value("STATUS", "TENTATIVE");
+            event.set_property(FORMER_STATUS, if is_tentative { "TENTATIVE" } else { "CONFIRMED" });
+            event.set_property("STATUS", "CANCELLED");
+            is_changed = true;
+        } else if item.recurrence_id.is_none() && !is_shortened(item.part) {
+            is_changed |= shorten(event, (calendar, item), zones, now);
+        }
+    }
+    is_changed.then(|| changed.to_bytes())
 }
 
 /// Undoes [`suspend`], with a SEQUENCE that outranks the cancellation. Returns `None` if the meeting
 /// is not suspended.
 pub fn resume(meeting: &Calendar<'_>) -> Option<Vec<u8>> {
-    let is_suspended = |part: Component<'_>| part.property(FORMER_STATUS).is_some();
+    let is_suspended =
+        |part: Component<'_>| part.property(FORMER_STATUS).is_some() || is_shortened(part);
     meeting.items().find(|item| is_suspended(*item))?;
     let sequence = cancel_sequence(meeting).saturating_add(1).to_string();
     let mut changed = meeting.editable();
     for event in components_mut(&mut changed.tree).filter(|part| is_suspended(Component(part))) {
-        let was_tentative = Component(event).has_value(FORMER_STATUS, "TENTATIVE");
-        event.set_property("STATUS", if was_tentative { "TENTATIVE" } else { "CONFIRMED" });
         event.set_property("SEQUENCE", &sequence);
-        event.remove_property(FORMER_STATUS);
+        if Component(event).property(FORMER_STATUS).is_some() {
+            let was_tentative = Component(event).has_value(FORMER_STATUS, "TENTATIVE");
+            event.set_property("STATUS", if was_tentative { "TENTATIVE" } else { "CONFIRMED" });
+            event.remove_property(FORMER_STATUS);
+        }
+        if is_shortened(Component(event)) {
+            restore_recurrence(event);
+        }
     }
     Some(changed.to_bytes())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Returns whether nothing shows that an attendee knows of the meeting. A cancellation would reveal
+/// its subject, and a later invitation everything else.
+fn is_draft(meeting: &Meeting<'_>) -> bool {
+    let is_informed = |line: Property<'_>| {
+        line.parameter(SCHEDULE_STATUS).is_some()
+            || line.parameter("SCHEDULE-AGENT").is_some()
+            || partstat(line) != NEEDS_ACTION
+    };
+    let mut lines = meeting.items.iter().flat_map(|item| item.part.properties_named("ATTENDEE"));
+    !lines.any(|line| email_address(line) != meeting.organizer && is_informed(line))
+}
 
-    #[test]
-    fn resuming_restores_only_what_was_suspended() {
-        for (status, expected) in [
-            ("", Some("CONFIRMED")),
-            ("STATUS:TENTATIVE\r\n", Some("TENTATIVE")),
-            ("STATUS:CANCELLED\r\n", None),
-        ] {
-            let text = format!(
-                "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nUID:1\r\nSEQUENCE:3\r\n{status}END:VEVENT\r\n\
-                 END:VCALENDAR\r\n"
-            );
-            let original = Calendar::parse(text.as_bytes()).unwrap();
-            assert_eq!(resume(&original), None);
-            let suspended = suspend(&original);
-            assert_eq!(suspended.is_some(), expected.is_some(), "{status}");
-            let Some((suspended, expected)) = suspended.zip(expected) else { continue };
-            let suspended = Calendar::parse(&suspended).unwrap();
-            assert_eq!(suspend(&suspended), None);
-            let resumed = resume(&suspended).unwrap();
-            let resumed = Calendar::parse(&resumed).unwrap();
-            let event = resumed.items().next().unwrap();
-            assert!(event.has_value("STATUS", expected) && event.integer("SEQUENCE") > 4);
-            assert_eq!(resume(&resumed), None);
+fn is_shortened(part: Component<'_>) -> bool {
+    RECURRENCE.iter().any(|(_, former)| part.property(former).is_some())
+}
+
+/// Ends the series before `now`. `event` is the editable form of `master`. Returns false if the
+/// series has ended already.
+fn shorten(
+    event: &mut IcalCst<'_>,
+    (calendar, master): (&Calendar<'_>, &MeetingItem<'_>),
+    zones: &TimeZones,
+    now: i64,
+) -> bool {
+    let mut rules = master.part.to_editable();
+    rules.remove_property("RDATE");
+    let reader = TimeReader::new(calendar, zones);
+    let Some(form) = DateTimeFormat::new(master.part, &reader) else { return false };
+    let rule_continues =
+        RecurrenceSet::timing(Component(&rules), &reader).last.is_none_or(|last| last >= now);
+    let mut dates = master.part.properties_named("RDATE").flat_map(|line| reader.times(line));
+    if !rule_continues && !dates.any(|(when, _)| reader.to_utc(&when) >= now) {
+        return false;
+    }
+    for (name, former) in RECURRENCE {
+        let copies: Vec<_> = lines_named(event, name).map(|line| line.clone()).collect();
+        for mut copy in copies {
+            rename(&mut copy, former);
+            event.push_line(copy);
         }
     }
+    remove_times(event, "RDATE", &reader, |when| reader.to_utc(when) >= now);
+    // UNTIL must not extend a rule that ends earlier.
+    for line in lines_named(event, "RRULE").filter(|_| rule_continues) {
+        let rule = rule_until(Property(line), &form, now - 1, zones);
+        replace_value(line, rule);
+    }
+    true
+}
+
+fn restore_recurrence(event: &mut IcalCst<'_>) {
+    // An override that was made from the shortened series has copies of its lines.
+    let is_override = Component(event).property("RECURRENCE-ID").is_some();
+    for (name, former) in RECURRENCE {
+        if is_override {
+            event.remove_property(former);
+        } else {
+            event.remove_property(name);
+            lines_named(event, former).for_each(|line| rename(line, name));
+        }
+    }
+}
+
+fn lines_named<'t, 'c>(
+    event: &'t mut IcalCst<'c>,
+    name: &'static str,
+) -> impl Iterator<Item = &'t mut IcalLine<'c>> + use<'t, 'c> {
+    event.items.iter_mut().filter_map(move |item| match item {
+        IcalItem::Prop(line) if Property(line).is(name) => Some(line),
+        _ => None,
+    })
+}
+
+fn rename(line: &mut IcalLine<'_>, name: &'static str) {
+    (line.name, line.wire) = (IcalLeaf(name.into()), IcalWire::default());
 }

@@ -1,5 +1,6 @@
 mod addresses;
 mod agreement;
+mod leavers;
 mod notes;
 mod privacy;
 mod updates;
