@@ -71,6 +71,11 @@ impl Directory {
         self.read(|index| index.disconnected_accounts())
     }
 
+    /// Returns the accounts that a conflict has left without a name of their own.
+    pub fn accounts_with_placeholder_name(&self) -> Vec<crate::AccountEntry> {
+        self.read(|index| index.accounts_with_placeholder_name())
+    }
+
     /// Returns the account into which `account` was merged, or else `account` itself.
     pub fn successor_of(&self, account: AccountId) -> AccountId {
         self.read(|index| index.successor_of(account))

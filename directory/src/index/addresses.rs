@@ -25,16 +25,16 @@ pub(super) fn qualified_addresses(account: &Account, index: &Index) -> Vec<Strin
             None => {}
         }
     }
+    let is_without_mailbox = account.addresses.is_empty()
+        && index.source_attributes(account.id).is_some_and(|one| one.without_mailbox);
     let has_name_address = match account.kind {
         AccountKind::User(_) if is_mapped(account) => {
             let is_valid = name::local(&account.name).is_some();
-            let is_without_mailbox = account.addresses.is_empty()
-                && index.source_attributes(account.id).is_some_and(|one| one.without_mailbox);
             let is_taken = index.is_assigned(account.domain, &account.name)
                 || index.is_name_withheld(account.id);
             is_valid && !is_without_mailbox && !is_taken
         }
-        AccountKind::User(_) => name::local(&account.name).is_some(),
+        AccountKind::User(_) => name::local(&account.name).is_some() && !is_without_mailbox,
         AccountKind::Alias(_) => !name::is_wildcard(&account.name),
         AccountKind::Group(_) | AccountKind::Contact(_) | AccountKind::Resource(_) => false,
     };

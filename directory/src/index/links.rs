@@ -10,6 +10,10 @@ impl Index {
         removed.flat_map(|source| self.accounts_of(*source)).collect()
     }
 
+    pub(crate) fn accounts_with_placeholder_name(&self) -> Vec<AccountEntry> {
+        self.sorted_entries().filter(|entry| entry.name_and_id().0.contains('~')).cloned().collect()
+    }
+
     pub(crate) fn successor_of(&self, account: AccountId) -> AccountId {
         // A retained mailbox can be restored to a user under the former id.
         let merged = self.get::<MergedAccount>(account).ok().flatten();

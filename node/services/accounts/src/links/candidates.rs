@@ -1,7 +1,7 @@
 //! Collects the pairs of accounts that may stand for the same person or group.
 //!
-//! Outside an acquisition, only conflicts, former SIDs and disconnected accounts are examined, so the
-//! dashboard can ask often.
+//! Outside an acquisition, only conflicts, reused names, former SIDs and disconnected accounts are
+//! examined, so the dashboard can ask often.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -49,6 +49,7 @@ pub(super) fn collect(directory: &Directory, acquisition: Option<Acquisition>) -
         collector.add(new, keep, MatchEvidence::SidHistory);
     }
     collector.add_conflicts();
+    collector.add_reused_names();
     match acquisition {
         Some(acquisition) => {
             let old = directory.accounts_of(acquisition.from);
@@ -122,6 +123,22 @@ impl Collector<'_> {
                 for owner in directory.address_owners(&address) {
                     self.add(new, owner.account, MatchEvidence::Address);
                 }
+            }
+        }
+    }
+
+    /// Adds the accounts of deleted entries whose names have passed to other entries. A different
+    /// personal name does not rule out the same person, who may have married.
+    fn add_reused_names(&mut self) {
+        let directory = self.directory;
+        for entry in directory.accounts_with_placeholder_name() {
+            let former = entry.view();
+            let is_deleted = former.state.source_state() == Some(SourceState::Removed);
+            let Some((name, _)) = former.name.split_once('~').filter(|_| is_deleted) else {
+                continue;
+            };
+            for holder in directory.entries_by_name(former.domain, name) {
+                self.add(holder.id(), former.id, MatchEvidence::Name);
             }
         }
     }

@@ -7,7 +7,7 @@ use posthouse_auth::{Service, generate_password};
 use posthouse_directory::{
     Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, Change,
     ChangeError, ChangeRefusedError, Delegate, Directory, Forward, ForwardTo, Forwarding,
-    SenderRestrictions, SourceId,
+    SenderRestrictions, SourceAttributes, SourceId,
 };
 
 use super::{check_permitted, has_placeholder_name, rule_values, source_name, view};
@@ -209,8 +209,10 @@ fn local_settings(
             disabled.set_enabled(*service, false);
         }
         let hide = Change::SetPublished { account: id, published: false };
-        settings
-            .push((ConvertedSetting::WithoutMailbox, Change::All(vec![disabled.put(id), hide])));
+        // Otherwise the name of a local user would become an address.
+        let no_mail = SourceAttributes { without_mailbox: true, ..Default::default() }.set(id);
+        let changes = vec![disabled.put(id), hide, no_mail];
+        settings.push((ConvertedSetting::WithoutMailbox, Change::All(changes)));
     }
     Ok(settings)
 }

@@ -132,7 +132,7 @@ fn is_weak(directory: &Directory, candidate: &Candidate, is_acquisition: bool) -
     let has_same_name = keep.user().is_none() || caveats::names_agree(keep, other) == Some(true);
     if candidate.is_proven() {
         false
-    } else if evidence.contains(&MatchEvidence::SimilarName) {
+    } else if evidence.contains(&MatchEvidence::SimilarName) || has_placeholder_name(keep) {
         true
     } else if has_active_entry(directory, keep) {
         // Two companies can each employ a person of this name.

@@ -75,7 +75,7 @@ impl Office {
 
     /// Synchronises an entry whose key consists of the byte `key`.
     async fn sync(&self, source: SourceId, key: u8, account: Account) -> AccountId {
-        let (id, dn) = (account.id, format!("cn={key},dc=ad,dc=test"));
+        let (id, dn) = (account.id, format!("cn={},dc=ad,dc=test", account.name));
         let origin = AccountOrigin::Mapped { source, key: vec![key; 16], dn };
         let (upserts, disables) = (vec![Account { origin, ..account }], Vec::new());
         let batch = SyncBatch { source, upserts, disables, watermark: None, problem: None };
@@ -386,4 +386,78 @@ async fn only_a_group_keeps_its_sender_restrictions_when_it_is_made_local() {
         let is_open = office.node.directory.sender_restrictions(id).unwrap().is_unrestricted();
         assert_eq!(is_open, expected == ConvertedSetting::AnySender);
     }
+}
+
+#[tokio::test]
+async fn name_that_has_passed_to_another_entry_is_proposed_but_never_ready() {
+    // (the entry's first name, its personal name) → doubt
+    for (first_name, display_name, doubt) in [
+        ("anna", "Anna Roth", LinkCaveat::NamesDiffer),
+        ("anna2", "Anna Berg", LinkCaveat::WeakEvidence),
+    ] {
+        for is_same_person in [true, false] {
+            let office = Office::start().await;
+            let (admin, directory) = (&office.admin, &office.node.directory);
+            let former = office.sync(office.source, 1, office.user("anna", "Anna Berg")).await;
+            office.delete_entry(former).await;
+            let id = office.sync(office.source, 2, office.user(first_name, display_name)).await;
+            office
+                .sync(office.source, 2, Account { id, ..office.user("anna", display_name) })
+                .await;
+            assert!(link_reconnected(admin).await.unwrap().is_empty());
+            assert_eq!(office.account(id).name, "anna");
+            assert_eq!(office.doubts(None), [[doubt]]);
+            assert_eq!(waiting_matches(directory), 1);
+
+            if is_same_person {
+                let pairs = matches(admin, None).unwrap().items.remove(0).pairs;
+                link(admin, &LinkInput { pairs, dry_run: false }).await.unwrap();
+            } else {
+                dismiss(admin, &DismissMatchInput { keep: former.0, other: id.0 }).await.unwrap();
+            }
+            assert_eq!(office.account(if is_same_person { former } else { id }).name, "anna");
+            assert_eq!(waiting_matches(directory), 0);
+        }
+    }
+}
+
+#[tokio::test]
+async fn relink_after_a_recreation_takes_only_an_entry_that_the_account_has_had() {
+    // The account has had the entries 1 and 2. Entry 3 was created after it was made local.
+    for (key, is_linked) in [(2, true), (3, false)] {
+        let office = Office::start().await;
+        let (admin, source) = (&office.admin, office.source);
+        let anna = office.sync(source, 1, office.user("anna", "Anna Berg")).await;
+        office.delete_entry(anna).await;
+        office.sync(source, 2, office.user("anna", "Anna Berg")).await;
+        assert_eq!(office.link_ready(None, false).await.len(), 1);
+        let input = MakeLocalInput { accounts: vec![anna.0], ..MakeLocalInput::default() };
+        assert_eq!(make_local(admin, &input).await.unwrap()[0].problem, None);
+
+        let former = former_entries(admin, Some(anna.0)).unwrap();
+        let entries = former.iter().map(|it| FormerEntryId { account: anna.0, id: it.id });
+        let input = RelinkInput { entries: entries.collect() };
+        assert_eq!(input.entries.len(), 2);
+        let relink = Relink::begin(admin, &input).await.unwrap();
+        office.sync(source, key, office.user("anna", "Anna Berg")).await;
+        let links = relink.finish(admin).await.map(|results| results.len());
+        assert_eq!(links.ok(), is_linked.then_some(1));
+        assert_eq!(source_of(&office.account(anna)), is_linked.then_some(source));
+        let remaining = former_entries(admin, Some(anna.0)).unwrap().len();
+        let waiting = waiting_matches(&office.node.directory);
+        assert_eq!((remaining, waiting), if is_linked { (1, 0) } else { (2, 1) });
+    }
+}
+
+#[tokio::test]
+async fn administrator_without_a_mailbox_gets_none_when_it_is_made_local() {
+    let office = Office::start().await;
+    let directory = &office.node.directory;
+    let id = office.sync(office.source, 1, office.user("adm", "")).await;
+    let attributes = SourceAttributes { without_mailbox: true, ..Default::default() };
+    office.node.change(attributes.set(id)).await;
+    let input = MakeLocalInput { accounts: vec![id.0], ..MakeLocalInput::default() };
+    assert_eq!(make_local(&office.admin, &input).await.unwrap()[0].problem, None);
+    assert_eq!(office.account(id).origin, AccountOrigin::Local);
+    assert!(directory.resolve("adm@example.test").targets.is_empty());
 }
