@@ -4,8 +4,8 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     AccountMatch, AccountMatches, DismissMatchInput, DismissedMatchView, FormerEntryId,
-    FormerEntryView, LinkAccountView, LinkCaveat, LinkInput, LinkPair, LinkResult, MakeLocalInput,
-    MakeLocalResult, RelinkInput,
+    FormerEntryView, LinkCaveat, LinkInput, LinkPair, LinkResult, MakeLocalInput, MakeLocalResult,
+    RelinkInput,
 };
 use serde_json::json;
 use uuid::Uuid;
@@ -225,14 +225,24 @@ async fn find_pair(
         return Ok((keep, account_id(session, other).await?));
     }
     let found = session.get_as::<AccountMatches>("account-matches").await?.body.items;
-    let own = found.iter().filter(|row| row.keep.id == keep);
-    let proposed: Vec<&LinkAccountView> = own
-        .filter_map(|row| row.new.as_ref().or(row.contacts.first().filter(|_| allows_contact)))
-        .collect();
-    match proposed[..] {
-        [other] => Ok((keep, other.id)),
+    let pairs = found.iter().filter_map(|row| {
+        let other = row.new.as_ref().or(row.contacts.first().filter(|_| allows_contact))?;
+        Some((row.keep.id, other.id))
+    });
+    only_match(&Vec::from_iter(pairs), keep, name)
+}
+
+/// Returns the pair in which the account stays, or else the one in which it is new, because a
+/// reused name belongs to the new account.
+fn only_match(pairs: &[(Uuid, Uuid)], id: Uuid, name: &str) -> Result<(Uuid, Uuid)> {
+    let stays = pairs.iter().any(|(keep, _)| *keep == id);
+    let own = pairs.iter().filter(|(keep, other)| if stays { *keep == id } else { *other == id });
+    match Vec::from_iter(own.copied())[..] {
+        [pair] => Ok(pair),
         [] => bail!("no match is proposed for {name}: specify the other account with --entry"),
-        _ => bail!("{name} has several matches: specify one with --entry"),
+        _ => {
+            bail!("{name} has several matches: name the existing account, and the new with --entry")
+        }
     }
 }
 
@@ -337,7 +347,7 @@ async fn make_local(session: &CliSession, arguments: MakeLocalArguments) -> Resu
         session.print_rows(&json!(preview), &preview, None, LOCAL)?;
     }
     if mode.dry_run {
-        return Ok(());
+        return ensure_all_local(&preview);
     }
     ensure!(mode.yes || prompt_to_continue(session.json)?, "nothing was changed");
     let ids: Vec<_> = preview.iter().map(|it| it.account.id).collect();
@@ -355,9 +365,13 @@ async fn make_local(session: &CliSession, arguments: MakeLocalArguments) -> Resu
         }
     }
     session.print_rows(&json!(results), &results, None, LOCAL)?;
+    outcome.and_then(|()| ensure_all_local(&results))
+}
+
+fn ensure_all_local(results: &[MakeLocalResult]) -> Result<()> {
     let refused = results.iter().filter(|it| it.problem.is_some()).count();
     ensure!(refused == 0, "{refused} of {} accounts were refused", results.len());
-    outcome
+    Ok(())
 }
 
 async fn relink(
@@ -385,6 +399,9 @@ async fn relink(
     ensure!(!all.is_empty(), "no former directory entry was found");
     let several = Vec::from_iter(all.iter().map(|it| it.dn.as_str())).join("; ");
     ensure!(!chosen.is_empty(), "specify the account and one of its entries with --dn: {several}");
+    for account in unclear.iter().filter_map(|entries| Some(&entries.first()?.account.name)) {
+        eprintln!("{} has several former entries; choose one with --dn.", sanitized(account));
+    }
     if mode.dry_run || !(mode.yes || session.json) {
         session.print_rows(&json!(chosen), &chosen, None, ENTRIES)?;
     }
@@ -400,9 +417,29 @@ async fn relink(
         results
             .extend(session.post_as::<Vec<LinkResult>>("former-entries/link", &input).await?.body);
     }
-    let mut closing = format!("{} of {} entries were found.", results.len(), clear.len());
-    for account in unclear.iter().filter_map(|entries| Some(&entries.first()?.account.name)) {
-        closing += &format!("\n{account} has several former entries; choose one with --dn.");
+    let closing =
+        format!("The entries of {} of {} accounts were found.", results.len(), clear.len());
+    report(session, &results, &closing)?;
+    let accounts = clear.iter().filter_map(|entries| Some(&entries.first()?.account));
+    let missing = accounts.filter(|one| results.iter().all(|it| it.pair.keep != one.id));
+    let missing = list(missing.map(|one| one.name.as_str()));
+    ensure!(missing.is_empty(), "no former entry was found for {}", sanitized(&missing));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn either_account_names_its_only_match() {
+        let id = Uuid::from_u128;
+        let pair = |(keep, other): (u128, u128)| (id(keep), id(other));
+        let pairs = [(1, 2), (3, 4), (5, 4), (2, 6)].map(pair);
+        for (account, expected) in
+            [(1, Some((1, 2))), (2, Some((2, 6))), (6, Some((2, 6))), (4, None), (7, None)]
+        {
+            assert_eq!(only_match(&pairs, id(account), "anna").ok(), expected.map(pair));
+        }
     }
-    report(session, &results, &closing)
 }

@@ -109,6 +109,8 @@ pub(super) async fn rules(session: &CliSession, arguments: AccountRulesArguments
     }
     if saves {
         say!("The rules were saved.");
+    } else if is_edited {
+        say!("Nothing was changed (--dry-run).");
     }
     Ok(())
 }

@@ -108,6 +108,10 @@ async fn confirm(session: &CliSession, names: &[String], dry_run: bool) -> Resul
     let input = LeaverConfirmation { users: (!users.is_empty()).then_some(users), dry_run };
     let page = session.post_as::<LeaverPage>("leavers/confirm", &input).await?;
     let summary = match (page.total, dry_run) {
+        (0, _) if !names.is_empty() => {
+            return session
+                .print_success("None of these users waits for confirmation.", &page.json);
+        }
         (0, _) => return session.print_success("Nothing waits for confirmation.", &page.json),
         (_, true) => "These departures would be confirmed. Nothing was changed (--dry-run).",
         (_, false) => "These departures are confirmed.",

@@ -1,6 +1,6 @@
 //! `posthouse domain leaver-policy`.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use posthouse_api_types::{DomainLeaverPolicy, LeaverPage, LeaverStepKind, ScheduledLeaverStep};
 use serde_json::json;
@@ -87,12 +87,28 @@ impl PolicyArguments {
             ..policy
         }
     }
+
+    /// Refuses the options that the removal would override, because it includes their steps.
+    fn check_against_removal(&self, policy: &DomainLeaverPolicy) -> Result<()> {
+        let removal = policy.steps.iter().find(|one| one.step == LeaverStepKind::Remove);
+        let Some(last) = removal.map(|one| one.after_days) else { return Ok(()) };
+        for (option, period) in
+            [("--cancel-meetings", self.cancel_meetings), ("--wipe-devices", self.wipe_devices)]
+        {
+            ensure!(
+                period.is_none_or(|Period(days)| days.is_some_and(|days| days <= last)),
+                "{option} must be at most {last}, because the removal includes this step"
+            );
+        }
+        Ok(())
+    }
 }
 
 pub(crate) async fn run(session: &CliSession, arguments: &PolicyArguments) -> Result<()> {
     let path = format!("domains/{}/leaver-policy", session.id("domains", &arguments.name).await?);
     let mut policy = session.get_as::<DomainLeaverPolicy>(&path).await?;
     let input = arguments.apply_to(policy.body.clone());
+    arguments.check_against_removal(&input)?;
     let mut affected = None;
     if arguments.dry_run || input != policy.body {
         let page = session.post_as::<LeaverPage>(&format!("{path}/preview"), &input).await?;
@@ -111,4 +127,34 @@ pub(crate) async fn run(session: &CliSession, arguments: &PolicyArguments) -> Re
     }
     let summary = Some("The change affects these leavers.");
     affected.map_or(Ok(()), |page| print_page(session, &page.json, &page.body, summary))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        arguments: PolicyArguments,
+    }
+
+    #[test]
+    fn option_that_the_removal_overrides_is_refused() {
+        let stored = json!({"steps": [{"step": "remove", "after_days": 30}], "reply_text": ""});
+        for (options, is_accepted) in [
+            ("--wipe-devices 30", true),
+            ("--wipe-devices off", false),
+            ("--cancel-meetings 31", false),
+            ("--cancel-meetings 31 --remove 60", true),
+            ("--wipe-devices off --remove off", true),
+        ] {
+            let line = format!("leaver-policy example.com {options}");
+            let Command { arguments } = Command::try_parse_from(line.split(' ')).unwrap();
+            let policy = arguments.apply_to(serde_json::from_value(stored.clone()).unwrap());
+            assert_eq!(arguments.check_against_removal(&policy).is_ok(), is_accepted, "{options}");
+        }
+    }
 }
