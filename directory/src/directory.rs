@@ -441,8 +441,12 @@ impl Directory {
         self.inner.readers.read(move |db| read_photo(db, id)).await
     }
 
-    pub async fn accounts_with_photo(&self) -> Result<HashSet<AccountId>, MachineError> {
-        self.inner.readers.read(accounts_with_photo).await
+    /// Returns those of the accounts `among` that have a photo.
+    pub async fn accounts_with_photo(
+        &self,
+        among: Vec<AccountId>,
+    ) -> Result<HashSet<AccountId>, MachineError> {
+        self.inner.readers.read(move |db| accounts_with_photo(db, &among)).await
     }
 
     /// Finds a mapped account by its key in the source.

@@ -22,6 +22,7 @@ mod sender_restrictions;
 mod sharing;
 mod sites;
 mod subaddress;
+mod sync_scope;
 #[cfg(test)]
 mod tests;
 mod trigram;
@@ -53,6 +54,7 @@ use names::{AccountMap, ByName, HashedNameMap, SortKey};
 use pattern::WildcardAliases;
 use sharing::SharingIndex;
 use sites::SiteLookup;
+pub use sync_scope::SyncScope;
 use trigram::TrigramIndex;
 
 /// The settings and the other small tables.
@@ -139,6 +141,8 @@ pub(crate) struct Index {
     source_attributes: HashMap<AccountId, SourceAttributes>,
     /// The accounts whose source attributes restrict senders or are unreadable.
     restricted_by_source: BTreeSet<AccountId>,
+    /// The accounts that have [`SourceAttributes::outranked`] addresses.
+    outranked: BTreeSet<AccountId>,
     /// The conditions of the dynamic groups. An unreadable one is `None`, and selects nobody.
     conditions: BTreeMap<AccountId, Option<DynamicGroup>>,
     /// The state from which the members of groups with a site condition were derived.
@@ -423,6 +427,11 @@ impl Index {
                 self.restricted_by_source.remove(&id);
             } else {
                 self.restricted_by_source.insert(id);
+            }
+            if attributes.is_some_and(|one| !one.outranked.is_empty()) {
+                self.outranked.insert(id);
+            } else {
+                self.outranked.remove(&id);
             }
             if let Some(sid) = before.as_ref().and_then(|attributes| attributes.sid.as_ref()) {
                 self.sids.remove(sid, id);

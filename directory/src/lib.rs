@@ -131,7 +131,7 @@ pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddr
 pub use forwarding::Forwarding;
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
-pub use index::SyncConflict;
+pub use index::{SyncConflict, SyncScope};
 pub use inheritance::{CopiedShares, Inheritance};
 pub use leaver::{LeaverAction, LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use linear_model::{LinearModel, LinearTotals, LinearWeight};

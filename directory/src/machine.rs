@@ -438,8 +438,14 @@ fn affects_administrators(change: &Change) -> bool {
 
 pub(crate) fn accounts_with_photo(
     db: &Connection,
+    among: &[crate::AccountId],
 ) -> Result<std::collections::HashSet<crate::AccountId>, MachineError> {
-    Ok(rows::query_ids(db, "select account from photo", [])?.into_iter().collect())
+    let sql = "select account from photo where account = ?";
+    let mut found = std::collections::HashSet::new();
+    for account in among {
+        found.extend(rows::query_ids(db, sql, [account.0.as_bytes()])?);
+    }
+    Ok(found)
 }
 
 /// Reads the photo of an account.

@@ -223,6 +223,11 @@ fn member_from_extended_dn(text: &str) -> Option<MemberRef> {
 impl MailAttributes {
     /// Returns whether any entry is referenced by something other than its key.
     pub(crate) fn has_name_references(&self) -> bool {
+        self.references().any(|member| !matches!(member, MemberRef::Key(_)))
+    }
+
+    /// Returns all references to other entries.
+    pub(crate) fn references(&self) -> impl Iterator<Item = &MemberRef> {
         let forward = match &self.forward {
             Some(ForwardTarget::Member(member)) => Some(member),
             Some(ForwardTarget::Address(_)) | None => None,
@@ -232,8 +237,7 @@ impl MailAttributes {
             &self.blocked_senders,
             &self.delegates,
         ];
-        let mut all = lists.into_iter().flatten().chain(forward).chain(&self.manager);
-        all.any(|member| !matches!(member, MemberRef::Key(_)))
+        lists.into_iter().flatten().chain(forward).chain(&self.manager)
     }
 }
 

@@ -2,10 +2,12 @@
 //! has no clock or randomness of its own.
 
 mod entry;
+mod known_accounts;
 mod known_entries;
 mod mail;
 mod precedence;
 mod removals;
+mod scope;
 mod username;
 
 use std::{
@@ -89,7 +91,8 @@ pub struct PlanConfig {
     pub now: Timestamp,
 }
 
-/// The current local state of a source's accounts.
+/// The current local state of a source's accounts. For an incremental sync, it may have only those
+/// that the `scope` module selects.
 #[derive(Clone, Debug, Default)]
 pub struct KnownAccounts {
     pub accounts: Vec<AccountEntry>,

@@ -7,6 +7,7 @@ use crate::mapped::{AddressKind, MailAttributes};
 mod access;
 mod known_entries;
 mod removed_leavers;
+mod scope;
 
 const DISABLED_IN_SOURCE: &str = SourceState::Disabled.reason();
 const DELETED_IN_SOURCE: &str = SourceState::Removed.reason();

@@ -3,7 +3,7 @@
 
 use posthouse_directory::{Account, name};
 
-use super::AccountBuilder;
+use super::{AccountBuilder, PlanConfig};
 use crate::mapped::{MappedEntry, MappedUser};
 
 impl AccountBuilder<'_> {
@@ -19,21 +19,30 @@ impl AccountBuilder<'_> {
         if let Some(valid) = name::local(&user.account_name) {
             return valid;
         }
-        let addresses = entry.addresses.iter().filter_map(|address| address.rsplit_once('@'));
-        let hosted = addresses.filter(|(_, domain)| self.config.mail_domains.contains(*domain));
-        let candidates = hosted
-            .chain(user.principal_name.rsplit_once('@'))
-            .filter_map(|(local, _)| name::local(local))
-            .chain(transliterate(&user.account_name));
         // Another user's login name is never chosen. A user who had the name first keeps it,
         // because losing it would disable a mailbox that is in use.
         let is_available = |candidate: &String| {
             before.is_some_and(|before| before.name == *candidate)
                 || !self.login_owners.belongs_to_another(candidate, &entry.key)
         };
-        let mut usable = candidates.filter(is_available);
-        usable.next().unwrap_or_else(|| user.account_name.clone())
+        let usable = candidates(self.config, user, entry).into_iter().find(is_available);
+        usable.unwrap_or_else(|| user.account_name.clone())
     }
+}
+
+/// Returns the usernames that can replace an invalid login name, the preferred one first.
+pub(super) fn candidates(
+    config: &PlanConfig,
+    user: &MappedUser,
+    entry: &MappedEntry,
+) -> Vec<String> {
+    let addresses = entry.addresses.iter().filter_map(|address| address.rsplit_once('@'));
+    let hosted = addresses.filter(|(_, domain)| config.mail_domains.contains(*domain));
+    hosted
+        .chain(user.principal_name.rsplit_once('@'))
+        .filter_map(|(local, _)| name::local(local))
+        .chain(transliterate(&user.account_name))
+        .collect()
 }
 
 /// Removes accents and apostrophes, and joins the words with dots. Returns `None` if the name has

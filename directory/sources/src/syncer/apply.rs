@@ -189,13 +189,12 @@ impl<'a> BatchProposer<'a> {
         if mapped.is_empty() {
             return Ok(());
         }
-        let mapped: HashSet<AccountId> = mapped.iter().copied().collect();
         let mut stale_photos = self
             .directory
-            .accounts_with_photo()
+            .accounts_with_photo(mapped.to_vec())
             .await
             .map_err(|e| SourceError::WriteFailed(e.to_string()))?;
-        stale_photos.retain(|id| mapped.contains(id));
+        let mapped: HashSet<AccountId> = mapped.iter().copied().collect();
         // The desired state of these collided accounts is not available, so their photos wait for
         // the next full sync.
         let incomplete: HashSet<AccountId> = self

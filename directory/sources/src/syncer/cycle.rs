@@ -22,7 +22,7 @@ use crate::{
     entry_access::look_up_users,
     options::EffectiveOptions,
     plan::{
-        self, KnownAccounts, KnownEntries, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
+        self, KnownAccounts, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
         WithheldRemovals,
     },
     reader::SourceReader,
@@ -86,7 +86,10 @@ impl SyncerInner {
         if reader.server_changed() {
             (state.failover_at, state.unseen) = (Some(Instant::now()), None);
         }
-        let known = self.directory.accounts_of(spec.id);
+        // Only a key listing and a directory with several key attributes need all accounts.
+        let needs_all = matches!(mode, SyncMode::Incremental { listing: true, .. })
+            || matches!(reader, SourceReader::Ldap(_));
+        let known = if needs_all { self.directory.accounts_of(spec.id) } else { Vec::new() };
         reader.set_known_keys(listing::account_keys(&known));
         let (mut result, mut warnings) =
             read_entries(&mut reader, mode, state, (&known, selective)).await?;
@@ -103,12 +106,12 @@ impl SyncerInner {
         status.full = mode == SyncMode::Full;
         let mut config = self.plan_config(spec, &options, &reader, state);
         let mut plan = self
-            .plan_with_groups(&config, spec, (&mut reader, &mut completion), &mut result, mode)
+            .plan_with_groups(&config, (&mut reader, &mut completion), &mut result, mode)
             .await?;
         if !plan.keys_to_look_up.is_empty() {
             let keys = std::mem::take(&mut plan.keys_to_look_up);
             result.lookups = look_up_users(&mut reader, keys).await?;
-            plan = self.plan(&config, spec, &result);
+            plan = self.plan(&config, &result);
         }
         if !plan.keys_to_verify.is_empty() {
             let deleted = self
@@ -116,17 +119,11 @@ impl SyncerInner {
                 .await;
             if !deleted.is_empty() {
                 config.verified_deleted = deleted;
-                plan = self.plan(&config, spec, &result);
+                plan = self.plan(&config, &result);
             }
         }
-        self.read_competitors(
-            &config,
-            spec,
-            (&mut reader, &mut completion),
-            &mut result,
-            &mut plan,
-        )
-        .await?;
+        self.read_competitors(&config, (&mut reader, &mut completion), &mut result, &mut plan)
+            .await?;
         indirect.record(&self.directory, completion, &result, &plan);
         warnings.extend(reader.referral_warnings());
         warnings.append(&mut plan.warnings);
@@ -173,7 +170,7 @@ impl SyncerInner {
 
     /// Returns whether the source's state of any account is unknown, which a full sync corrects.
     fn has_unknown_states(&self, spec: &SourceSpec) -> bool {
-        let known = self.known_accounts(spec);
+        let known = KnownAccounts::load_all(&self.directory, spec.id);
         let mut accounts = known.accounts.iter().map(AccountEntry::view);
         accounts
             .any(|one| known.states_of(one.id, &one.state.into()).source == SourceState::Unknown)
@@ -184,12 +181,11 @@ impl SyncerInner {
     async fn plan_with_groups(
         &self,
         config: &PlanConfig,
-        spec: &SourceSpec,
         (reader, completion): (&mut SourceReader, &mut Completion<'_>),
         result: &mut ReadResult,
         mode: SyncMode,
     ) -> Result<SyncPlan, SourceError> {
-        let mut plan = self.plan(config, spec, result);
+        let mut plan = self.plan(config, result);
         let names = if mode == SyncMode::Full {
             Vec::new()
         } else {
@@ -198,7 +194,7 @@ impl SyncerInner {
         if !names.is_empty() {
             let groups = reader.read_groups_of(&names).await?;
             completion.merge(reader, groups, result).await?;
-            plan = self.plan(config, spec, result);
+            plan = self.plan(config, result);
         }
         Ok(plan)
     }
@@ -207,7 +203,6 @@ impl SyncerInner {
     async fn read_competitors(
         &self,
         config: &PlanConfig,
-        spec: &SourceSpec,
         (reader, completion): (&mut SourceReader, &mut Completion<'_>),
         result: &mut ReadResult,
         plan: &mut SyncPlan,
@@ -224,7 +219,7 @@ impl SyncerInner {
             let entries = reader.read_accounts(&competitors).await?;
             completion.merge(reader, entries, result).await?;
             result.refetched.append(&mut competitors);
-            *plan = self.plan(config, spec, result);
+            *plan = self.plan(config, result);
         }
     }
 
@@ -344,24 +339,9 @@ impl SyncerInner {
             .collect()
     }
 
-    fn plan(&self, config: &PlanConfig, spec: &SourceSpec, result: &ReadResult) -> SyncPlan {
-        plan::plan_sync(config, &self.known_accounts(spec), result, &mut || AccountId(new_id()))
-    }
-
-    fn known_accounts(&self, spec: &SourceSpec) -> KnownAccounts {
-        let collisions = self.directory.collisions().into_iter();
-        let has_states = self.directory.supports(Feature::AccountStates);
-        KnownAccounts {
-            states: has_states.then(|| self.directory.get_all().into_iter().collect()),
-            domains: self.directory.assigned_domains(),
-            entries: KnownEntries::load(&self.directory, spec.id),
-            accounts: self.directory.accounts_of(spec.id),
-            source_mail: self.directory.all_source_attributes(),
-            extra_addresses: self.directory.all_extra_addresses(),
-            collisions: collisions
-                .map(|collision| (collision.account, collision.problems))
-                .collect(),
-        }
+    fn plan(&self, config: &PlanConfig, result: &ReadResult) -> SyncPlan {
+        let known = KnownAccounts::load(&self.directory, config, result);
+        plan::plan_sync(config, &known, result, &mut || AccountId(new_id()))
     }
 }
 

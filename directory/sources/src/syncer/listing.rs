@@ -110,15 +110,10 @@ impl SyncerInner {
         read: &[ListedEntry],
         ignored: &mut IgnoredEntries,
     ) {
-        if read.is_empty() {
-            return;
-        }
-        let accounts = self.directory.accounts_of(source);
-        let known = known_by_key(&accounts);
         let is_mapped = |entry: &&ListedEntry| {
-            known
-                .get(entry.key.as_slice())
-                .is_some_and(|known| !known.removed && is_same_dn(known.dn, &entry.dn))
+            let account = self.directory.mapped_entry(source, &entry.key);
+            let known = account.as_ref().and_then(known_account);
+            known.is_some_and(|(_, known)| !known.removed && is_same_dn(known.dn, &entry.dn))
         };
         ignored
             .0
