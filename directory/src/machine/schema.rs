@@ -132,6 +132,9 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Compatible("
     create table certificate (account blob, position integer, der blob not null, primary key (account, position));
 "),
+    Migration::Compatible("
+    create index account_alias on account (id) where kind = 4;
+"),
 ];
 
 /// Encodes an object with its version byte.

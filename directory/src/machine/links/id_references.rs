@@ -64,9 +64,8 @@ impl CommandContext<'_> {
 
     /// Updates members that a sync has resolved before their accounts were merged.
     pub(in crate::machine) fn follow_merges(&self, members: &mut [AccountId]) -> CommandResult<()> {
-        let merged = BTreeMap::from_iter(self.load_documents::<crate::MergedAccount>()?);
         for member in members {
-            if let Some(merged) = merged.get(member)
+            if let Some(merged) = self.load_document::<crate::MergedAccount>(*member)?
                 && rows::account(self.db, *member)?.is_none()
             {
                 *member = merged.into;
