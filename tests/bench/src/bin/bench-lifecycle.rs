@@ -27,6 +27,8 @@ const PREVIEWS: usize = 3;
 const CHANGES: usize = 15;
 /// The time between two changes. It exceeds the delay that the node keeps between two syncs.
 const PAUSE: Duration = Duration::from_secs(2);
+/// After this time without a change, the next sync also lists the keys of all entries.
+const LONG_PAUSE: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const DEPARTMENTS: usize = 20;
 
@@ -73,7 +75,7 @@ fn rules(pattern: &str) -> Value {
 
 impl Company {
     fn start(runtime: &Runtime, users: usize) -> Result<Self> {
-        ensure!(users >= 2 * CHANGES, "at least {} users are needed", 2 * CHANGES);
+        ensure!(users > 2 * CHANGES, "more than {} users are needed", 2 * CHANGES);
         let started = FakeAd::start("ad.example.test", "EXAMPLE", Notifications::Sent);
         let directory = runtime.block_on(started)?;
         directory.admin(&Vec::from_iter((0..users).map(entry)))?;
@@ -137,8 +139,8 @@ impl Company {
     }
 
     /// Returns the milliseconds until the address of a changed entry accepts mail.
-    fn latency(&self, user: usize) -> Result<f64> {
-        thread::sleep(PAUSE);
+    fn latency(&self, user: usize, pause: Duration) -> Result<f64> {
+        thread::sleep(pause);
         let started = Instant::now();
         let address = self.marry(user)?;
         while !self.accepts(&address)? {
@@ -175,19 +177,33 @@ fn preview(company: &Company) -> Result<Value> {
 
 /// Returns the figures of one changed entry. The CPU time is measured without polling. Its mean
 /// includes the key listings that follow changes.
-fn measure_changes(company: &Company) -> Result<[(&'static str, f64); 4]> {
+fn measure_changes(company: &Company) -> Result<[(&'static str, f64); 5]> {
     company.call("PUT", &company.rules_path, Some(&rules("{given}.{surname}")))?;
-    let latency = median((0..CHANGES).map(|user| company.latency(user)).collect::<Result<_>>()?);
+    // The pause also lets the leader's job finish its own pass over all users.
+    let isolated = company.latency(2 * CHANGES, LONG_PAUSE)?;
+    let latencies = (0..CHANGES).map(|user| company.latency(user, PAUSE));
+    let latency = median(latencies.collect::<Result<_>>()?);
     let pause = PAUSE.max(Duration::from_secs_f64(2.0 * latency / 1e3));
     let (mut times, mut idle) = (Vec::new(), Vec::new());
     for user in CHANGES..2 * CHANGES {
-        times.push(company.cpu_time(pause, || company.marry(user).map(drop))?);
+        let mut address = String::new();
+        let marry = || {
+            address = company.marry(user)?;
+            Ok(())
+        };
+        times.push(company.cpu_time(pause, marry)?);
+        // A sync that outlasts the pause must not merge with the next change.
+        wait(TIMEOUT, || {
+            ensure!(company.accepts(&address)?, "{address} was not generated");
+            Ok(())
+        })?;
     }
     for _ in 0..CHANGES {
         idle.push(company.cpu_time(pause, || Ok(()))?);
     }
     Ok([
         ("median latency", latency),
+        ("latency with a key listing", isolated),
         ("mean CPU time", times.iter().sum::<f64>() / times.len() as f64),
         ("median CPU time", median(times)),
         ("median CPU time while idle", median(idle)),
