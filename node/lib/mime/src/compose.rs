@@ -142,14 +142,19 @@ pub fn single_line(text: &str) -> String {
 /// encoded words (RFC 2047) if a reader would not otherwise get it back unchanged.
 pub fn format_text(value: &str) -> String {
     let value = single_line(value);
-    if !value.is_ascii() || value.contains("=?") || value.split(' ').any(|word| word.len() > 700) {
+    // A word and the spaces before it must fit into a line of 998 bytes.
+    let is_unfoldable =
+        value.split(' ').any(|word| word.len() > 700) || value.contains(&" ".repeat(200));
+    if !value.is_ascii() || value.contains("=?") || is_unfoldable {
         return encode_words(&value);
     }
     let (mut text, mut line) = (String::new(), 0);
     for (index, word) in value.split(' ').enumerate() {
         if line + word.len() > FOLD_WIDTH && index > 0 && !word.is_empty() {
-            text += "\r\n";
-            line = 0;
+            // The fold precedes all the spaces, because those at the end of a line are dropped.
+            let end = text.trim_end_matches(' ').len();
+            line = text.len() - end;
+            text.insert_str(end, "\r\n");
         }
         text.extend([if index > 0 { " " } else { "" }, word]);
         line += word.len() + 1;
@@ -182,7 +187,8 @@ mod tests {
     #[test]
     fn text_fields_round_trip_in_ascii() {
         let (words, word) = (["word"; 300].join(" "), "x".repeat(1000));
-        for text in ["Grüße", "=?utf-8?Q?a?=", &words, &word] {
+        let (spaced, gap) = (["word"; 300].join("   "), format!("{}  b", "a".repeat(70)));
+        for text in ["Grüße", "=?utf-8?Q?a?=", &words, &word, &spaced, &gap] {
             let message = MimeWriter::new().text_field("Subject", text).verbatim_body(b"");
             assert!(message.is_ascii());
             assert!(message.split(|byte| *byte == b'\n').all(|line| line.len() < 100));
