@@ -267,6 +267,14 @@ pub(super) fn merge_attendees(record: &mut Value, wanted: &[Attendee], invitatio
     }
 }
 
+/// Sets whether the present attendees are asked to respond.
+pub(super) fn request_responses(record: &mut Value, is_requested: bool) {
+    let keys: Vec<_> = attendees(record).map(|(key, _)| key.clone()).collect();
+    for key in keys {
+        record["participants"][key]["expectReply"] = is_requested.into();
+    }
+}
+
 fn participant(person: &Person, response: Response) -> Value {
     json!({
         "calendarAddress": format!("mailto:{}", person.address.trim()),

@@ -194,19 +194,29 @@ impl<'c> Event<'c> {
     pub(super) fn single(&self, details: Details) -> Appointment {
         let role = self.role();
         let organizer = details::organizer(&self.record).filter(|_| role != Role::Personal);
-        let mut attendees = self.entry.base_component().properties_named("ATTENDEE");
+        let has_attendees = self.entry.base_component().property("ATTENDEE").is_some();
         let url = self.record["virtualLocations"]["1"]["uri"].as_str();
         Appointment {
             uid: text(&self.record["uid"]).to_owned(),
             updated: parse_local_time(text(&self.record["updated"]).trim_end_matches('Z')),
             role,
             organizer: organizer.unwrap_or_else(|| self.context.owner()),
-            is_response_requested: attendees.any(|line| !line.has_parameter("RSVP", "FALSE")),
+            is_response_requested: has_attendees && !self.waives_responses(),
             online_meeting_url: url.map(str::to_owned),
             time_zone: self.time_zone(details.times.start),
             details,
             ..Appointment::default()
         }
+    }
+
+    /// Returns whether the organizer has asked all attendees not to respond.
+    pub(super) fn waives_responses(&self) -> bool {
+        let item = self.entry.base_component();
+        let organizer = item.property("ORGANIZER").map(|line| line.value()).unwrap_or_default();
+        let attendees = item.properties_named("ATTENDEE");
+        let mut others =
+            attendees.filter(|line| !line.value().eq_ignore_ascii_case(&organizer)).peekable();
+        others.peek().is_some() && others.all(|line| line.has_parameter("RSVP", "FALSE"))
     }
 
     fn time_zone(&self, start: i64) -> TimeZoneRule {

@@ -62,7 +62,7 @@ pub struct AppointmentPatch {
     pub recurrence: Option<Option<Recurrence>>,
     /// The occurrences to change. Other exceptions remain unless the series is rescheduled.
     pub exceptions: Vec<ExceptionPatch>,
-    /// Whether added attendees are asked to respond.
+    /// Whether the attendees are asked to respond.
     pub is_response_requested: Option<bool>,
     /// The organizer of a new meeting.
     pub organizer: Option<Person>,
@@ -355,13 +355,19 @@ fn merge_attendees(
     patch: &DetailsPatch,
     requests_response: Option<bool>,
 ) {
-    let Some(wanted) = patch.attendees.as_ref().filter(|_| event.role() != Role::Attendee) else {
+    if event.role() == Role::Attendee {
         return;
-    };
+    }
+    let was_requested = !event.waives_responses();
+    let is_response_requested = requests_response.unwrap_or(was_requested);
+    if is_response_requested != was_requested {
+        details::request_responses(record, is_response_requested);
+    }
+    let Some(wanted) = &patch.attendees else { return };
     let own = details::organizer(record).filter(|one| event.context.is_owner(&one.address));
     let invitation = Invitation {
         organizer: own.unwrap_or_else(|| event.context.owner()),
-        is_response_requested: requests_response.unwrap_or(true),
+        is_response_requested,
         keeps_responses: false,
     };
     details::merge_attendees(record, wanted, &invitation);

@@ -16,6 +16,7 @@ use super::{
     object::{
         REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply,
         create_override, inherit_participants, push_override, remove_components,
+        set_reply_outstanding,
     },
     personal::is_plain_copy,
 };
@@ -220,7 +221,7 @@ pub(super) fn reset_reply(line: &mut IcalLine<'_>, previous: Option<Property<'_>
     let has_replied = partstat(Property(line)) != NEEDS_ACTION;
     if has_replied {
         set_parameter(line, "PARTSTAT", NEEDS_ACTION);
-        set_parameter(line, "RSVP", "TRUE");
+        set_reply_outstanding(line, true);
         set_parameter(line, RESPONSE_COMMENT, "");
     }
     // A changed stamp keeps a client that still has the old reply from storing it again.

@@ -319,6 +319,13 @@ pub(crate) fn components_mut<'t, 'c>(
     })
 }
 
+/// Records whether a reply is outstanding, unless the organizer has asked for none.
+pub(super) fn set_reply_outstanding(line: &mut IcalLine<'_>, is_outstanding: bool) {
+    if !Property(line).has_parameter("RSVP", "FALSE") {
+        set_parameter(line, "RSVP", if is_outstanding { "TRUE" } else { "" });
+    }
+}
+
 /// Copies an attendee's reply, and the record of its delivery, from `source`.
 pub(super) fn copy_reply(line: &mut IcalLine<'_>, source: Property<'_>) {
     for name in ["PARTSTAT", "RSVP", SCHEDULE_STATUS, REPLY_STAMP, RESPONSE_COMMENT] {

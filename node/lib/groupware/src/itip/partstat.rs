@@ -5,7 +5,7 @@ use ical::tree::{cst::IcalItem, line::IcalLine};
 use super::{
     CalendarOwner,
     meeting::Meeting,
-    object::{component_at, create_override, participant_lines},
+    object::{component_at, create_override, participant_lines, set_reply_outstanding},
 };
 use crate::{
     attachment::omit_if_too_large,
@@ -69,7 +69,7 @@ pub fn with_partstat(
             if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, owner.addresses)
             {
                 set_parameter(line, "PARTSTAT", status);
-                set_parameter(line, "RSVP", "");
+                set_reply_outstanding(line, false);
             }
         }
     }

@@ -7,7 +7,7 @@ use super::{
     meeting::{Meeting, MeetingItem},
     object::{
         REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at,
-        inherit_participants, push_override,
+        inherit_participants, push_override, set_reply_outstanding,
     },
     receive::dtstamp,
 };
@@ -84,7 +84,7 @@ pub(super) fn apply_reply(
                     set_parameter(line, RESPONSE_COMMENT, &note);
                 }
                 set_parameter(line, "PARTSTAT", &status);
-                set_parameter(line, "RSVP", if is_left_open { "TRUE" } else { "" });
+                set_reply_outstanding(line, is_left_open);
                 set_parameter(line, SCHEDULE_STATUS, "2.0");
                 set_parameter(line, REPLY_STAMP, &version);
             }

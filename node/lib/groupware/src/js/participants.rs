@@ -187,7 +187,9 @@ fn update_attendee(line: &mut IcalLine<'_>, old: &Value, new: &Value) -> ValueRe
         set_parameter(line, "ROLE", role.map_or("", |(_, role)| role));
     }
     if differs("expectReply") {
-        set_parameter(line, "RSVP", if new["expectReply"] == true { "TRUE" } else { "" });
+        // Exchange clients take a missing parameter for a request, so a refusal is written out.
+        let rsvp = new["expectReply"].as_bool().map(|is_set| if is_set { "TRUE" } else { "FALSE" });
+        set_parameter(line, "RSVP", rsvp.unwrap_or_default());
     }
     Ok(())
 }

@@ -206,7 +206,9 @@ impl Writer<'_> {
             t("IsMeeting").text(*role != Role::Personal),
             t("IsOrganizer").text(*role != Role::Attendee),
             t("IsCancelled").text(details.is_cancelled),
-            t("IsResponseRequested").text(self.appointment.is_response_requested),
+            // A client sends the value back when it adds the first attendee.
+            t("IsResponseRequested")
+                .text(self.appointment.is_response_requested || *role == Role::Personal),
             t("MyResponseType").text(response),
             t("Organizer").with(mailbox(organizer)),
             t("AppointmentState").text(if details.is_cancelled {

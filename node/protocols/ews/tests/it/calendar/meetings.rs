@@ -208,3 +208,22 @@ async fn meeting_messages_are_linked_to_their_calendar_item() {
         &[("ItemClass", "IPM.Schedule.Meeting.Resp.Neg"), ("ResponseType", "Decline")],
     );
 }
+
+#[tokio::test]
+async fn request_for_responses_applies_to_present_and_later_attendees() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let request = |value: bool| format!("<t:IsResponseRequested>{value}</t:IsResponseRequested>");
+    let fields = format!("{HOUR}{}{}", request(false), attendees("RequiredAttendees", "rita"));
+    let id = anna.ok(&create("SendMeetingInvitations='SendToNone'", &fields)).await.id("ItemId");
+    assert_eq!(anna.get_item(&id, "").await.get("IsResponseRequested"), "false");
+    for (field, expected, parameter) in [
+        (attendees("OptionalAttendees", "otto"), "false", "RSVP=FALSE"),
+        (request(true), "true", "RSVP=TRUE"),
+        (request(false), "false", "RSVP=FALSE"),
+    ] {
+        anna.ok(&update("", &id, &[&field])).await;
+        assert_eq!(anna.get_item(&id, "").await.get("IsResponseRequested"), expected, "{field}");
+        let content = stored(anna).await.replace("\r\n ", "");
+        assert_eq!(content.matches(parameter).count(), 2, "{content}");
+    }
+}
