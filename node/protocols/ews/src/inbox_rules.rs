@@ -5,6 +5,7 @@
 
 mod actions;
 pub(crate) mod conditions;
+mod rule_ids;
 
 use posthouse_ews_types::rules::effective;
 use posthouse_filter::rules::{UserRule, UserRules};
@@ -56,18 +57,6 @@ fn mailboxes<'a>(name: &'static str, addresses: impl Iterator<Item = &'a str>) -
     t(name).list(addresses.map(|address| t("Address").with(t("EmailAddress").text(address))))
 }
 
-/// Returns the id of each rule. Stored rules have none, so it is derived from the name. If that is
-/// ambiguous, the content is added, so that an outdated id never names a different rule.
-fn ids_of(rules: &[UserRule]) -> Vec<String> {
-    let id = |(index, rule): (usize, &UserRule)| {
-        let is_ambiguous = rules.iter().filter(|other| other.name == rule.name).count() > 1;
-        let copies = rules.iter().take(index).filter(|other| *other == rule).count();
-        let key = serde_json::to_vec(&(&rule.name, is_ambiguous.then_some((rule, copies))));
-        blake3::hash(&key.unwrap_or_default()).to_hex().chars().take(16).collect()
-    };
-    rules.iter().enumerate().map(id).collect()
-}
-
 async fn own_folders(session: &Session) -> Result<Vec<Folder>> {
     let all = session.mail_folders(&session.own_mailbox()).await?;
     Ok(all.iter().map(|one| one.folder.clone()).collect())
@@ -100,7 +89,7 @@ async fn list(session: &Session, request: &Element) -> Result<Vec<Xml>> {
     let folders = own_folders(session).await?;
     let rules = stored.rules();
     let mut all = Vec::new();
-    for (id, rule) in ids_of(rules).iter().zip(rules) {
+    for (id, rule) in rule_ids::of(rules).iter().zip(rules) {
         all.push(render(id, all.len() + 1, rule, definition(session, rule, &folders)));
     }
     if let Some(script) = stored.handwritten_script() {
@@ -133,10 +122,15 @@ async fn update(session: &Session, request: &Element) -> Result<Vec<(usize, Inva
     check_own_mailbox(session, request)?;
     let operations = batch(request.list("Operations"))?;
     let stored = InboxRules::load(session).await?;
+    let with_id = |(id, rule): (String, &UserRule)| UserRule { id: Some(id), ..rule.clone() };
     let mut editor = Editor {
         session,
         folders: own_folders(session).await?,
-        untouched: ids_of(stored.rules()).into_iter().zip(stored.rules().to_vec()).collect(),
+        untouched: rule_ids::of(stored.rules())
+            .into_iter()
+            .zip(stored.rules())
+            .map(with_id)
+            .collect(),
         written: Vec::new(),
     };
     let mut refusals = Vec::new();
@@ -160,8 +154,8 @@ async fn update(session: &Session, request: &Element) -> Result<Vec<(usize, Inva
 struct Editor<'a> {
     session: &'a Session,
     folders: Vec<Folder>,
-    /// The rules that no operation has named, with their ids.
-    untouched: Vec<(String, UserRule)>,
+    /// The rules that no operation has named. Each has an id.
+    untouched: Vec<UserRule>,
     /// The new and changed rules, with their priorities.
     written: Vec<(usize, UserRule)>,
 }
@@ -182,6 +176,7 @@ impl Editor<'_> {
             "CreateRuleOperation" => None,
             _ => Some(self.take(element)?),
         };
+        let id = old.as_ref().and_then(|old| old.id.clone());
         let has_definition = ["Conditions", "Exceptions", "Actions"]
             .into_iter()
             .any(|name| effective(element, name).next().is_some());
@@ -190,6 +185,7 @@ impl Editor<'_> {
             Some(old) if !self.is_shown(&old) => old,
             old => self.define(element, old.is_some_and(|old| old.even_junk))?,
         };
+        rule.id = id.or_else(|| Some(rule_ids::from_random(self.session.new_operation())));
         rule.name = element.text_of("DisplayName").ok_or_else(|| missing("DisplayName"))?;
         rule.disabled = element.text_of("IsEnabled").as_deref().and_then(parse_bool) == Some(false);
         let priority = element.text_of("Priority").and_then(|text| text.parse().ok());
@@ -200,9 +196,9 @@ impl Editor<'_> {
     /// Removes and returns the rule that the `RuleId` of an element names.
     fn take(&mut self, parent: &Element) -> Result<UserRule, Invalid> {
         let id = parent.text_of("RuleId").unwrap_or_default();
-        let index = self.untouched.iter().position(|(known, _)| *known == id);
+        let index = self.untouched.iter().position(|rule| rule.id.as_ref() == Some(&id));
         let not_found = || Invalid::new("RuleId", "RuleNotFound", "The rule does not exist.");
-        Ok(self.untouched.remove(index.ok_or_else(not_found)?).1)
+        Ok(self.untouched.remove(index.ok_or_else(not_found)?))
     }
 
     fn is_shown(&self, rule: &UserRule) -> bool {
@@ -229,7 +225,7 @@ impl Editor<'_> {
 
     /// Returns all rules, with each written one at the position of its priority.
     fn finish(mut self) -> Vec<UserRule> {
-        let mut all: Vec<_> = self.untouched.into_iter().map(|(_, rule)| rule).collect();
+        let mut all = self.untouched;
         self.written.sort_by_key(|(priority, _)| *priority);
         let mut next = 0;
         for (priority, rule) in self.written {

@@ -60,8 +60,11 @@ async fn scripts(user: &TestUser) -> Vec<StoredScript> {
     user_scripts(user.session.documents(user.id)).await.unwrap()
 }
 
+/// Returns the stored rules without their ids.
 async fn stored(user: &TestUser) -> UserRules {
-    UserRules::from_script(&scripts(user).await[0].text).unwrap()
+    let mut all = UserRules::from_script(&scripts(user).await[0].text).unwrap();
+    all.rules.iter_mut().for_each(|rule| rule.id = None);
+    all
 }
 
 async fn store(user: &TestUser, name: &str, text: String, active: bool) {
@@ -267,4 +270,29 @@ async fn elements_that_the_managed_api_finds_by_name_have_no_prefix() {
         assert!(String::from_utf8_lossy(&bytes).contains(&format!("<{name}")), "{name}");
         assert!(parse_response(&bytes).find(name).name.parts().0.ends_with(namespace), "{name}");
     }
+}
+
+#[tokio::test]
+async fn ids_survive_a_rename_and_new_rules_of_the_same_name() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let offers = rule("Offers", vec![], vec![Action::Read]);
+    let mut all = UserRules { rules: vec![offers.clone()], ..UserRules::default() };
+    store(anna, WEB_UI_SCRIPT, all.to_script().unwrap(), true).await;
+    anna.ok(&update(&put("", "Offers", 2, READ))).await;
+    let before = ids(anna).await;
+    anna.ok(&update(&(put(&before[0], "Quotes", 1, READ) + &put(&before[1], "Bids", 2, READ))))
+        .await;
+    assert_eq!(ids(anna).await, before);
+
+    // The API renames a rule, copies it with its id, and reuses the first name.
+    all = UserRules::from_script(&scripts(anna).await[0].text).unwrap();
+    all.rules[1].name = "Tenders".into();
+    let copy = all.rules[1].clone();
+    all.rules.extend([copy, offers]);
+    store(anna, WEB_UI_SCRIPT, all.to_script().unwrap(), true).await;
+    let after = ids(anna).await;
+    assert_eq!(after[..2], before[..]);
+    assert_eq!(std::collections::BTreeSet::from_iter(&after).len(), 4);
+    anna.ok(&update(&part("DeleteRuleOperation", &before[0]))).await;
+    assert_eq!(ids(anna).await, after[1..]);
 }

@@ -119,7 +119,7 @@ pub fn added_forwards(stored: &[StoredScript], script: &str) -> Option<Vec<Strin
     let Some(mut new) = UserRules::from_script(script).filter(is_genuine) else {
         return Some(constant_redirects(script));
     };
-    let unnamed = |rule: &UserRule| UserRule { name: String::new(), ..rule.clone() };
+    let unnamed = |rule: &UserRule| UserRule { id: None, name: String::new(), ..rule.clone() };
     let existing = stored.iter().filter_map(|one| UserRules::from_script(&one.text));
     let existing: Vec<_> = existing.flat_map(|all| all.rules).map(|rule| unnamed(&rule)).collect();
     new.rules.retain(|rule| !existing.contains(&unnamed(rule)));

@@ -39,6 +39,10 @@ pub enum Action {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct UserRule {
+    /// The id by which EWS clients know the rule. Keep it when you change the rule, and omit it in
+    /// a new one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// The display name of the rule.
     pub name: String,
     /// Whether the rule is skipped.
