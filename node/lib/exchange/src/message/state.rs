@@ -55,6 +55,16 @@ pub struct StateChange {
 }
 
 impl StatePatch {
+    /// Shortens each category whose keyword would be longer than `max_bytes`.
+    pub fn shorten_categories(&mut self, max_bytes: usize) {
+        for name in self.categories.iter_mut().flatten() {
+            name.truncate(name.floor_char_boundary(max_bytes));
+            while keyword_of(name).len() > max_bytes {
+                name.pop();
+            }
+        }
+    }
+
     /// Returns the change that the patch makes to a message with these keywords.
     pub fn change(&self, keywords: &[String]) -> StateChange {
         let state = |value: bool| MessageState {

@@ -65,8 +65,10 @@ pub(super) fn changes(class: ItemClass, edit: &Edit<'_>) -> Result<Changes> {
         let Some(change) = edit.field(field.name) else { continue };
         let mut values = Vec::new();
         if let Some(value) = change.value.filter(|value| !value.text().trim().is_empty()) {
-            let text = value.text().trim().to_owned();
-            let is_valid = text.len() <= MAX_BYTES && (field.is_valid)(&text);
+            let mut text = value.text().trim().to_owned();
+            // The values are only displayed, so a long one must not cost the item.
+            text.truncate(text.floor_char_boundary(MAX_BYTES));
+            let is_valid = (field.is_valid)(&text);
             values.push(is_valid.then_some(text).ok_or_else(|| value.invalid())?);
         }
         all.push((field.name.to_owned(), values));

@@ -365,7 +365,6 @@ async fn fields_without_a_place_in_the_item_are_read_back() {
     for (item, name, value, invalid) in [
         (TASK, "Culture", "de-CH", "de CH"),
         (DRAFT, "IsResponseRequested", "true", "maybe"),
-        (EVENT, "When", "After lunch", &"a".repeat(256)),
         (CONTACT, "FileAsMapping", "LastCommaFirst", "Last"),
         (CONTACT, "PostalAddressIndex", "Home", "Work"),
         (CONTACT, "ReminderIsSet", "true", "maybe"),
@@ -376,5 +375,21 @@ async fn fields_without_a_place_in_the_item_are_read_back() {
         let refused = anna.call(&update(&id, &set_field(name, invalid))).await;
         assert_eq!(refused.codes(), ["ErrorInvalidRequest"], "{name}");
         assert_eq!(anna.get_item(&id, "").await.get(name), value);
+    }
+}
+
+#[tokio::test]
+async fn long_values_that_are_only_displayed_are_shortened() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let category = |name: String| format!("<t:String>{name}</t:String>");
+    for (item, name, value, element, expected) in [
+        (EVENT, "When", "After lunch".to_owned(), "When", "After lunch".to_owned()),
+        (EVENT, "When", "ä".repeat(200), "When", "ä".repeat(127)),
+        (DRAFT, "Categories", category("a".repeat(129)), "String", "a".repeat(128)),
+        (DRAFT, "Categories", category("ä".repeat(30)), "String", "ä".repeat(21)),
+    ] {
+        let id = create(anna, item).await;
+        anna.ok(&update(&id, &set_field(name, &value))).await;
+        assert_eq!(anna.get_item(&id, "").await.get(element), expected);
     }
 }

@@ -9,7 +9,7 @@ use posthouse_store::{FlagChange, Flags};
 
 use crate::{
     edit::Edit,
-    error::{Error, Result},
+    error::Result,
     lookup::MessageItem,
     messages::compose::NOT_APPENDABLE,
     session::Session,
@@ -72,13 +72,7 @@ impl StateEdit {
                 _ => {}
             }
         }
-        let keywords = state.patch.change(&[]).set.keywords;
-        if keywords.iter().any(|keyword| keyword.len() > Flags::MAX_KEYWORD_BYTES) {
-            return Err(Error::of(
-                "ErrorInvalidPropertySet",
-                "The name of a category is too long.",
-            ));
-        }
+        state.patch.shorten_categories(Flags::MAX_KEYWORD_BYTES);
         Ok(state)
     }
 

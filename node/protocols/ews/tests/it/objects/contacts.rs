@@ -145,3 +145,12 @@ async fn members_are_cards_where_possible_and_hidden_ones_remain() {
     let response = anna.call(&update(&id, &change("Set", "Members", &foreign))).await;
     assert_eq!(response.codes(), ["ErrorItemNotFound"]);
 }
+
+#[tokio::test]
+async fn private_contact_is_stored_as_private() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let contact = "<t:Contact><t:Sensitivity>Private</t:Sensitivity>\
+        <t:GivenName>Dana</t:GivenName></t:Contact>";
+    let id = create(anna, contact).await;
+    assert_eq!(anna.get_item(&id, "").await.get("Sensitivity"), "Private");
+}

@@ -42,11 +42,8 @@ async fn received_message_keeps_its_follow_up_and_importance() {
         let criteria = restriction(&compare("IsEqualTo", name, value));
         assert_eq!(subjects(anna, &folder("inbox"), &criteria).await.len(), count, "{name}");
     }
-    let long = format!("<t:String>{}</t:String>", "a".repeat(129));
-    for change in [set("Sensitivity", "Private"), set("Categories", &long)] {
-        let response = anna.call(&update(SAVE, &id, &change)).await;
-        assert_eq!(response.codes(), ["ErrorInvalidPropertySet"]);
-    }
+    let response = anna.call(&update(SAVE, &id, &set("Sensitivity", "Private"))).await;
+    assert_eq!(response.codes(), ["ErrorInvalidPropertySet"]);
 }
 
 #[tokio::test]
