@@ -6,6 +6,7 @@ use posthouse_calendar::{
     property::{self, PropertyName},
 };
 use posthouse_mailbox::{MailboxView, NewFolder as NewMailFolder, ancestors};
+use posthouse_mime::fold_case;
 use posthouse_store::{Folder, FolderId, FolderUse, PUBLIC_FOLDERS, Property};
 
 use crate::{Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail};
@@ -90,12 +91,38 @@ impl<'a> Tree<'a> {
         }
     }
 
+    /// Refuses a full name that a folder other than `except` has in any case. The store, like IMAP,
+    /// tells such names apart, but Exchange clients do not.
+    fn check_free(&self, name: &str, except: Option<FolderId>) -> Result<()> {
+        let name = fold_case(name);
+        // A hidden folder is left to the store, so that its name cannot be guessed here.
+        let is_twin = |one: &Folder| {
+            Some(one.id) != except
+                && fold_case(&one.name) == name
+                && self.view.folder_access(one).is_some()
+        };
+        if self.all.iter().any(is_twin) { Err(ItemError::FolderExists) } else { Ok(()) }
+    }
+
     async fn rename(&self, session: &ItemSession, folder: &MailFolder, to: &str) -> Result<()> {
         if self.current(folder)?.name != to {
+            self.check_free(to, Some(folder.folder.id))?;
             session.mail_writer(self.view).move_folder(folder.folder.id, to).await?;
         }
         Ok(())
     }
+}
+
+/// Checks that no mail folder below `parent` has this name in any case. [`create_mail`] does not,
+/// because a copy of a tree must have all of its folders.
+pub async fn check_mail_name_free(
+    session: &ItemSession,
+    view: &MailboxView,
+    parent: Option<&MailFolder>,
+    name: &str,
+) -> Result<()> {
+    let tree = Tree::read(session, view).await?;
+    tree.check_free(&tree.full_name(parent, name)?, None)
 }
 
 /// Creates a mail folder, which inherits the shares of its parent. `view` does not know these shares,

@@ -6,13 +6,14 @@ use posthouse_calendar::NotifyScope;
 use posthouse_directory::ShareAccess;
 use posthouse_items::{Class, ItemError, MailFolder, ObjectFolder, folders, mail};
 use posthouse_mailbox::MailboxView;
+use posthouse_mime::fold_case;
 use posthouse_store::{ObjectSelector, Request};
 
 use super::{
     Tree, permissions,
     render::written,
     tree::Node,
-    write::{create_mail, mail_parent, reread},
+    write::{check_mail_name_free, create_mail, mail_parent, reread},
 };
 use crate::{
     edit::Edit,
@@ -106,9 +107,9 @@ async fn move_to_trash(session: &Session, folder: &MailFolder) -> Result<()> {
     };
     let (all, prefix) = (session.mail_folders(view).await?, format!("{}/", trash.folder.name));
     let taken: HashSet<_> =
-        all.iter().filter_map(|one| one.folder.name.strip_prefix(&prefix)).collect();
+        all.iter().filter_map(|one| one.folder.name.strip_prefix(&prefix)).map(fold_case).collect();
     let (mut name, mut number) = (base_name(folder).to_owned(), 1);
-    while taken.contains(name.as_str()) {
+    while taken.contains(&fold_case(&name)) {
         number += 1;
         name = format!("{} ({number})", base_name(folder));
     }
@@ -236,6 +237,9 @@ async fn copy_subtree(session: &Session, request: &Element, id: &Element) -> Res
     if descendants.iter().chain([&top]).any(|node| node.folder.reference() == to.reference()) {
         return Err(ItemError::InvalidParent.into());
     }
+    if let Folder::Mail(source) = &top.folder {
+        check_mail_name_free(session, &to, name_of_copy(top, source)).await?;
+    }
     let copy = copy_one(session, top, &to).await?;
     let id = copy.reference();
     let mut copies = HashMap::<FolderKey, _>::from([(key, copy)]);
@@ -247,11 +251,14 @@ async fn copy_subtree(session: &Session, request: &Element, id: &Element) -> Res
     Ok(written(&reread(session, id).await?))
 }
 
+fn name_of_copy<'a>(node: &'a Node, source: &'a MailFolder) -> &'a str {
+    if node.name.contains('/') { base_name(source) } else { &node.name }
+}
+
 /// Copies a folder with its messages. The copy has the shares of its new parent.
 async fn copy_one(session: &Session, node: &Node, parent: &Folder) -> Result<Folder> {
     let Folder::Mail(source) = &node.folder else { return Err(ONLY_MAIL) };
-    let name = if node.name.contains('/') { base_name(source) } else { &node.name };
-    let copy = create_mail(session, parent, name).await?;
+    let copy = create_mail(session, parent, name_of_copy(node, source)).await?;
     if let Folder::Mail(target) = &copy {
         for uids in mail::all_uids(session, source).await?.chunks(Request::MAX_ITEMS) {
             mail::copy_to(session, source, uids, target).await?;

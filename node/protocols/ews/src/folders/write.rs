@@ -3,7 +3,8 @@
 use posthouse_directory::ShareAccess;
 use posthouse_items::{Class, MailFolder, folders};
 use posthouse_mailbox::MailboxView;
-use posthouse_store::FolderUse;
+use posthouse_mime::fold_case;
+use posthouse_store::{FolderId, FolderUse};
 
 use super::{
     Tree,
@@ -49,6 +50,32 @@ pub(super) async fn reread(session: &Session, id: FolderRef) -> Result<Folder> {
     lookup::folder_by_ref(session, id).await
 }
 
+pub(super) async fn check_mail_name_free(
+    session: &Session,
+    parent: &Folder,
+    name: &str,
+) -> Result<()> {
+    let (view, parent) = mail_parent(parent)?;
+    Ok(folders::check_mail_name_free(session, view, parent, name).await?)
+}
+
+/// Refuses a name that an object folder other than `except` has in any case. The store allows equal
+/// names, so a repeated request would create a second folder.
+async fn check_object_name_free(
+    session: &Session,
+    view: &MailboxView,
+    purpose: FolderUse,
+    name: &str,
+    except: Option<FolderId>,
+) -> Result<()> {
+    let (all, name) = (session.object_folders(view).await?, fold_case(name));
+    let mut others = all.iter().filter(|one| Some(one.view.folder.id) != except);
+    match others.any(|one| one.view.folder.purpose == purpose && fold_case(one.name()) == name) {
+        true => Err(posthouse_items::ItemError::FolderExists.into()),
+        false => Ok(()),
+    }
+}
+
 pub(super) async fn create_mail(session: &Session, parent: &Folder, name: &str) -> Result<Folder> {
     let (view, parent) = mail_parent(parent)?;
     let key = FolderKey::Mail(folders::create_mail(session, view, parent, name).await?);
@@ -65,11 +92,7 @@ async fn create_objects(
 ) -> Result<Folder> {
     let owner = parent.reference().owner;
     let view = session.mailbox(owner).filter(MailboxView::is_own).ok_or(Error::DENIED)?;
-    let all = session.object_folders(&view).await?;
-    // The store allows equal names, so a repeated request would create a second folder.
-    if all.iter().any(|one| one.view.folder.purpose == purpose && one.name() == name) {
-        return Err(posthouse_items::ItemError::FolderExists.into());
-    }
+    check_object_name_free(session, &view, purpose, name, None).await?;
     let key = FolderKey::Objects(folders::create_objects(session, &view, purpose, name).await?);
     let created = reread(session, FolderRef { owner, key }).await?;
     let (Folder::Objects(folder), Folder::Virtual(..)) = (&created, parent) else {
@@ -126,7 +149,10 @@ async fn create(session: &Session, parent: &Element, element: &Element) -> Resul
         |set| permissions::parse(session, set, target, permissions::visible(session, &parent));
     let shares = edit.value("PermissionSet").map(parse).transpose()?;
     let folder = match class {
-        Class::Email => create_mail(session, &parent, &name).await?,
+        Class::Email => {
+            check_mail_name_free(session, &parent, &name).await?;
+            create_mail(session, &parent, &name).await?
+        }
         _ => create_objects(session, &parent, purpose, &name).await?,
     };
     extended::store(session, None, Subject::Folder(&folder), &edit).await?;
@@ -194,7 +220,12 @@ async fn rename(session: &Session, node: &Node, name: &str) -> Result<()> {
     folders::check_name(name, class_of(&node.folder)).map_err(|_| INVALID_NAME)?;
     match &node.folder {
         Folder::Mail(folder) => Ok(folders::rename_mail(session, folder, name).await?),
-        Folder::Objects(folder) => Ok(folders::rename_objects(session, folder, name).await?),
+        Folder::Objects(folder) => {
+            let view = session.mailbox(node.folder.reference().owner).ok_or(Error::DENIED)?;
+            let (purpose, id) = (folder.view.folder.purpose, folder.view.folder.id);
+            check_object_name_free(session, &view, purpose, name, Some(id)).await?;
+            Ok(folders::rename_objects(session, folder, name).await?)
+        }
         Folder::Virtual(..) => Err(Error::DENIED),
     }
 }

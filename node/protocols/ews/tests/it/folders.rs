@@ -602,3 +602,30 @@ async fn subclass_of_a_folder_is_read_back() {
         assert_eq!(anna.ok(&get(&id)).await.get("FolderClass"), base);
     }
 }
+
+#[tokio::test]
+async fn names_that_differ_only_in_case_are_the_same() {
+    const EXISTS: &str = "ErrorFolderExists";
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let (top, calendar) = (named("msgfolderroot"), named("calendar"));
+    let upper = new_folder(anna, &top, "Ämter").await;
+    let other = new_folder(anna, &top, "Other").await;
+    let lower = new_folder(anna, &other, "ämter").await;
+    let trips = anna.ok(&create(&calendar, "CalendarFolder", "Trips", "")).await;
+    let trips = trips.find("CalendarFolder").id("FolderId");
+    anna.ok(&create(&calendar, "CalendarFolder", "Sport", "")).await;
+    for (request, code) in [
+        (create(&top, "Folder", "ÄMTER", ""), EXISTS),
+        (update(&other, "DisplayName", "ämter"), EXISTS),
+        (transfer("Move", &lower, &top), EXISTS),
+        (transfer("Copy", &lower, &top), EXISTS),
+        (create(&calendar, "CalendarFolder", "trips", ""), EXISTS),
+        (update(&trips, "DisplayName", "sport"), EXISTS),
+        (update(&trips, "DisplayName", "TRIPS"), "NoError"),
+        (update(&other, "DisplayName", "OTHER"), "NoError"),
+        (remove("Delete", &upper, "MoveToDeletedItems"), "NoError"),
+        (remove("Delete", &lower, "MoveToDeletedItems"), "NoError"),
+    ] {
+        assert_eq!(anna.call(&request).await.codes(), [code], "{request}");
+    }
+}
