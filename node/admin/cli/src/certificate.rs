@@ -17,12 +17,7 @@ use posthouse_api_types::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    CliSession,
-    client::ApiResponse,
-    input_file::{read_bytes, read_pem},
-    relay,
-};
+use super::{CliSession, client::ApiResponse, input_file::read_bytes, relay};
 
 #[derive(Debug, Subcommand)]
 pub enum CertificateCommand {
@@ -38,7 +33,7 @@ The certificate should cover every node and every name in the settings clients.h
 To obtain and renew certificates automatically (ACME):
   posthouse setting set tls.acme.agreed true")]
     Set {
-        /// The certificate and its intermediate certificates, in PEM format.
+        /// The certificate and its intermediate certificates, in PEM, DER or PKCS #7 format.
         certificate: PathBuf,
         /// The unencrypted private key, in PEM format.
         key: PathBuf,
@@ -128,14 +123,14 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
         }
         CertificateCommand::Set { certificate, key, second } => {
             let mut input = TlsInput {
-                certificate: read_pem(&certificate)?,
-                key: read_pem(&key)?.into(),
+                certificate: read_as_pem(&certificate)?,
+                key: read_as_pem(&key)?.into(),
                 second_certificate: None,
                 second_key: None,
             };
             if let Some([certificate, key]) = second.as_deref() {
-                input.second_certificate = Some(read_pem(certificate)?);
-                input.second_key = Some(read_pem(key)?.into());
+                input.second_certificate = Some(read_as_pem(certificate)?);
+                input.second_key = Some(read_as_pem(key)?.into());
             }
             print_installed(session, &session.put_as::<TlsView>("tls", &input).await?)
         }
@@ -219,20 +214,24 @@ async fn request(session: &CliSession, command: RequestCommand) -> Result<()> {
 }
 
 fn print_installed(session: &CliSession, response: &ApiResponse<TlsView>) -> Result<()> {
-    let warning = match response.missing.as_slice() {
+    let mut warning = match response.missing.as_slice() {
         [] => String::new(),
         names => format!(
             " It does not cover {}, so clients that use these names show a warning.",
             names.join(", ")
         ),
     };
+    if let Some(problem) = &response.warning {
+        warning += &format!("\nWarning: {problem}.");
+    }
     session.print_success(
         &format!("All nodes will use the certificate within seconds.{warning}"),
         &response.json,
     )
 }
 
-/// Reads a certificate or a PKCS #7 bundle, and converts it to PEM if it is in DER.
+/// Reads a PEM file. Any other file is labelled as a certificate, so that the node reads it as DER
+/// or says what it expects instead.
 fn read_as_pem(path: &Path) -> Result<String> {
     let bytes = read_bytes(path)?;
     let text = posthouse_text::decode(&bytes, None, "").text;

@@ -12,7 +12,7 @@ pub struct TlsView {
     pub given: bool,
     /// Whether the certificate was obtained automatically through ACME.
     pub ordered: bool,
-    /// A warning that the certificate expires soon; otherwise null.
+    /// A warning that the certificate expires soon or that its chain lacks an issuer; otherwise null.
     pub warning: Option<String>,
     /// The names that the certificate covers. For certificates from the internal CA, these are the
     /// names that all nodes share.

@@ -187,7 +187,7 @@ kinds! {
         Warning, Shared, HOUR, &[CLOCK_JUMP];
     CERTIFICATE_UNTRUSTED: "certificate_untrusted", "Clients do not trust the certificate", "/certificate",
         Warning, Local, DAY, &[];
-    CERTIFICATE_NAME: "certificate_name", "Certificate lacks the client host name", "/certificate",
+    CERTIFICATE_NAME: "certificate_name", "Certificate lacks a host name", "/certificate",
         Warning, Local, HOUR, &[];
     ACME_FAILED: "acme_failed", "Certificate order failed", "/certificate",
         Warning, Shared, HOUR, &[];

@@ -1,6 +1,6 @@
 //! Administration of the TLS certificate that all nodes present to clients.
 
-mod chain;
+mod coverage;
 mod import;
 mod pkcs12;
 mod request;
@@ -12,13 +12,13 @@ use posthouse_api_types::{
 };
 use posthouse_auth::{Authenticator, CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_cluster::Environment;
-use posthouse_directory::{Actor, Change, Directory, NodeInfo, key};
+use posthouse_directory::{Actor, Change, Directory, key};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
-use zeroize::Zeroizing;
 
 use crate::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, CertificateError, ExpiryWarning, INTERNAL_CA_SECRET,
     KeyPair, SERVER_CERTIFICATE_SECRET,
+    chain::{self, ChainError},
 };
 
 pub use import::install_pkcs12;
@@ -51,18 +51,13 @@ pub async fn install_pem(
     input: TlsInput,
 ) -> Result<(), CertificateError> {
     check_acme_disabled(context)?;
-    let now = (context.env.clock.now().0 / 1000) as i64;
-    let mut given = validate_key_pair(input.certificate, input.key, ["certificate", "key"], now)?;
+    let mut given = read_pem(context, &input.certificate, &input.key, ["certificate", "key"])?;
     given.second = match (input.second_certificate, input.second_key) {
         (None, None) => None,
         (certificate, key) => {
             let fields = ["second_certificate", "second_key"];
-            let second = validate_key_pair(
-                certificate.unwrap_or_default(),
-                key.unwrap_or_default(),
-                fields,
-                now,
-            )?;
+            let (certificate, key) = (certificate.unwrap_or_default(), key.unwrap_or_default());
+            let second = read_pem(context, &certificate, &key, fields)?;
             let kinds = [&given, &second].map(|pair| key_type(pair.key.as_bytes()).ok());
             if kinds[0] == kinds[1] {
                 return Err(CertificateError::invalid(
@@ -73,17 +68,15 @@ pub async fn install_pem(
             Some(Box::new(second))
         }
     };
-    let auth = &context.auth;
-    auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &given.to_bytes()).await?;
-    Ok(())
+    install(context, actor, &given).await
 }
 
 /// Removes the installed certificate, if any. All nodes issue new ones from the internal CA.
 pub async fn reset(context: &CertificateContext, actor: Actor) -> Result<(), CertificateError> {
     check_acme_disabled(context)?;
     // Secrets cannot be removed, so store an empty value.
-    context.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, b"").await?;
-    Ok(())
+    let text = "reverted the TLS certificate to the built-in CA".to_owned();
+    store(context, actor, b"", text).await
 }
 
 /// Returns the installed certificates and their private keys, once the audit entry is stored.
@@ -92,8 +85,7 @@ pub async fn export(
     actor: Actor,
 ) -> Result<TlsInput, CertificateError> {
     let pair = secret(context, SERVER_CERTIFICATE_SECRET).ok_or(CertificateError::NotInstalled)?;
-    let info = CertificateInfo::from_pem(pair.certificate.as_bytes())
-        .map_err(CertificateError::internal)?;
+    let info = leaf_info(&pair)?;
     let text = format!("exported the TLS certificate {} with its private key", info.fingerprint);
     context.directory.change(actor, Change::Audit(text)).await?;
     let (second_certificate, second_key) =
@@ -108,34 +100,64 @@ pub fn fuzz_certificate_file(bytes: &[u8]) {
     let _ = chain::read_certificates(&chain::to_pem("CERTIFICATE", bytes));
 }
 
-/// Installs a chain and its key for all nodes. Errors refer to the request field `field`.
+/// Reads an uploaded pair. Errors refer to the request field at fault.
+fn read_pem(
+    context: &CertificateContext,
+    certificate: &str,
+    key: &str,
+    [certificate_field, key_field]: [&str; 2],
+) -> Result<KeyPair, CertificateError> {
+    let pair = chain::read_pair(certificate, key).map_err(|error| {
+        let field = if error == ChainError::NoCertificate { certificate_field } else { key_field };
+        CertificateError::invalid(field, error.to_string())
+    })?;
+    check_unexpired(context, &pair, certificate_field)?;
+    Ok(pair)
+}
+
+fn leaf_info(pair: &KeyPair) -> Result<CertificateInfo, CertificateError> {
+    CertificateInfo::from_pem(pair.certificate.as_bytes()).map_err(CertificateError::internal)
+}
+
+fn check_unexpired(
+    context: &CertificateContext,
+    pair: &KeyPair,
+    field: &str,
+) -> Result<(), CertificateError> {
+    if leaf_info(pair)?.validity.1 < context.env.clock.now().seconds() as i64 {
+        return Err(CertificateError::invalid(field, "the certificate has expired"));
+    }
+    Ok(())
+}
+
+/// Installs a pair for all nodes.
 async fn install(
     context: &CertificateContext,
     actor: Actor,
-    chain: String,
-    key: Zeroizing<String>,
-    field: &str,
+    pair: &KeyPair,
 ) -> Result<(), CertificateError> {
-    let now = (context.env.clock.now().0 / 1000) as i64;
-    let stored = validate_key_pair(chain, key, [field, field], now)?.to_bytes();
-    Ok(context.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &stored).await?)
+    let info = leaf_info(pair)?;
+    let text = format!(
+        "installed the TLS certificate {} for {}, issued by {} and valid until {}",
+        info.fingerprint,
+        info.names.join(", "),
+        info.issuer,
+        validity::date(info.validity.1)
+    );
+    store(context, actor, &pair.to_bytes(), text).await
 }
 
-/// Checks that a certificate has not expired and matches its key.
-fn validate_key_pair(
-    certificate: String,
-    key: Zeroizing<String>,
-    [certificate_field, key_field]: [&str; 2],
-    now: i64,
-) -> Result<KeyPair, CertificateError> {
-    let found = CertificateInfo::from_pem(certificate.as_bytes())
-        .map_err(|error| CertificateError::invalid(certificate_field, error.to_string()))?;
-    if found.validity.1 < now {
-        return Err(CertificateError::invalid(certificate_field, "the certificate has expired"));
-    }
-    ServerTls::new(certificate.as_bytes(), key.as_bytes())
-        .map_err(|error| CertificateError::invalid(key_field, error.to_string()))?;
-    Ok(KeyPair { certificate, key, ..KeyPair::default() })
+/// Replaces the certificate for all nodes, together with an audit entry that describes the change.
+async fn store(
+    context: &CertificateContext,
+    actor: Actor,
+    stored: &[u8],
+    description: String,
+) -> Result<(), CertificateError> {
+    let ciphertext = context.auth.seal(SERVER_CERTIFICATE_SECRET, stored);
+    let put = Change::PutSecret { name: SERVER_CERTIFICATE_SECRET.to_owned(), ciphertext };
+    context.directory.change(actor, Change::All(vec![put, Change::Audit(description)])).await?;
+    Ok(())
 }
 
 /// Fails while ACME is enabled, because an ordered certificate would soon replace an installed one.
@@ -168,32 +190,29 @@ fn secret(context: &CertificateContext, name: &str) -> Option<KeyPair> {
 
 /// Describes the certificates, the ACME orders and the pending signing request.
 pub fn view(context: &CertificateContext) -> Result<TlsView, CertificateError> {
-    let extra_names = context.directory.shared_certificate_names();
     let now = context.env.clock.now().0;
     let kinds = context.tls.key_types().into_iter().map(str::to_owned).collect();
     let handshake_failures = context.tls.handshake_failures().into_iter();
     let handshake_failures =
         handshake_failures.map(|failure| handshake_failure_view(failure, now)).collect();
     let orders = orders_view(context);
-    let warning = expiry_warning(context).map(|expiry| expiry.message);
     let request = request::pending(context);
     let presented = context.tls.certificate_info().map(|found| PresentedCertificate {
         node: context.host.clone(),
         names: found.names,
         ends: u64::try_from(found.validity.1).unwrap_or_default() * 1000,
     });
-    let read = |pair: &KeyPair| {
-        CertificateInfo::from_pem(pair.certificate.as_bytes()).map_err(CertificateError::internal)
-    };
     if let Some(given) = secret(context, SERVER_CERTIFICATE_SECRET) {
-        let found = read(&given)?;
-        let nodes = context.directory.nodes().into_iter().filter(NodeInfo::is_member);
-        let wanted = nodes.map(|node| node.host).chain(extra_names);
+        let found = leaf_info(&given)?;
+        // Just after an installation, the listeners still present the previous certificate.
+        let expiry = expiry_of(context, &found);
         return Ok(TlsView {
             given: true,
             ordered: given.ordered.is_some(),
-            warning,
-            missing: wanted.filter(|name| !found.matches_host(name)).collect(),
+            warning: expiry
+                .map(|expiry| expiry.message)
+                .or_else(|| coverage::incomplete_chain(context)),
+            missing: coverage::missing_names(context, &found),
             names: found.names,
             issuer: found.issuer,
             ends: u64::try_from(found.validity.1).ok().map(|seconds| seconds * 1000),
@@ -205,12 +224,12 @@ pub fn view(context: &CertificateContext) -> Result<TlsView, CertificateError> {
             request,
         });
     }
-    let ca = secret(context, INTERNAL_CA_SECRET).as_ref().map(read).transpose()?;
+    let ca = secret(context, INTERNAL_CA_SECRET).as_ref().map(leaf_info).transpose()?;
     Ok(TlsView {
         given: false,
         ordered: false,
-        warning,
-        names: extra_names,
+        warning: expiry_warning(context).map(|expiry| expiry.message),
+        names: context.directory.shared_certificate_names(),
         missing: Vec::new(),
         issuer: ca.as_ref().map(|found| found.issuer.clone()).unwrap_or_default(),
         ends: None,
@@ -260,13 +279,12 @@ fn orders(context: &CertificateContext) -> Option<AcmeState> {
 
 /// Returns a warning if the certificate that this node presents expires soon.
 fn expiry_warning(context: &CertificateContext) -> Option<ExpiryWarning> {
-    let now = (context.env.clock.now().0 / 1000) as i64;
-    ExpiryWarning::for_certificate(
-        &context.tls.certificate_info()?,
-        &context.directory,
-        &context.auth,
-        now,
-    )
+    expiry_of(context, &context.tls.certificate_info()?)
+}
+
+fn expiry_of(context: &CertificateContext, info: &CertificateInfo) -> Option<ExpiryWarning> {
+    let now = context.env.clock.now().seconds() as i64;
+    ExpiryWarning::for_certificate(info, &context.directory, &context.auth, now)
 }
 
 /// Records that an administrator has accepted the ACME CA's terms of service, so that an order that
@@ -289,6 +307,7 @@ pub fn findings(context: &CertificateContext) -> Vec<Finding> {
     let mut all = Vec::from_iter(expiry_warning(context).map(ExpiryWarning::into_finding));
     all.extend(validity::not_yet_valid(context));
     all.extend(validity::ca_expiry(context));
+    all.extend(coverage::uncovered_names(context));
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
         let remedy = match orders.failures > 0 && !orders.asks_consent {
             true => {

@@ -89,9 +89,9 @@ struct CertifiedKeyPem {
 
 impl CertifiedKeyPem {
     fn read(folder: &Path, (chain, key): (&str, &str)) -> Result<Self> {
-        let read =
-            |name: &str| posthouse_text::read_file(&folder.join(name)).map(String::into_bytes);
-        Ok(Self { chain: read(chain)?, key: read(key)? })
+        let read = |name: &str| posthouse_text::read_file(&folder.join(name));
+        let pair = crate::chain::read_pair(&read(chain)?, &Zeroizing::new(read(key)?))?;
+        Ok(Self { chain: pair.certificate.into_bytes(), key: pair.key.as_bytes().to_vec() })
     }
 
     fn as_pem(&self) -> PemPair<'_> {

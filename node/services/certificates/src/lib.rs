@@ -7,6 +7,7 @@
 
 mod acme;
 pub mod admin;
+mod chain;
 mod error;
 mod expiry;
 pub mod files;

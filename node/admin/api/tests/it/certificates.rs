@@ -1,4 +1,4 @@
-//! PFX files and certificate signing requests. The openssl program creates the files and acts as
+//! PEM files, PFX files and certificate signing requests. The openssl program creates the files and acts as
 //! the CA.
 
 use std::{fs, process::Command};
@@ -92,6 +92,31 @@ async fn complete(client: &mut Client, certificate: &str) -> TestResponse {
 fn assert_invalid(response: &TestResponse, field: &str, text: &str) {
     assert_eq!(response.json()["field"], field, "{}", response.text());
     assert!(response.text().contains(text), "{}", response.text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pem_files_are_ordered_and_checked() {
+    let (node, ca) = (TestNode::start().await, Ca::new());
+    let mut client = node.command_line();
+    let body = |certificates: &[&str], key: &str| {
+        Some(json!({"certificate": ca.concat(certificates), "key": ca.concat(&[key])}))
+    };
+    ca.create_leaf(EC_KEY);
+    ca.create("p521", "-newkey ec -pkeyopt ec_paramgen_curve:P-521");
+    ca.openssl("pkey -in leaf.key -aes256 -passout pass:secret -out locked.key");
+    for (key, reason) in
+        [("locked.key", "is encrypted"), ("p521.key", "P-521"), ("other.key", "does not belong")]
+    {
+        let response = client.send("PUT", "/api/v1/tls", body(&["leaf.pem"], key)).await;
+        assert_invalid(&response, "key", reason);
+    }
+    let alone = client.send("PUT", "/api/v1/tls", body(&["leaf.pem"], "leaf.key")).await;
+    assert!(alone.json()["warning"].to_string().contains("issuer CN=issuing"), "{}", alone.text());
+    let whole = body(&["unordered.pem", "leaf.pem"], "leaf.key");
+    assert_eq!(client.send("PUT", "/api/v1/tls", whole).await.json()["warning"], Value::Null);
+    ca.assert_installed(&node);
+    let audit = client.get("/api/v1/audit").await;
+    assert!(audit.text().contains("for mail.example.test, issued by CN=issuing"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

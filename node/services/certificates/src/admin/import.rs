@@ -2,15 +2,17 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_api_types::Pkcs12Input;
-use posthouse_auth::key_type;
 use posthouse_directory::Actor;
 use zeroize::Zeroizing;
 
 use super::{
-    CertificateContext, chain, check_acme_disabled, install,
+    CertificateContext, check_acme_disabled, check_unexpired, install,
     pkcs12::{self, Pkcs12Error},
 };
-use crate::CertificateError;
+use crate::{
+    CertificateError, KeyPair,
+    chain::{self, ChainError},
+};
 
 /// Installs the certificate, chain and private key from a PFX file for all nodes.
 pub async fn install_pkcs12(
@@ -20,12 +22,12 @@ pub async fn install_pkcs12(
 ) -> Result<(), CertificateError> {
     check_acme_disabled(context)?;
     let unpacked = tokio::task::spawn_blocking(move || unpack(&input)).await;
-    let (chain, key) = unpacked.map_err(CertificateError::internal)??;
-    install(context, actor, chain, key, "file").await
+    let pair = unpacked.map_err(CertificateError::internal)??;
+    check_unexpired(context, &pair, "file")?;
+    install(context, actor, &pair).await
 }
 
-/// Returns the chain and the private key in PEM.
-fn unpack(input: &Pkcs12Input) -> Result<(String, Zeroizing<String>), CertificateError> {
+fn unpack(input: &Pkcs12Input) -> Result<KeyPair, CertificateError> {
     let invalid = |message: &str| CertificateError::invalid("file", message);
     let file = STANDARD.decode(input.file.trim());
     let file = Zeroizing::new(file.map_err(|_| invalid("the file is not encoded in Base64"))?);
@@ -38,13 +40,8 @@ fn unpack(input: &Pkcs12Input) -> Result<(String, Zeroizing<String>), Certificat
         [] => return Err(invalid("the file contains no private key: export it with the key")),
         _ => return Err(invalid("the file contains several private keys: export only one")),
     };
-    if key_type(key.as_bytes()).is_err() {
-        return Err(invalid(
-            "the private key is not supported: use RSA with 2048 to 4096 bits, or ECDSA with P-256 \
-             or P-384",
-        ));
-    }
-    let chain = chain::for_key(&contents.certificates, &key)
-        .ok_or_else(|| invalid("the file contains no certificate for its private key"))?;
-    Ok((chain, key))
+    chain::pair_from_der(&contents.certificates, &key).map_err(|error| match error {
+        ChainError::KeyMismatch => invalid("the file contains no certificate for its private key"),
+        other => invalid(&other.to_string()),
+    })
 }

@@ -13,8 +13,11 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use zeroize::Zeroizing;
 
-use super::{CertificateContext, chain, check_acme_disabled, install};
-use crate::CertificateError;
+use super::{CertificateContext, check_acme_disabled, check_unexpired, install};
+use crate::{
+    CertificateError,
+    chain::{self, ChainError},
+};
 
 /// The name of the secret that holds the [`PendingRequest`].
 const REQUEST_SECRET: &str = "tls.request";
@@ -74,11 +77,15 @@ pub async fn complete_request(
     check_acme_disabled(context)?;
     let key = load(context).ok_or(CertificateError::NoRequest)?.key;
     let invalid = |message: &str| CertificateError::invalid("certificate", message);
-    let certificates = chain::read_certificates(&input.certificate)
-        .map_err(|_| invalid("this is neither a certificate nor a PKCS #7 bundle"))?;
-    let chain = chain::for_key(&certificates, &key)
-        .ok_or_else(|| invalid("the certificate was not issued for the pending request"))?;
-    install(context, actor.clone(), chain, key, "certificate").await?;
+    let pair = chain::read_pair(&input.certificate, &key).map_err(|error| match error {
+        ChainError::KeyMismatch => {
+            invalid("the certificate was not issued for the pending request")
+        }
+        ChainError::NoCertificate => invalid("this is neither a certificate nor a PKCS #7 bundle"),
+        other => invalid(&other.to_string()),
+    })?;
+    check_unexpired(context, &pair, "certificate")?;
+    install(context, actor.clone(), &pair).await?;
     context.auth.put_secret(actor, REQUEST_SECRET, b"").await?;
     Ok(())
 }

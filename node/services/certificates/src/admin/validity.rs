@@ -13,7 +13,7 @@ const CA_NOTICE: i64 = 365 * DAY;
 /// How long the notice stays after an earlier CA certificate has expired.
 const CA_NOTICE_AFTER_EXPIRY: i64 = 30 * DAY;
 
-fn date(seconds: i64) -> String {
+pub(super) fn date(seconds: i64) -> String {
     utc::format(seconds, "%Y-%m-%d").unwrap_or_default()
 }
 
