@@ -293,7 +293,11 @@ impl<'c> RecurrenceSet<'c> {
     }
 
     fn add_rule(&mut self, text: &str, is_exrule: bool) {
-        let Some(rule) = rrule::parse_rule(text, &self.base, self.zones) else { return };
+        let Some(mut rule) = rrule::parse_rule(text, &self.base, self.zones) else { return };
+        if self.all_day {
+            // RFC 5545 §3.3.10 says to ignore these parts.
+            (rule.by_hour, rule.by_minute, rule.by_second) = (Vec::new(), Vec::new(), Vec::new());
+        }
         let rules = if is_exrule { &mut self.exrules } else { &mut self.rules };
         let is_subdaily = |rule: &IcalRecurRule| {
             use IcalRecurFreq::{Hourly, Minutely, Secondly};

@@ -1,6 +1,11 @@
 //! Evaluates a single recurrence rule. The parser library generates the local times.
 
-use ical::recur::{IcalRecurDateTime, IcalRecurFreq, IcalRecurRule, expand::IcalRecurExpand};
+use std::ops::RangeInclusive;
+
+use ical::recur::{
+    IcalRecurDateTime, IcalRecurFreq, IcalRecurRule, IcalRecurWeekday, IcalRecurWeekdayNum,
+    expand::IcalRecurExpand,
+};
 
 use crate::{
     date_time::{self, DAY, TimeBase},
@@ -64,10 +69,36 @@ fn is_satisfiable(rule: &IcalRecurRule) -> bool {
     rule.by_set_pos.is_empty() || rule.by_set_pos.iter().any(picked)
 }
 
+/// Adapts a yearly rule with BYWEEKNO to the library, and returns the start to give it.
+///
+/// RFC 5545 §3.3.10 takes a missing weekday from DTSTART, and counts years from the one to which
+/// the first week belongs. The library takes the whole week, and the calendar year of its start.
+fn anchor_week_rule(rule: &mut IcalRecurRule, start: IcalRecurDateTime) -> IcalRecurDateTime {
+    use IcalRecurWeekday::{Friday, Monday, Saturday, Sunday, Thursday, Tuesday, Wednesday};
+    let day = start.seconds().div_euclid(DAY);
+    let from_epoch = [Thursday, Friday, Saturday, Sunday, Monday, Tuesday, Wednesday];
+    let weekday = from_epoch[day.rem_euclid(7) as usize];
+    if rule.by_day.is_empty() && rule.by_month_day.is_empty() && rule.by_year_day.is_empty() {
+        rule.by_day.push(IcalRecurWeekdayNum { ordinal: None, weekday });
+    }
+    // A week belongs to the year of its fourth day.
+    let fourth_day = day - (weekday as i64 - rule.week_start as i64).rem_euclid(7) + 3;
+    let week_year = IcalRecurDateTime::from_seconds(fourth_day * DAY).year;
+    // The library yields nothing before its start, so that lies one interval earlier.
+    let year = week_year.saturating_sub_unsigned(rule.interval);
+    let is_gregorian = rule.scale.as_deref().is_none_or(|it| it.eq_ignore_ascii_case("GREGORIAN"));
+    if week_year == start.year || year < 1 || !is_gregorian {
+        return start;
+    }
+    IcalRecurDateTime { year, month: 1, day: 1, ..start }
+}
+
 /// A cursor over the instances of one rule, in ascending local time.
 pub(crate) struct RuleCursor<'s> {
     rule: IcalRecurExpand,
     clock: &'s TimeBase,
+    /// The times from DTSTART to the end of the rule or of the query.
+    limits: RangeInclusive<i64>,
     /// Instances before this time count towards COUNT but are skipped.
     from: i64,
     remaining: u32,
@@ -90,13 +121,18 @@ impl<'s> RuleCursor<'s> {
         let mut rule = rule.clone();
         // COUNT is applied here, because nonexistent local times must not be counted.
         let counted = rule.count.take();
-        rule.until = Some(rule.until.map_or(time(to), |until| until.min(time(to))));
-        let mut rule = IcalRecurExpand::new(rule, time(start));
+        let (start, until) = (time(start), rule.until.map_or(time(to), |end| end.min(time(to))));
+        let limits = start.seconds()..=until.seconds();
+        let by_week = rule.freq == IcalRecurFreq::Yearly && !rule.by_week_no.is_empty();
+        let anchor = if by_week { anchor_week_rule(&mut rule, start) } else { start };
+        // The library skips a year that begins after UNTIL, although its first week may not.
+        rule.until = Some(if by_week { time(until.seconds() + 7 * DAY) } else { until });
+        let mut rule = IcalRecurExpand::new(rule, anchor);
         if counted.is_none() {
             rule.skip_to(time(from));
         }
         let remaining = counted.unwrap_or(u32::MAX);
-        let mut stream = Self { rule, clock, from, remaining, head: None };
+        let mut stream = Self { rule, clock, limits, from, remaining, head: None };
         stream.advance();
         stream
     }
@@ -106,7 +142,9 @@ impl<'s> RuleCursor<'s> {
         while self.remaining > 0 && self.head.is_none() {
             let Some(next) = self.rule.next() else { return };
             let next = next.seconds();
-            if matches!(self.clock, TimeBase::Zone(zone) if zone.is_nonexistent(next)) {
+            if !self.limits.contains(&next)
+                || matches!(self.clock, TimeBase::Zone(zone) if zone.is_nonexistent(next))
+            {
                 continue;
             }
             self.remaining -= 1;

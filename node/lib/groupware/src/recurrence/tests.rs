@@ -147,6 +147,23 @@ fn until_and_count_end_the_rule_as_clients_expect() {
 }
 
 #[test]
+fn week_numbers_and_time_parts_follow_rfc_5545() {
+    for (start, rule, expected) in [
+        ("20260504", "WEEKLY;BYDAY=MO;BYHOUR=9;COUNT=3", &["0504", "0511", "0518"][..]),
+        // The weekday is that of DTSTART.
+        ("20250108", "YEARLY;BYWEEKNO=2", &["0107"]),
+        // The series begin in the first week of 2025 and in the last week of 2022.
+        ("20241230", "YEARLY;INTERVAL=2;BYWEEKNO=1;BYDAY=MO,FR", &[]),
+        ("20230101", "YEARLY;INTERVAL=2;BYWEEKNO=52;COUNT=3", &["1227"]),
+        // The first week of 2027 begins on the last day of the series.
+        ("20260101", "YEARLY;WKST=TH;BYWEEKNO=1;UNTIL=20261231", &["0101", "1231"]),
+    ] {
+        let found = dates(&format!("DTSTART;VALUE=DATE:{start}\nRRULE:FREQ={rule}"));
+        assert_eq!(found.iter().map(|date| &date[4..8]).collect::<Vec<_>>(), expected, "{rule}");
+    }
+}
+
+#[test]
 fn stale_master_is_not_an_override() {
     // After a recurring event is rescheduled, some servers leave the old master component behind,
     // with its rule, as an override that no rule generates.
