@@ -27,6 +27,7 @@ pub mod booking;
 mod calendar;
 mod calendar_part;
 mod calendar_user;
+mod clean;
 mod collation;
 mod content_line;
 mod date_time;

@@ -41,8 +41,13 @@ pub(crate) fn parse_rule(text: &str, clock: &TimeBase, zones: &TimeZones) -> Opt
 
 /// Parses a rule, dropping its invalid parts.
 pub(crate) fn parse_lenient(text: &str) -> Option<IcalRecurRule> {
-    if let Ok(rule) = IcalRecurRule::parse(text) {
-        return Some(rule);
+    IcalRecurRule::parse(text).ok().or_else(|| IcalRecurRule::parse(&valid_parts(text)?).ok())
+}
+
+/// Returns a rule without its invalid parts, or `None` if it has no valid frequency.
+pub(crate) fn valid_parts(text: &str) -> Option<String> {
+    if IcalRecurRule::parse(text).is_ok() {
+        return Some(text.to_owned());
     }
     let is_frequency = |part: &&str| part.trim().to_ascii_uppercase().starts_with("FREQ=");
     let mut kept = text.split(';').find(is_frequency)?.to_owned();
@@ -53,7 +58,7 @@ pub(crate) fn parse_lenient(text: &str) -> Option<IcalRecurRule> {
             kept = more;
         }
     }
-    IcalRecurRule::parse(&kept).ok()
+    Some(kept)
 }
 
 /// Returns whether BYSETPOS can select anything. For example, `FREQ=SECONDLY;BYSETPOS=2` never

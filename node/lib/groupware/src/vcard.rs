@@ -7,6 +7,7 @@ use posthouse_mime::{ObjectKind, ObjectMetadata};
 
 use crate::{
     calendar::{BOM, InvalidObjectError, parse_trees},
+    clean::trim_lines,
     content_line::{Component, EditProperties, prepare_for_edit},
     expand::{ComponentSelection, apply_selection},
     ics_file::FILE_LIMIT_FACTOR,
@@ -66,6 +67,10 @@ impl<'a> Card<'a> {
         prepare_for_edit(&mut self.tree);
         self.tree.remove_property("UID");
         self.tree.set_property("UID", uid);
+    }
+
+    pub(crate) fn trim_lines(&mut self) {
+        trim_lines(&mut self.tree);
     }
 
     /// Returns the metadata that the store indexes.

@@ -2,7 +2,7 @@
 
 use crate::{
     duplicates::{canonical_content, distinct},
-    file::{SplitFile, group_by, trimmed_text},
+    file::{FileWarning, SplitFile, group_by, trimmed_text},
     vcard::Card,
     vcard_version::VCardVersion,
 };
@@ -28,8 +28,18 @@ pub fn split_cards(
                 let uid = derive_uid(&canonical_content(card.root()));
                 card.set_uid(&uid);
             }
+            card.trim_lines();
+            file.warnings.extend(address_members(&card));
             file.objects.push(card.to_version(card.version().unwrap_or(VCardVersion::V3)));
         }
     }
     file
+}
+
+/// Returns a warning if a vCard 4 group names members by address instead of by UID.
+fn address_members(card: &Card<'_>) -> Option<FileWarning> {
+    let mut members = card.root().properties_named("MEMBER");
+    let reason = "members that are only email addresses are kept, but some clients omit them";
+    let has_any = members.any(|line| line.value().to_ascii_lowercase().starts_with("mailto:"));
+    has_any.then(|| FileWarning::about(card.root(), reason))
 }

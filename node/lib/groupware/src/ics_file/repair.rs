@@ -10,7 +10,7 @@ use crate::{
     content_line::{Component, Property, replace_value, set_parameter},
     date_time::{format_date_time, format_utc, parse_date_time},
     legacy_encoding,
-    rrule::parse_lenient,
+    rrule::valid_parts,
     time_zone::TimeZone,
 };
 
@@ -101,11 +101,18 @@ pub(super) fn defects(
         IcalItem::Opaque(text) => !text.trim_ascii().is_empty(),
         _ => false,
     };
+    let rule = part.property("RRULE").map(|line| line.value().trim().to_owned());
+    let rule = rule.filter(|rule| !rule.is_empty());
+    let valid_rule = rule.as_deref().and_then(valid_parts);
     let checks = [
         (part.is("VEVENT") && !has_start, "the event has no valid start, so calendars omit it"),
         (
-            part.text("RRULE").is_some_and(|rule| parse_lenient(&rule).is_none()),
+            rule.is_some() && valid_rule.is_none(),
             "the recurrence rule is invalid, so only the first occurrence is shown",
+        ),
+        (
+            valid_rule.is_some() && valid_rule != rule,
+            "invalid parts of the recurrence rule are ignored",
         ),
         (
             zones.any(|name| !is_known_zone(name.trim())),

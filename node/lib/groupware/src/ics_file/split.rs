@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     calendar::{BOM, InvalidObjectError, parse_trees},
+    clean::clean_calendar,
     content_line::{Component, EditProperties, join_split_characters},
     date_time::parse_date_time,
     duplicates::{canonical_content, distinct},
@@ -167,5 +168,7 @@ fn build_object(
         tree.push_component(item.tree);
     }
     zones.add_missing_vtimezones(&mut tree, start);
+    // This comes last, because UIDs are derived from the content as it was written.
+    clean_calendar(&mut tree);
     tree.to_bytes()
 }

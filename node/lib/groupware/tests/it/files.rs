@@ -1,6 +1,8 @@
 //! Tests calendar and contact files in the forms that other applications export.
 
-use posthouse_groupware::{Calendar, Card, TimeZones, VCardVersion, ics_file, js};
+use posthouse_groupware::{
+    Calendar, Card, TimeZones, VCardVersion, ics_file, js, parse_cards, split_cards,
+};
 use serde_json::{Value, json};
 
 fn event(lines: &str) -> String {
@@ -90,6 +92,29 @@ fn nonstandard_values_are_rewritten() {
         let text = String::from_utf8_lossy(&objects[0]);
         assert!(text.contains(&format!("\r\n{expected}\r\n")), "{expected}: {text}");
     }
+}
+
+#[test]
+fn what_clients_cannot_parse_is_removed() {
+    let alarm = "BEGIN:VALARM|ACTION:DISPLAY|TRIGGER:-PT5M|END:VALARM";
+    let clean = calendar(&[&format!("UID:1|DTSTART;VALUE=DATE:20270401|RRULE:FREQ=DAILY|{alarm}")]);
+    for written in [
+        clean.replace("\r\n", " \r\n"),
+        clean.replace("UID:1\r\n", "UID:1\r\nno colon\r\n"),
+        clean.replace("DAILY", "DAILY;COUNT=-1"),
+        clean.replace("UID:1\r\n", "UID:1\r\nRRULE:FREQ=NEVER\r\n"),
+    ] {
+        assert_eq!(split(written.as_bytes()), split(clean.as_bytes()), "{written}");
+    }
+}
+
+#[test]
+fn imported_card_is_trimmed_and_its_address_members_are_named() {
+    let clean = card("4.0", "KIND:group|MEMBER:mailto:bo@example.test");
+    let written = clean.replace("\r\n", " \r\n");
+    let file = split_cards(parse_cards(written.as_bytes()).unwrap(), |_| String::new());
+    assert_eq!(String::from_utf8_lossy(&file.objects[0]), clean);
+    assert!(file.warnings[0].reason.contains("only email addresses"));
 }
 
 #[test]
