@@ -63,6 +63,18 @@ pub(super) fn read(line: &str, time_format: &TimeFormat, zones: &TimeZones) -> O
     Some(rule)
 }
 
+/// Returns the values of RSCALE and SKIP. Defaults are empty, because Android rejects a rule with
+/// these parts, but SKIP is allowed only together with RSCALE (RFC 7529 §4.1).
+fn scale_and_skip(scale: String, skip: String) -> (String, String) {
+    let skip = if skip == "OMIT" { String::new() } else { skip };
+    let scale = match scale.as_str() {
+        "" | "GREGORIAN" if skip.is_empty() => String::new(),
+        "" => "GREGORIAN".to_owned(),
+        _ => scale,
+    };
+    (scale, skip)
+}
+
 pub(super) fn write(
     rule: &Value,
     time_format: &TimeFormat,
@@ -82,10 +94,13 @@ pub(super) fn write(
             list(&rule[name])?.iter().map(item).collect::<ValueResult<Vec<_>>>()?.join(","),
         )
     };
-    let mut parts = Vec::new();
-    for (property, name) in ENUM_PARTS {
-        parts.push((name, word(&rule[property])?));
-    }
+    let (scale, skip) = scale_and_skip(word(&rule["rscale"])?, word(&rule["skip"])?);
+    let mut parts = vec![
+        ("RSCALE", scale),
+        ("FREQ", word(&rule["frequency"])?),
+        ("SKIP", skip),
+        ("WKST", word(&rule["firstDayOfWeek"])?),
+    ];
     for (property, name) in NUMBER_PARTS {
         parts.push((name, number(&rule[property])?));
     }
@@ -108,12 +123,32 @@ pub(super) fn write(
         };
         parts.push(("UNTIL", until));
     }
-    // `SKIP=OMIT` is the default, and SKIP is allowed only together with RSCALE.
-    let is_default = |part: &(&str, String)| {
-        rule["rscale"].is_null() && matches!((part.0, part.1.as_str()), ("SKIP", "OMIT"))
-    };
-    let parts = parts.iter().filter(|part| !part.1.is_empty() && !is_default(part));
+    let parts = parts.iter().filter(|part| !part.1.is_empty());
     let line = parts.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(";");
     IcalRecurRule::parse(&line).map_err(|_| INVALID_RULE)?;
     Ok(line)
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_mime::ObjectKind;
+
+    use super::*;
+    use crate::js::new_entry;
+
+    #[test]
+    fn default_scale_and_skip_are_omitted() {
+        for (scale, skip, expected) in [
+            (Some("gregorian"), "omit", "FREQ=YEARLY"),
+            (None, "omit", "FREQ=YEARLY"),
+            (None, "forward", "RSCALE=GREGORIAN;FREQ=YEARLY;SKIP=FORWARD"),
+            (Some("hebrew"), "omit", "RSCALE=HEBREW;FREQ=YEARLY"),
+        ] {
+            let rule = json!({ "frequency": "yearly", "rscale": scale, "skip": skip });
+            let record = json!({ "start": "2027-04-01T09:00:00", "recurrenceRule": rule });
+            let text = new_entry(ObjectKind::Event, "1", &record, &TimeZones::default(), 0);
+            let text = String::from_utf8(text.unwrap()).unwrap();
+            assert!(text.contains(&format!("\nRRULE:{expected}\r")), "{text}");
+        }
+    }
 }
