@@ -225,6 +225,11 @@ impl AnnualDate {
     /// The year that Apple's clients use for a date without a year.
     const UNKNOWN_YEAR: i16 = 1604;
 
+    /// Returns `None` for the dates with which .NET, Windows and Outlook mean "no date".
+    fn unless_unset(date: Option<Self>) -> Option<Self> {
+        date.filter(|it| !matches!((it.year, it.month, it.day), (Some(1 | 1601 | 4501), 1, 1)))
+    }
+
     /// Returns `None` for a day that does not exist.
     pub fn to_date(self) -> Option<Date> {
         Date::new(self.year.unwrap_or(Self::UNKNOWN_YEAR), self.month, self.day).ok()
@@ -314,8 +319,8 @@ impl Contact {
         let mut new = Self {
             is_group: self.is_group,
             fields: self.fields.clone(),
-            birthday: patch.birthday.unwrap_or(self.birthday),
-            anniversary: patch.anniversary.unwrap_or(self.anniversary),
+            birthday: patch.birthday.map_or(self.birthday, AnnualDate::unless_unset),
+            anniversary: patch.anniversary.map_or(self.anniversary, AnnualDate::unless_unset),
             categories: self.categories.clone(),
             picture: patch.picture.as_ref().unwrap_or(&self.picture).clone(),
             sensitivity: self.sensitivity,

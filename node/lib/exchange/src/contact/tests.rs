@@ -117,6 +117,15 @@ fn emptied_slot_stays_empty_until_another_client_edits_the_card() {
 }
 
 #[test]
+fn placeholder_for_no_date_is_not_stored() {
+    for year in [1, 1601, 4501] {
+        let birthday = Some(Some(AnnualDate { year: Some(year), month: 1, day: 1 }));
+        let card = apply(&cards()[0], &ContactPatch { birthday, ..ContactPatch::default() });
+        assert!(!card.contains("BDAY"), "{card}");
+    }
+}
+
+#[test]
 fn birthday_without_a_year_is_written_in_the_form_of_the_version() {
     let birthday = Some(AnnualDate { year: None, month: 2, day: 29 });
     let patch = ContactPatch { birthday: Some(birthday), ..ContactPatch::default() };
