@@ -94,7 +94,12 @@ impl Mkcol {
                 dav::RESOURCE_TYPE if !calendar => {
                     found.collection_type = parse_resource_type(&property)?
                 }
-                dav::RESOURCE_TYPE => {}
+                // The method decides the type, but one such as a subscription must not be ignored.
+                dav::RESOURCE_TYPE => {
+                    if parse_resource_type(&property)? == CollectionType::AddressBook {
+                        return Err(dav::VALID_RESOURCE_TYPE.into());
+                    }
+                }
                 cal::SUPPORTED_CALENDAR_COMPONENT_SET => {
                     let components = property.children().filter(|one| one.name == (CALDAV, "comp"));
                     found.components =
@@ -214,6 +219,11 @@ mod tests {
         );
         let names: Vec<_> = tasks.properties.iter().map(|property| property.name.parts()).collect();
         assert_eq!(names, [dav::DISPLAY_NAME, apple::CALENDAR_ORDER]);
+        let subscription = format!(
+            "<mkcalendar xmlns='{CALDAV}'><set xmlns='DAV:'><prop><resourcetype><collection/><subscribed xmlns='http://calendarserver.org/ns/'/></resourcetype></prop></set></mkcalendar>"
+        );
+        let refused = Mkcol::parse(subscription.as_bytes(), true);
+        assert_eq!(refused, Err(dav::VALID_RESOURCE_TYPE.into()));
         // DAVx5
         let book = format!(
             "<mkcol xmlns=\"DAV:\" xmlns:CARD=\"{CARDDAV}\"><set><prop><resourcetype><collection/><CARD:addressbook/></resourcetype><displayname>Leute</displayname><CARD:addressbook-description/></prop></set></mkcol>"
