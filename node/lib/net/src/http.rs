@@ -94,12 +94,13 @@ where
     Ok(sender)
 }
 
-/// Reduces the request target to its path and query (RFC 9112 §3.2.1), and sets the `Host` and
-/// `User-Agent` headers.
+/// Reduces the request target to its path and query (RFC 9112 §3.2.1), and sets `Host` and a
+/// default `User-Agent`.
 pub fn set_origin_form<B>(request: &mut Request<B>, host: HeaderValue) {
     *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
     request.headers_mut().insert(header::HOST, host);
-    request.headers_mut().insert(header::USER_AGENT, HeaderValue::from_static("posthouse"));
+    let user_agent = request.headers_mut().entry(header::USER_AGENT);
+    user_agent.or_insert(HeaderValue::from_static("posthouse"));
 }
 
 /// Returns the next chunk of a response body, or `None` at its end. Trailers are skipped.

@@ -17,7 +17,12 @@ use posthouse_groupware::{
 use posthouse_import::text_file;
 use posthouse_text::Encoding;
 
-use crate::{FeedError, InternetCalendars, feed_url::FeedUrl, subscription::Validators};
+use crate::{
+    FeedError, InternetCalendars,
+    browser::{self, Session},
+    feed_url::FeedUrl,
+    subscription::Validators,
+};
 
 pub(crate) const MAX_SIZE: usize = 10 << 20;
 pub(crate) const MAX_EVENTS: usize = 10_000;
@@ -67,11 +72,13 @@ impl InternetCalendars {
         mut url: FeedUrl,
         known: &Validators,
     ) -> Result<Response<Bytes>, FeedError> {
+        let mut session = Session::default();
         for _ in 0..=MAX_REDIRECTS {
-            let response = self.fetch_once(&url, known).await?;
+            let response = self.fetch_once(&url, known, &session).await?;
             if !matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308) {
                 return Ok(response);
             }
+            session.keep_cookies(url.host(), response.headers());
             let location = response.headers().get(header::LOCATION);
             let location = location.and_then(|value| str::from_utf8(value.as_bytes()).ok());
             url = location.and_then(|target| url.redirected(target)).ok_or(FeedError::Redirect)?;
@@ -83,8 +90,9 @@ impl InternetCalendars {
         &self,
         url: &FeedUrl,
         known: &Validators,
+        session: &Session,
     ) -> Result<Response<Bytes>, FeedError> {
-        let mut request = url.request().header(header::ACCEPT, "text/calendar, */*;q=0.5");
+        let mut request = session.add_headers(url.host(), url.request());
         if let Some(etag) = &known.etag {
             request = request.header(header::IF_NONE_MATCH, etag);
         }
@@ -130,10 +138,10 @@ fn validator(response: &Response<Bytes>, name: HeaderName) -> Option<String> {
 
 /// Returns the charset in Content-Type. Web servers add a default there without looking at the
 /// file, so it does not apply to valid UTF-8.
-fn declared_charset(response: &Response<Bytes>) -> Option<&'static Encoding> {
+fn declared_charset(response: &Response<Bytes>, body: &[u8]) -> Option<&'static Encoding> {
     let content_type = response.headers().get(header::CONTENT_TYPE)?.to_str().ok()?.to_lowercase();
     let name = content_type.split_once("charset=")?.1.split(';').next()?.trim_matches(['"', ' ']);
-    posthouse_text::charset(name).ok().filter(|_| str::from_utf8(response.body()).is_err())
+    posthouse_text::charset(name).ok().filter(|_| str::from_utf8(body).is_err())
 }
 
 fn parse(
@@ -142,7 +150,8 @@ fn parse(
     zones: &TimeZones,
     now: i64,
 ) -> Result<Feed, FeedError> {
-    let file = text_file::read(response.body(), declared_charset(response), host);
+    let body = browser::decompress(response.body())?;
+    let file = text_file::read(&body, declared_charset(response, &body), host);
     let text = file.map_err(|_| FeedError::NotCalendar)?.text;
     if feed::count_events(text.as_bytes()) > MAX_EVENTS {
         return Err(FeedError::TooManyEvents);

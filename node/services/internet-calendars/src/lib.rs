@@ -7,6 +7,7 @@
 //! crate includes more of it than the host name.
 #![forbid(unsafe_code)]
 
+mod browser;
 mod download;
 mod error;
 mod feed_url;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod addresses;
+mod browser;
 mod events;
 mod network;
 mod schedule;

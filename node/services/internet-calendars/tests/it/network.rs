@@ -51,6 +51,7 @@ async fn download_has_limits_and_needs_the_setting_for_loopback() {
     assert_eq!(added.unwrap().folder.exists, 1);
     assert!(request.starts_with("GET /a.ics?key=1 HTTP/1.1\r\n"), "{request}");
     assert!(request.contains(&format!("host: {address}\r\n")), "{request}");
+    assert!(request.contains("user-agent: Mozilla/5.0 "), "{request}");
 
     // The listener's backlog accepts the connection, and nothing answers.
     it.service = impatient;
