@@ -48,6 +48,8 @@ pub enum PstError {
     UnknownVersion(u16),
     #[error("the file uses the unknown encryption method {0}")]
     UnknownEncryption(u8),
+    #[error("the file is encrypted with Windows Information Protection: export it without that")]
+    Protected,
     #[error("{0} is damaged: repair the file with Outlook's scanpst")]
     Damaged(&'static str),
     #[error("the item is larger than {} MB", MAX_ITEM_SIZE >> 20)]

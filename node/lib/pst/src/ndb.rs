@@ -147,9 +147,12 @@ impl Database {
         let format = Format::from_version(version).ok_or(PstError::UnknownVersion(version))?;
         let layout = format.layout();
         let method = header[layout.encryption];
+        if method == format::WIP_ENCRYPTION {
+            return Err(PstError::Protected);
+        }
         let encryption = Encryption::ALL.into_iter().find(|known| *known as u8 == method);
         let mut roots = Cursor::at(&header, layout.roots);
-        let database = Self {
+        let mut database = Self {
             source,
             size,
             format,
@@ -159,6 +162,10 @@ impl Database {
             cache: Mutex::default(),
             charged: AtomicU64::new(0),
         };
+        // This version does not state the page size, and both formats have the same header.
+        if version == format::WIP_VERSION && database.page(database.node_root, NODE_PAGE).is_err() {
+            database.format = Format::Unicode4k;
+        }
         database.page(database.node_root, NODE_PAGE)?;
         database.page(database.block_root, BLOCK_PAGE)?;
         Ok(database)

@@ -68,13 +68,18 @@ const UNICODE_4K: Layout = Layout {
     ..UNICODE
 };
 
+/// The version that an Outlook with support for Windows Information Protection writes.
+pub(crate) const WIP_VERSION: u16 = 37;
+/// The encryption method of a file that is actually protected.
+pub(crate) const WIP_ENCRYPTION: u8 = 0x10;
+
 impl Format {
     pub const ALL: [Self; 3] = [Self::Ansi, Self::Unicode, Self::Unicode4k];
 
     pub(crate) fn from_version(version: u16) -> Option<Self> {
         match version {
             14 | 15 => Some(Self::Ansi),
-            21 | 23 => Some(Self::Unicode),
+            21 | 23 | WIP_VERSION => Some(Self::Unicode),
             36 => Some(Self::Unicode4k),
             _ => None,
         }

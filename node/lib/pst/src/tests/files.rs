@@ -44,11 +44,21 @@ fn every_format_and_cipher_yields_the_same_items() {
 }
 
 #[test]
+fn version_37_is_opened_with_either_page_size() {
+    for format in [Format::Unicode, Format::Unicode4k] {
+        let mut bytes = TestFile::new(format, Encryption::None).into_bytes();
+        bytes[10] = 37;
+        assert!(PstFile::open(bytes).is_ok(), "{format:?}");
+    }
+}
+
+#[test]
 fn file_that_cannot_be_opened_is_refused_with_the_cause() {
     for (offset, value, cause) in [
         (0, b'x', "not a PST or OST file"),
-        (10, 37, "format version 37"),
-        (513, 16, "encryption method 16"),
+        (10, 38, "format version 38"),
+        (513, 16, "Windows Information Protection"),
+        (513, 17, "encryption method 17"),
         (216, 1, "the index of the file is damaged"),
     ] {
         let mut bytes = TestFile::default().into_bytes();
