@@ -3,6 +3,7 @@
 
 mod envelope;
 mod identity;
+mod listed_state;
 mod memory_query;
 mod preferences;
 mod principal;
@@ -164,7 +165,8 @@ async fn states(
     let mut all = Vec::new();
     let may_send = may_send_from(context, viewer, account);
     if may_send && wants("Identity") {
-        all.push(("Identity", state_of(&identity::records(context, viewer, account).await?)));
+        let records = identity::records(context, viewer, account).await?;
+        all.push(("Identity", listed_state::state(&records)));
     }
     if may_send && wants("EmailSubmission") {
         all.push(("EmailSubmission", submission::state(context, viewer).await?));

@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::{
-    change_settings, check_properties, check_signatures,
+    change_settings, check_properties, check_signatures, listed_state,
     signature::{Placeholders, fill_team_signature, team_signatures},
-    state_of, string_property,
+    string_property,
 };
 use crate::{
     codec::{ChangesRequest, GetRequest, Object, SetError, SetRequest, apply_patch},
@@ -195,16 +195,17 @@ pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResul
     get.check_properties(&[&PROPERTIES[..], &EXTENSIONS].concat())?;
     get.properties.get_or_insert_with(|| PROPERTIES.map(str::to_owned).to_vec());
     let all = records_for_call(call).await?;
-    Ok(get.response(&state_of(&all), all))
+    Ok(get.response(&listed_state::state(&all), all))
 }
 
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    ChangesRequest::parse(&arguments)?.unchanged_response(&state_of(&records_for_call(call).await?))
+    let request = ChangesRequest::parse(&arguments)?;
+    listed_state::changes(&request, &records_for_call(call).await?)
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
-    let mut response = set.begin_response(&state_of(&records_for_call(call).await?))?;
+    let mut response = set.begin_response(&listed_state::state(&records_for_call(call).await?))?;
     for (creation_id, new) in set.create {
         response.created(&creation_id, create(call, new).await);
     }
@@ -214,7 +215,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     for id in &set.destroy {
         response.destroyed(id, destroy(call, call.resolve_id(id)).await);
     }
-    Ok(response.finish(&state_of(&records_for_call(call).await?)))
+    Ok(response.finish(&listed_state::state(&records_for_call(call).await?)))
 }
 
 async fn put_document(

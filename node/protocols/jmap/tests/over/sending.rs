@@ -415,3 +415,34 @@ async fn alias_of_one_mailbox_is_an_identity_with_its_signature() {
         ["anna", "ben", "returns", "rma", "sales"].map(|name| format!("{name}@example.test"));
     assert_eq!(pluck(&list(anna, "Identity").await, "email"), json!(expected));
 }
+
+#[tokio::test]
+async fn changes_of_identities_are_listed_in_pages() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let own = anna.call("Identity/get", json!({})).await["list"][0].take();
+    let create = json!({ "a": { "email": own["email"] } });
+    let old = anna.call("Identity/set", json!({ "create": create })).await;
+    let former = &old["created"]["a"]["id"];
+    let update = json!({ own["id"].as_str().unwrap(): { "name": "A. Berg" } });
+    let set = json!({ "create": create, "update": update, "destroy": [former] });
+    let new = anna.call("Identity/set", set).await;
+    let (mut state, mut pages) = (old["newState"].clone(), Vec::new());
+    for has_more in [true, true, false] {
+        let request = json!({ "sinceState": state, "maxChanges": 1 });
+        let changes = anna.call("Identity/changes", request).await;
+        assert_eq!(changes["hasMoreChanges"], has_more, "{changes}");
+        pages.push(json!([changes["created"], changes["updated"], changes["destroyed"]]));
+        state = changes["newState"].clone();
+    }
+    assert_eq!(state, new["newState"]);
+    for expected in [
+        json!([[new["created"]["a"]["id"]], [], []]),
+        json!([[], [own["id"]], []]),
+        json!([[], [], [former]]),
+    ] {
+        assert!(pages.contains(&expected), "{pages:?}");
+    }
+    let unknown = anna.call("Identity/changes", json!({ "sinceState": "lost" })).await;
+    assert_eq!(unknown["type"], "cannotCalculateChanges");
+}
