@@ -20,6 +20,9 @@ const MAX_REGEX_LENGTH: usize = 500;
 /// limit and [`MAX_TEXT`] bound the time of a search.
 const MAX_REGEX_SIZE: usize = 256 << 10;
 
+/// The header fields in which a value is also compared with each address.
+const ADDRESS_FIELDS: [&str; 5] = ["from", "to", "cc", "bcc", "reply-to"];
+
 /// How a value is compared. Comparisons ignore case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
@@ -69,6 +72,7 @@ pub struct RuleInput<'a> {
     recipients: &'a [String],
     members: &'a [String],
     text: OnceCell<String>,
+    unwrapped_text: OnceCell<String>,
 }
 
 impl<'a> RuleInput<'a> {
@@ -79,7 +83,8 @@ impl<'a> RuleInput<'a> {
         recipients: &'a [String],
     ) -> Self {
         let header = Header::parse(message);
-        Self { message, header, client, sender, recipients, members: &[], text: OnceCell::new() }
+        let (text, unwrapped_text) = (OnceCell::new(), OnceCell::new());
+        Self { message, header, client, sender, recipients, members: &[], text, unwrapped_text }
     }
 
     /// Adds the addresses, in lower case, behind the recipients of inbound mail that have several
@@ -122,9 +127,18 @@ impl<'a> RuleInput<'a> {
         })
     }
 
-    fn values(&self, names: &[&str]) -> Vec<String> {
-        let fields = names.iter().flat_map(|name| self.header.all(name));
-        fields.map(|field| decode_words(&self.header.text(&field)).trim().to_lowercase()).collect()
+    /// Returns the values of the header fields, and their addresses if the condition tests those.
+    fn values(&self, names: &[&str], condition: &Condition) -> Vec<String> {
+        let mut all = Vec::new();
+        for name in names {
+            let texts = self.header.all(name).map(|field| self.header.text(&field));
+            all.extend(texts.map(|text| decode_words(&text).trim().to_lowercase()));
+            if condition.tests_addresses() {
+                let parts = self.header.addresses(name).filter_map(|one| one.mailbox.zip(one.host));
+                all.extend(parts.map(|(local, host)| format!("{local}@{host}").to_lowercase()));
+            }
+        }
+        all
     }
 
     /// Returns whether the message meets the condition.
@@ -140,11 +154,16 @@ impl<'a> RuleInput<'a> {
                 return parse_networks(&expected)
                     .is_ok_and(|all| all.iter().any(|net| net.contains(&client)));
             }
+            "body" if condition.tests_phrase() => {
+                let text = self.unwrapped_text.get_or_init(|| with_single_spaces(self.text()));
+                let is_found = text.contains(&with_single_spaces(&expected));
+                return is_found == (condition.how == MatchType::Contains);
+            }
             "body" => vec![self.text().to_owned()],
             "sender" => vec![self.sender.to_lowercase()],
             "recipient" => self.recipients.iter().map(|one| one.to_lowercase()).collect(),
-            "to" => self.values(&["To", "Cc"]),
-            name => self.values(&[name]),
+            "to" => self.values(&["To", "Cc"], condition),
+            name => self.values(&[name], condition),
         };
         Matcher::new(condition).matches(&values)
     }
@@ -199,6 +218,24 @@ fn compile_regex(pattern: &str) -> Result<Regex, String> {
         })
 }
 
+fn with_single_spaces(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns a regular expression for the words of a phrase with any white space between them.
+fn phrase_pattern(phrase: &str) -> String {
+    let mut pattern = String::new();
+    for c in with_single_spaces(phrase).chars() {
+        match c {
+            ' ' => pattern += r"\s+",
+            '\\' => pattern += r"\x5c",
+            _ if ".+*?()|[]{}^$".contains(c) => pattern.extend(['\\', c]),
+            _ => pattern.push(c),
+        }
+    }
+    pattern
+}
+
 /// Returns the address in a field value that has a single address.
 fn bare_address(value: &str) -> &str {
     value.rsplit_once('<').and_then(|(_, rest)| rest.split_once('>')).map_or(value, |(one, _)| one)
@@ -232,6 +269,19 @@ fn wildcard_match(text: &str, pattern: &str) -> bool {
 impl Condition {
     pub fn tests_field(&self, field: &str) -> bool {
         self.field.eq_ignore_ascii_case(field)
+    }
+
+    /// Returns whether the condition compares a whole value with a field that holds addresses.
+    fn tests_addresses(&self) -> bool {
+        matches!(self.how, MatchType::Is | MatchType::Matches)
+            && ADDRESS_FIELDS.iter().any(|field| self.tests_field(field))
+    }
+
+    /// Returns whether the condition searches the body for words that a line wrap can separate.
+    pub(super) fn tests_phrase(&self) -> bool {
+        self.tests_field("body")
+            && matches!(self.how, MatchType::Contains | MatchType::Lacks)
+            && self.text.trim().contains(char::is_whitespace)
     }
 
     /// Returns whether one member of a group can meet the condition. A negation would hold for the
@@ -298,12 +348,20 @@ impl Condition {
         };
         let fields = quote_string_list(names.iter().copied());
         let test = match (field.as_str(), self.how) {
+            _ if self.tests_phrase() => {
+                format!("body :text :regex {}", quote_string(&phrase_pattern(text)))
+            }
             ("body", _) => format!("body :text {how} {}", quote_string(text)),
             (_, MatchType::Exists | MatchType::Missing) => {
                 format!("header :matches {fields} \"?*\"")
             }
             ("from" | "to", MatchType::Is) => {
                 format!("address :all :is {fields} {}", quote_string(text))
+            }
+            // The text can be meant for an address or for the display name.
+            _ if self.tests_addresses() => {
+                let arguments = format!("{how} {fields} {}", quote_string(text));
+                format!("anyof (address :all {arguments}, header {arguments})")
             }
             _ => format!("header {how} {fields} {}", quote_string(text)),
         };

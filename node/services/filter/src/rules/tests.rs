@@ -408,3 +408,35 @@ fn rules_and_scripts_forward_only_to_addresses_that_the_queue_accepts() {
         assert_eq!(sieve_actions::redirect_address(address).is_ok(), is_valid, "script: {address}");
     }
 }
+
+#[test]
+fn user_and_administrator_rules_see_addresses_and_wrapped_phrases() {
+    use MatchType::{Contains, Is, Lacks, Matches};
+    let message = "From: Walter Wild <w@wild.test>\r\nTo: A <a@us.test>, B <b@two.test>\r\n\
+        Cc: C <c@three.test>\r\nReply-To: R <r@wild.test>\r\nSubject: S <s@wild.test>\r\n\r\n\
+        Your order\r\nnumber (7) costs\r\n $5 in C:\\new\r\n";
+    let input = RuleInput::new(message.as_bytes(), [192, 0, 2, 9].into(), "", &[]);
+    for (field, how, text, expected) in [
+        ("from", Matches, "*@wild.test", true),
+        ("from", Matches, "walter*", true),
+        ("from", Matches, "*@tame.test", false),
+        ("to", Matches, "*@us.test", true),
+        ("to", Matches, "c@*.test", true),
+        ("to", Is, "a@us.test", true),
+        ("Reply-To", Matches, "*@wild.test", true),
+        ("Reply-To", Is, "r@wild.test", true),
+        ("subject", Matches, "*@wild.test", false),
+        ("body", Contains, "ORDER number", true),
+        ("body", Lacks, "order number", false),
+        ("body", Contains, r"(7) costs $5 in C:\new", true),
+        ("body", Contains, "order n.mber", false),
+        ("body", Lacks, "your number", true),
+    ] {
+        let condition = Condition { field: field.into(), how, text: text.into() };
+        assert_eq!(input.satisfies(&condition), expected, "{condition:?}");
+        let (conditions, actions) = (vec![condition], vec![Action::Delete]);
+        let rules = vec![UserRule { conditions, actions, ..UserRule::default() }];
+        let script = UserRules { rules, ..UserRules::default() }.to_script().unwrap();
+        assert_eq!(!run(&script, message, false).unwrap().is_plain_keep(), expected, "{script}");
+    }
+}

@@ -122,6 +122,9 @@ impl UserRules {
             "require [\"fileinto\", \"copy\", \"mailbox\", \"imap4flags\", \"body\", \"date\", \"relational\", \
              \"special-use\", \"spamtest\", \"vacation\", \"environment\", \"comparator-i;ascii-numeric\"];\r\n",
         );
+        if self.rules.iter().flat_map(|rule| &rule.conditions).any(Condition::tests_phrase) {
+            text += "require \"regex\";\r\n";
+        }
         if self.away.enabled {
             text += &self.away.to_sieve()?;
         }
