@@ -34,6 +34,8 @@ pub enum Feature {
     DocumentConditions,
     /// A store skips the numbers that it may have used while it seemed to be down.
     DowntimeSkip,
+    /// Users arrange their mail folders.
+    FolderOrder,
     /// The [`crate::ForcedRemoval`] record.
     ForcedRemoval,
     /// The [`crate::Inheritance`] of shares.
@@ -145,6 +147,7 @@ impl DocumentSpace {
             Self::EarlyReply | Self::OpenInvitation => Some(Feature::KeptSchedulingMessages),
             Self::RemovedCollection => Some(Feature::RemovedCollections),
             Self::RequestReceipt => Some(Feature::RequestReceipts),
+            Self::FolderPosition => Some(Feature::FolderOrder),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::Addressing | Self::Forwarding => Some(Feature::AddressOwners),
             Self::FormerEntry | Self::MergedAccount => Some(Feature::AccountLinks),

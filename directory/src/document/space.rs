@@ -297,6 +297,9 @@ document_spaces! {
     Departure: "departure", "departure", Nothing;
     /// A [`crate::RetentionHistory`], which can outlive the user. Key: account.
     RetentionHistory: "retention history", "retention history", Nothing;
+    /// The place of a mail folder among its siblings. Only stores hold this space. Key: owner, then
+    /// folder id, 16 bytes each.
+    FolderPosition: "folder position", "position of a folder", Account;
 }
 
 impl DocumentSpace {

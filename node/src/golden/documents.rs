@@ -97,6 +97,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         }
         DocumentSpace::RemovedCollection => vec![json::<posthouse_collection::RemovedAccount>("")],
         DocumentSpace::RequestReceipt => vec![json::<posthouse_documents::RequestReceipt>("")],
+        DocumentSpace::FolderPosition => vec![json::<posthouse_mailbox::FolderPosition>("")],
         DocumentSpace::RuleAuthor => vec![json::<posthouse_mailbox::RuleAuthor>("")],
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],

@@ -37,6 +37,7 @@ use posthouse_directory::key;
 use serde_json::{Value, json};
 
 pub(crate) use email::stored_property;
+use mail_account::FoldersVersion;
 pub(crate) use mail_account::MailAccount;
 pub(crate) use message::headers::message_ids;
 
@@ -140,11 +141,12 @@ async fn states(
     }
     let mail = MailAccount::open(context, viewer, account).await?;
     let now = mail.emails.folders().await?;
+    let version = FoldersVersion::new(now.folders_state, &mail.folder_order().await?);
     // The EmailDelivery state is the sum of all UIDNEXT values, which increases whenever a message
     // is added to a folder.
     let delivery_count: u64 = now.value.iter().map(|one| u64::from(one.folder.uid_next)).sum();
     Ok(vec![
-        ("Mailbox", mail.folders_state(now.folders_state)),
+        ("Mailbox", mail.folders_state(version)),
         ("Email", mail.state(now.state)),
         ("Thread", mail.state(now.state)),
         ("EmailDelivery", mail.state(delivery_count)),

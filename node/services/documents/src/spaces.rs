@@ -35,6 +35,7 @@ pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::Identity, 16 * MIB, Visibility::Audited),
     rules(DocumentSpace::Preferences, MIB, Visibility::Announced),
     rules(DocumentSpace::WorkingHours, MIB, Visibility::Announced),
+    rules(DocumentSpace::FolderPosition, 4 * MIB, Visibility::Announced),
     rules(DocumentSpace::PushSubscription, MIB, Visibility::Announced),
     rules(DocumentSpace::InternetCalendar, MIB, Visibility::Silent),
     rules(DocumentSpace::DeviceSyncState, 64 * MIB, Visibility::Silent),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use posthouse_directory::{Actor, Share, ShareAccess, key};
-use posthouse_mailbox::{FolderRights, MailboxBackend, MailboxError, MailboxWriter};
+use posthouse_mailbox::{FolderOrder, FolderRights, MailboxBackend, MailboxError, MailboxWriter};
 use posthouse_store::{
     BodyHash, CallError, ChangeCursor, Email, EmailId, Emails, FolderId, FolderScope, MailboxId,
     ModSeq, Refusal,
@@ -23,6 +23,32 @@ pub(crate) struct MailAccount {
     /// The emails in the folders that the viewer may read.
     pub(crate) emails: Emails,
     pub(crate) rights: FolderRights,
+}
+
+/// What a Mailbox state string stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct FoldersVersion {
+    pub(super) folders: ModSeq,
+    /// The version of the [`FolderOrder`].
+    pub(super) order: ModSeq,
+}
+
+impl FoldersVersion {
+    pub(super) fn new(folders: ModSeq, order: &FolderOrder) -> Self {
+        Self { folders, order: order.version() }
+    }
+
+    pub(super) fn encode(self) -> String {
+        match self.order {
+            0 => self.folders.to_string(),
+            order => format!("{}o{order}", self.folders),
+        }
+    }
+
+    pub(super) fn decode(text: &str) -> Option<Self> {
+        let (folders, order) = text.split_once('o').unwrap_or((text, "0"));
+        Some(Self { folders: ids::parse_number(folders)?, order: ids::parse_number(order)? })
+    }
 }
 
 impl From<MailboxError> for MethodError {
@@ -154,12 +180,16 @@ impl MailAccount {
         })
     }
 
-    pub(super) fn folders_state(&self, at: ModSeq) -> String {
-        format!("{at}{}", self.folders_state_suffix())
+    pub(super) async fn folder_order(&self) -> Result<FolderOrder, MethodError> {
+        Ok(FolderOrder::load(self.context.documents(self.account.owner.id)).await?)
     }
 
-    pub(super) fn parse_folders_state(&self, state: &str) -> Option<ModSeq> {
-        ids::parse_number(state.strip_suffix(&self.folders_state_suffix())?)
+    pub(super) fn folders_state(&self, at: FoldersVersion) -> String {
+        format!("{}{}", at.encode(), self.folders_state_suffix())
+    }
+
+    pub(super) fn parse_folders_state(&self, state: &str) -> Option<FoldersVersion> {
+        FoldersVersion::decode(state.strip_suffix(&self.folders_state_suffix())?)
     }
 
     /// Returns the email with the given id if the viewer may read it.

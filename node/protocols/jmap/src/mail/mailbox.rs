@@ -3,11 +3,11 @@
 use std::{cmp::Ordering, collections::HashMap};
 
 use posthouse_directory::ShareAccess;
-use posthouse_mailbox::ancestors;
-use posthouse_store::{EmailFolder, Folder, FolderUse, ModSeq};
+use posthouse_mailbox::{FolderOrder, ancestors};
+use posthouse_store::{ChangeSet, EmailFolder, Folder, FolderId, FolderUse};
 use serde_json::{Value, json};
 
-use super::{MailAccount, email, ids, sharing};
+use super::{FoldersVersion, MailAccount, email, ids, sharing};
 use crate::{
     codec::{ChangesRequest, Comparator, MethodError, Object, QueryRequest},
     server::{MethodCall, MethodResult},
@@ -30,7 +30,7 @@ const OTHER_PROPERTIES: [&str; 8] =
 const MAX_CONDITIONS: usize = 200;
 
 /// Returns a Mailbox record for each folder that the viewer can see.
-pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
+pub(super) fn records(mail: &MailAccount, all: &[EmailFolder], order: &FolderOrder) -> Vec<Value> {
     let visible =
         all.iter().filter_map(|one| Some((one, mail.account.folder_access(&one.folder)?)));
     let by_name: HashMap<_, _> =
@@ -49,12 +49,13 @@ pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
             (rights["mayRename"], rights["mayDelete"]) = (json!(false), json!(false));
         }
         let shared = (access == ShareAccess::Own).then(|| sharing::share_with(mail, folder.id));
+        let default_order = role_index.filter(|_| role.is_some()).map_or(10, |index| index + 1);
         json!({
             "id": ids::folder(folder.id),
             "name": display_name(folder),
             "parentId": ancestors(&folder.name).find_map(|name| by_name.get(name)).map(|id| ids::folder(*id)),
             "role": role,
-            "sortOrder": role_index.filter(|_| role.is_some()).map_or(10, |role_index| role_index + 1),
+            "sortOrder": order.get(folder.id).map_or(default_order, |chosen| chosen as usize),
             "totalEmails": counts.emails, "unreadEmails": counts.unread,
             "totalThreads": counts.threads, "unreadThreads": counts.unread_threads,
             "myRights": rights,
@@ -77,42 +78,65 @@ pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResul
     let get = email::parse_get(call, &arguments)?;
     get.check_properties(&[&COUNT_PROPERTIES[..], &OTHER_PROPERTIES].concat())?;
     let mail = MailAccount::from_call(call).await?;
-    let found = mail.emails.folders().await?;
-    Ok(get.response(&mail.folders_state(found.folders_state), records(&mail, &found.value)))
+    let (order, found) = (mail.folder_order().await?, mail.emails.folders().await?);
+    let state = mail.folders_state(FoldersVersion::new(found.folders_state, &order));
+    Ok(get.response(&state, records(&mail, &found.value, &order)))
 }
 
-/// Splits an intermediate state into the state at which the client started, and the modseq of the
+/// Splits an intermediate state into the state at which the client started, and the version of the
 /// list of changes with the number of its ids that were sent. The store cannot list changes up to
 /// an earlier modseq, so an intermediate state is valid only until the next change.
-fn split_state(state: &str) -> (&str, Option<(ModSeq, usize)>) {
+fn split_state(state: &str) -> (&str, Option<(FoldersVersion, usize)>) {
     let parts = || {
         let (at, rest) = state.strip_prefix('p')?.split_once('_')?;
         let (sent, start) = rest.split_once('_')?;
-        Some((start, Some((at.parse().ok()?, sent.parse().ok()?))))
+        Some((start, Some((FoldersVersion::decode(at)?, sent.parse().ok()?))))
     };
     parts().unwrap_or((state, None))
+}
+
+/// Returns the changes of the folders and of their order, and the version to which they lead.
+pub(super) async fn changes_since(
+    mail: &MailAccount,
+    order: &FolderOrder,
+    since: FoldersVersion,
+) -> Result<(ChangeSet<FolderId>, FoldersVersion), MethodError> {
+    let found = mail.emails.folder_changes(since.folders).await?;
+    let (mut changes, reordered) = (found.value, order.changed_since(since.order));
+    if !reordered.is_empty() {
+        for EmailFolder { folder, .. } in mail.emails.folders().await?.value {
+            if reordered.contains(&folder.id) && mail.account.folder_access(&folder).is_some() {
+                changes.only_counts = false;
+                if !changes.created.contains(&folder.id) && !changes.updated.contains(&folder.id) {
+                    changes.updated.push(folder.id);
+                }
+            }
+        }
+    }
+    Ok((changes, FoldersVersion::new(found.folders_state, order)))
 }
 
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (changes, mail) = (ChangesRequest::parse(&arguments)?, MailAccount::from_call(call).await?);
     let (state, page) = split_state(&changes.since_state);
     let since = mail.parse_folders_state(state).ok_or_else(ChangesRequest::cannot_calculate)?;
-    let found = mail.emails.folder_changes(since).await?;
+    let order = mail.folder_order().await?;
+    let (found, version) = changes_since(&mail, &order, since).await?;
     let skipped = match page {
         None => 0,
-        Some((at, sent)) if at == found.folders_state => sent,
+        Some((at, sent)) if at == version => sent,
         Some(_) => return Err(ChangesRequest::cannot_calculate()),
     };
-    let all = email::change_lists(&found.value, ids::folder);
+    let all = email::change_lists(&found, ids::folder);
     let end = skipped.saturating_add(changes.max_ids());
     let has_more = end < all.iter().map(Vec::len).sum::<usize>();
     let mut on_page = (0_usize..).map(|index| (skipped..end).contains(&index));
     let lists = all.map(|list| list.into_iter().filter(|_| on_page.next() == Some(true)).collect());
     let new_state = match has_more {
-        true => format!("p{}_{end}_{state}", found.folders_state),
-        false => mail.folders_state(found.folders_state),
+        true => format!("p{}_{end}_{state}", version.encode()),
+        false => mail.folders_state(version),
     };
-    let only_counts = found.value.only_counts && !found.value.updated.is_empty();
+    let only_counts = found.only_counts && !found.updated.is_empty();
     let mut response = changes.response(&new_state, has_more, lists);
     response["updatedProperties"] = json!(only_counts.then_some(COUNT_PROPERTIES));
     Ok(response)
@@ -121,9 +145,10 @@ pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodR
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let window = QueryRequest::parse(&arguments)?.window;
     let mail = MailAccount::from_call(call).await?;
-    let found = mail.emails.folders().await?;
-    let ids = query_ids(&records(&mail, &found.value), &arguments)?;
-    let mut response = window.paginate(&mail.folders_state(found.folders_state), &ids)?;
+    let (order, found) = (mail.folder_order().await?, mail.emails.folders().await?);
+    let ids = query_ids(&records(&mail, &found.value, &order), &arguments)?;
+    let state = mail.folders_state(FoldersVersion::new(found.folders_state, &order));
+    let mut response = window.paginate(&state, &ids)?;
     response["canCalculateChanges"] = json!(true);
     Ok(response)
 }

@@ -1,12 +1,15 @@
 //! `Mailbox/set` (RFC 8621 §2.5).
 
-use posthouse_mailbox::{MailboxError, NewFolder, Subscriptions, ancestors, is_descendant};
-use posthouse_store::{EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal};
+use posthouse_directory::Feature;
+use posthouse_mailbox::{
+    FolderOrder, MailboxError, NewFolder, Subscriptions, ancestors, is_descendant,
+};
+use posthouse_store::{EmailFolder, Folder, FolderId, FolderUse, PUBLIC_FOLDERS, Refusal};
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
 use super::{
-    MailAccount, ids,
+    FoldersVersion, MailAccount, ids,
     mailbox::{ROLES, records},
     sharing,
 };
@@ -23,7 +26,8 @@ pub(super) const MAX_NAME_LEN: usize = 255;
 struct FolderTree {
     mail: MailAccount,
     folders: Vec<EmailFolder>,
-    state: ModSeq,
+    order: FolderOrder,
+    state: FoldersVersion,
 }
 
 pub(super) async fn set(call: &mut MethodCall, all: Object) -> MethodResult {
@@ -88,11 +92,26 @@ fn folder_error(error: MailboxError) -> SetError {
     }
 }
 
+/// Null stands for the default of RFC 8621 §2.
+fn parse_sort_order(value: &Value) -> Result<u32, SetError> {
+    let number = if value.is_null() { Some(0) } else { value.as_u64() };
+    number
+        .and_then(|number| u32::try_from(number).ok())
+        .filter(|number| *number < 1 << 31)
+        .ok_or_else(|| {
+            SetError::invalid_property(
+                "sortOrder",
+                "the value must be an integer from 0 to 2147483647",
+            )
+        })
+}
+
 impl FolderTree {
     async fn load(call: &MethodCall) -> Result<Self, MethodError> {
         let mail = MailAccount::from_call(call).await?;
-        let found = mail.emails.folders().await?;
-        Ok(Self { mail, folders: found.value, state: found.folders_state })
+        let (order, found) = (mail.folder_order().await?, mail.emails.folders().await?);
+        let state = FoldersVersion::new(found.folders_state, &order);
+        Ok(Self { mail, folders: found.value, order, state })
     }
 
     /// Reloads the folders and the account, because a new folder brings new rights. Errors are
@@ -115,7 +134,7 @@ impl FolderTree {
     }
 
     fn record(&self, id: FolderId) -> Option<Object> {
-        let found = records(&self.mail, &self.folders)
+        let found = records(&self.mail, &self.folders, &self.order)
             .into_iter()
             .find(|record| record["id"] == ids::folder(id));
         found?.as_object().cloned()
@@ -159,6 +178,21 @@ impl FolderTree {
         }
     }
 
+    fn check_order_supported(&self) -> Result<(), SetError> {
+        let is_supported = self.mail.context.directory.supports(Feature::FolderOrder);
+        let text = "folders can be arranged when all nodes have been updated";
+        is_supported.then_some(()).ok_or_else(|| SetError::forbidden(text))
+    }
+
+    async fn set_sort_order(&self, id: FolderId, sort_order: u32) -> Result<(), SetError> {
+        let mail = &self.mail;
+        let documents = mail.context.documents(mail.account.owner.id);
+        // `self.folders` lacks those that the viewer cannot see, whose positions must remain.
+        let all = mail.account.all_folders(&mail.context.stores).await?;
+        let existing: Vec<_> = all.iter().map(|folder| folder.id).collect();
+        Ok(self.order.set(documents, mail.viewer.actor(), id, sort_order, &existing).await?)
+    }
+
     async fn create(&self, call: &MethodCall, new: &Object) -> Result<FolderId, SetError> {
         let known = ["name", "parentId", "role", "sortOrder", "isSubscribed", "shareWith"];
         if let Some(other) = new.keys().find(|name| !known.contains(&name.as_str())) {
@@ -183,6 +217,7 @@ impl FolderTree {
                 }
             };
         let subscribed = parse_subscribed(given("isSubscribed"))?;
+        let sort_order = parse_sort_order(given("sortOrder"))?;
         let wanted = sharing::parse_share_with(mail, &[], given("shareWith"))?;
         let shares = sharing::share_changes(&[], &wanted);
         let new = NewFolder { purpose, subscriptions: Subscriptions::Automatic, shares };
@@ -190,6 +225,10 @@ impl FolderTree {
         if !subscribed {
             // An error is ignored, because the response reports the folder's actual state.
             let _ = unsubscribe_new(call, &folder.name).await;
+        }
+        if !given("sortOrder").is_null() && self.check_order_supported().is_ok() {
+            // The response also reports the actual sort order.
+            let _ = self.set_sort_order(folder.id, sort_order).await;
         }
         Ok(folder.id)
     }
@@ -220,12 +259,17 @@ impl FolderTree {
             return Err(SetError::invalid_property(immutable, "the property cannot be changed"));
         }
         let subscribed = parse_subscribed(now("isSubscribed"))?;
+        let sort_order = parse_sort_order(now("sortOrder"))?;
+        // The checks come first, so that a refused update changes nothing.
+        if (is_changed("shareWith") || is_changed("sortOrder")) && !mail.account.may_manage(folder)
+        {
+            return Err(MailboxError::Denied.into());
+        }
+        if is_changed("sortOrder") {
+            self.check_order_supported()?;
+        }
         let mut shares = Vec::new();
         if is_changed("shareWith") {
-            // The check comes first, so that a refused update changes nothing.
-            if !mail.account.may_manage(folder) {
-                return Err(MailboxError::Denied.into());
-            }
             let known = mail.context.directory.folder_shares(mail.account.owner.id, folder.id.0);
             shares = sharing::share_changes(
                 &known,
@@ -249,13 +293,10 @@ impl FolderTree {
         if is_changed("isSubscribed") {
             writer.set_subscription(&name, subscribed).await?;
         }
-        // The sort order is derived from the role and cannot be set. If the client tried to change
-        // it, the response reports the unchanged value.
-        Ok(if is_changed("sortOrder") {
-            json!({ "sortOrder": old["sortOrder"] })
-        } else {
-            Value::Null
-        })
+        if is_changed("sortOrder") {
+            self.set_sort_order(folder.id, sort_order).await?;
+        }
+        Ok(Value::Null)
     }
 
     async fn destroy(&self, id: &str, remove_emails: bool) -> Result<(), SetError> {

@@ -1,5 +1,6 @@
 //! `Email/query` (RFC 8621 §4.4).
 
+use posthouse_mailbox::FolderOrder;
 use posthouse_store::{CallError, EmailQuery, QueryStart, Refusal};
 use serde_json::{Value, json};
 
@@ -19,7 +20,8 @@ async fn resolve_role_filter(mail: &MailAccount, filter: &mut Object) -> Result<
     let Some(role) = filter.get("inMailboxRole").filter(|_| filter.len() == 1).cloned() else {
         return Ok(());
     };
-    let folders = mailbox::records(mail, &mail.emails.folders().await?.value);
+    let all = mail.emails.folders().await?.value;
+    let folders = mailbox::records(mail, &all, &FolderOrder::default());
     let found = folders.iter().find(|folder| role.is_string() && folder["role"] == role);
     let id = found.map_or_else(|| json!(""), |folder| folder["id"].clone());
     filter.clear();

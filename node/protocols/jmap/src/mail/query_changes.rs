@@ -88,21 +88,21 @@ pub(super) async fn mailboxes(call: &mut MethodCall, arguments: Object) -> Metho
     let mail = MailAccount::from_call(call).await?;
     let since = mail.parse_folders_state(&request.since_query_state);
     let since = since.ok_or_else(ChangesRequest::cannot_calculate)?;
-    let found = mail.emails.folders().await?;
-    let result = mailbox::query_ids(&mailbox::records(&mail, &found.value), &arguments)?;
-    let changes = mail.emails.folder_changes(since).await?;
-    if changes.folders_state != found.folders_state {
+    let (order, found) = (mail.folder_order().await?, mail.emails.folders().await?);
+    let result = mailbox::query_ids(&mailbox::records(&mail, &found.value, &order), &arguments)?;
+    let (changes, version) = mailbox::changes_since(&mail, &order, since).await?;
+    if version.folders != found.folders_state {
         return Err(ChangesRequest::cannot_calculate());
     }
     let all = found.value.iter().map(|one| &one.folder);
     let visible: Vec<_> = all.filter(|one| mail.account.folder_access(one).is_some()).collect();
-    let affected = affected_folders(&visible, &changes.value);
-    let existed = affected.iter().filter(|id| !changes.value.created.contains(id));
+    let affected = affected_folders(&visible, &changes);
+    let existed = affected.iter().filter(|id| !changes.created.contains(id));
     let removed: Vec<_> = existed.copied().map(ids::folder).collect();
     let total = result.len() as u64;
     let mut added: Vec<(String, u64)> = result.into_iter().zip(0..).collect();
     added.retain(|(id, _)| ids::parse_folder(id).is_some_and(|id| affected.contains(&id)));
-    request.response(&mail.folders_state(found.folders_state), &removed, &added, total)
+    request.response(&mail.folders_state(version), &removed, &added, total)
 }
 
 /// Returns the folders that may have entered a query result, left it or moved within it.

@@ -344,3 +344,36 @@ async fn private_emails_are_absent_until_the_owner_permits_them() {
     assert_eq!(shared("Email/changes", since).await["type"], "cannotCalculateChanges");
     assert_eq!(shared("Email/query", json!({})).await["ids"], all);
 }
+
+#[tokio::test]
+async fn sort_order_is_stored_and_reported_as_a_change() {
+    let server = TestServer::new().await;
+    let (anna, ben) = (&server.anna, &server.ben);
+    let create = json!({ "a": { "name": "A" }, "b": { "name": "B", "sortOrder": 20 } });
+    let created = anna.call("Mailbox/set", json!({ "create": create })).await;
+    let [a, b] = ["a", "b"].map(|name| created["created"][name]["id"].as_str().unwrap());
+    let patch = |value: Value| json!({ "update": { a: { "sortOrder": value } } });
+    let updated = anna.call("Mailbox/set", patch(json!(42))).await;
+    anna.call("Mailbox/set", json!({ "update": { b: { "name": "C" } } })).await;
+    for (id, expected) in [(a, 42), (b, 20)] {
+        let found = anna.call("Mailbox/get", json!({ "ids": [id] })).await;
+        assert_eq!(found["list"][0]["sortOrder"], expected);
+    }
+    let query = json!({ "filter": { "hasAnyRole": false }, "sort": [{ "property": "sortOrder" }] });
+    assert_eq!(anna.call("Mailbox/query", query).await["ids"], json!([b, a]));
+    for (state, expected) in [("oldState", json!([b, a])), ("newState", json!([b]))] {
+        let changes = anna.call("Mailbox/changes", json!({ "sinceState": updated[state] })).await;
+        assert_eq!(changes["updated"], expected, "{changes}");
+    }
+    for value in [json!(-1), json!("1"), json!(1_u64 << 31)] {
+        let refused = anna.call("Mailbox/set", patch(value)).await;
+        assert_eq!(refused["notUpdated"][a]["type"], "invalidProperties");
+    }
+
+    // The order is the same for everybody, so the right to write is not enough.
+    let folder: u64 = a.trim_start_matches('f').parse().unwrap();
+    server.change(Share::set(anna.id, folder, ben.id, Some(ShareAccess::Write))).await;
+    let mut request = patch(json!(1));
+    request["accountId"] = json!(anna.account_id());
+    assert_eq!(ben.call("Mailbox/set", request).await["notUpdated"][a]["type"], "forbidden");
+}
