@@ -17,6 +17,7 @@ import { preferences, usePreferences } from "./preferences";
 import { queries } from "./queries";
 import { router } from "./routes";
 import { connect } from "./shell/connection";
+import { guardTyping } from "./shell/typing";
 
 const ListLink = lazy(() => import("./list-link"));
 const PasswordReminder = lazy(() => import("./password-reminder"));
@@ -44,6 +45,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 }
 
 async function begin() {
+  guardTyping();
   await returnFromProvider();
   await completeStart();
   if (start.session) {

@@ -18,6 +18,7 @@ import { StoredNotice } from "../offline/stored-notice";
 import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
+import { HoldTyping } from "../shell/typing";
 import { moveEvent, removeEvent, type Scope, subjectOf } from "./changes";
 import { Colleagues, useFreeBusy } from "./colleagues";
 import type { Editing } from "./draft";
@@ -183,10 +184,10 @@ export default function CalendarPage() {
       </div>
       {detailed && <Suspense><Details key={detailed.key} shown={detailed} anchor={open.anchor} zone={zone} actions={actions} onEdit={() => edit(detailed)}
         onPropose={() => setOpen({ what: "propose", shown: detailed })} onForward={() => setOpen({ what: "forward", shown: detailed })} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
-      {open?.what === "propose" && <Suspense><ProposeDialog event={open.shown.event} guest={open.shown.guest!} zone={zone} onClose={close} /></Suspense>}
-      {open?.what === "forward" && <Suspense><ForwardDialog shown={open.shown} onClose={close} /></Suspense>}
+      {open?.what === "propose" && <Suspense fallback={<HoldTyping />}><ProposeDialog event={open.shown.event} guest={open.shown.guest!} zone={zone} onClose={close} /></Suspense>}
+      {open?.what === "forward" && <Suspense fallback={<HoldTyping />}><ForwardDialog shown={open.shown} onClose={close} /></Suspense>}
       {open?.what === "which" && <Suspense><Which {...open} onClose={close} /></Suspense>}
-      {open?.what === "editor" && <Suspense><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
+      {open?.what === "editor" && <Suspense fallback={<HoldTyping />}><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
     </Frame>
   );
 }

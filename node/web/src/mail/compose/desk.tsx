@@ -9,7 +9,7 @@ import { complain } from "../notices";
 import { Editor } from "./editor";
 import { claim, keptBytes, keptDraft, keptIds } from "./keep";
 import { newDraft } from "./new-draft";
-import { closeEditor, compose, KEPT, useEditors, type Wish } from "./open";
+import { closeEditor, compose, editorIsReady, KEPT, useEditors, type Wish } from "./open";
 import { addToOutbox } from "./outbox";
 import { OutboxPanel } from "./outbox-panel";
 import { usePlacement } from "./placement";
@@ -77,6 +77,7 @@ function Opening({ id, wish, isInFront, show }: { id: number; wish: Wish; isInFr
       complain(error);
     });
   }, [id, wish, show]);
+  useEffect(() => writing && editorIsReady(id), [id, writing]);
   const done = () => {
     const hasFocus = document.activeElement === document.body || document.activeElement?.closest(".compose");
     editors.delete(writing!);

@@ -256,7 +256,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
             <input id={`${id}-subject`} dir="auto" autoComplete="off" value={draft.subject} onChange={(event) => writing.change({ subject: event.currentTarget.value })} />
           </div>
           <Body key={`${draft.isPlain}${round}`} writing={writing} squire={squire} take={take} hasFocus={hasRecipients && round === 0} />
-          <Files writing={writing} />
+          <Files writing={writing} onRemove={() => textElement()?.focus()} />
           <OptionsSummary draft={draft} />
         </fieldset>
         {draft.isSuperseded && <p className="compose-bar" data-wrong role="alert">{t("This draft was changed, sent or deleted elsewhere.")}</p>}
@@ -310,7 +310,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
 
 const distinctFields = (all: Field[], field: Field) => (all.includes(field) ? all : [...all, field]);
 
-function Files({ writing }: { writing: Writing }) {
+function Files({ writing, onRemove }: { writing: Writing; onRemove: () => void }) {
   const files = filesOf(writing.draft);
   if (files.length === 0) return null;
   return (
@@ -320,7 +320,7 @@ function Files({ writing }: { writing: Writing }) {
           <Icon name="clip" size={16} />
           <span dir="auto" title={name}>{name}</span>
           {writing.progress.has(key) ? <progress aria-label={name} value={writing.progress.get(key)} /> : <small>{sizeOf(size)}</small>}
-          <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => writing.remove(key)} />
+          <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => { onRemove(); writing.remove(key); }} />
         </li>
       ))}
     </ul>

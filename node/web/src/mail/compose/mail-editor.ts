@@ -68,6 +68,18 @@ export class MailEditor extends Squire {
     this.setSelection(range);
   }
 
+  /** Squire calls this for Delete and Backspace on a clicked image, and would clear the whole paragraph. */
+  override replaceWithBlankLine(range: Range = this.getSelection()): Squire {
+    const { startContainer, startOffset, endContainer, endOffset } = range;
+    const only = startContainer === endContainer && endOffset === startOffset + 1 && startContainer.childNodes[startOffset];
+    if (!(only instanceof HTMLImageElement)) return super.replaceWithBlankLine(range);
+    this.focus();
+    this.selectImage(only);
+    // The ordinary handler deletes only the selection, and records that for Undo.
+    this.getRoot().dispatchEvent(new KeyboardEvent("keydown", { key: "Backspace", cancelable: true }));
+    return this;
+  }
+
   /** Moves between cells with Tab, and keeps Backspace and Delete from merging cells. Returns whether the key was handled. */
   handleTableKey({ key, shiftKey }: Pick<KeyboardEvent, "key" | "shiftKey">): boolean {
     const range = this.getSelection();

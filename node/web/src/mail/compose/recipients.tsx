@@ -38,6 +38,10 @@ export function Recipients({ label, people, typed, change, type, autoFocus, chil
     change(distinct([...people.filter((other) => other !== one), ...readAddresses(typed)]), written(one));
     input.current?.focus();
   };
+  const remove = (one: Address) => {
+    input.current?.focus();
+    change(people.filter((other) => other !== one), typed);
+  };
   const onKeyDown = (event: KeyboardEvent) => {
     const { key } = event;
     const isInQuotes = typed.split('"').length % 2 === 0;
@@ -57,7 +61,7 @@ export function Recipients({ label, people, typed, change, type, autoFocus, chil
         {people.map((one) => (
           <span key={one.email} className="compose-chip" data-wrong={!isAddress(one.email) || undefined} title={written(one)} onDoubleClick={() => edit(one)}>
             <span dir="auto">{one.name ? <>{one.name} <small>{one.email}</small></> : one.email}</span>
-            <button type="button" tabIndex={-1} aria-label={t("Remove {name}", { name: one.email })} onClick={() => change(people.filter((other) => other !== one), typed)}>
+            <button type="button" tabIndex={-1} aria-label={t("Remove {name}", { name: one.email })} onMouseDown={(event) => event.preventDefault()} onClick={() => remove(one)}>
               <Icon name="close" size={14} />
             </button>
           </span>

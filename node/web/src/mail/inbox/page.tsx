@@ -10,6 +10,7 @@ import { usePreferences } from "../preferences";
 import { focusContent } from "../shell/focus";
 import { Icon } from "../shell/icon";
 import { useKeys } from "../shell/keys";
+import { HoldTyping } from "../shell/typing";
 import { question } from "./asking";
 import { commandsOf, keysFor, ONE_PANE } from "./commands";
 import { isSnoozedFolder, type Role, version } from "./data/account";
@@ -103,7 +104,7 @@ export default function InboxPage() {
         <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
       </section>
       <Reading listing={listing} here={here} opened={opened} choice={choice} commands={commands} />
-      <Suspense>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
+      <Suspense fallback={<HoldTyping />}>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
     </div>
   );
 }

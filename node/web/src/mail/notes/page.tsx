@@ -16,6 +16,7 @@ import { timeZone } from "../preferences";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
+import { holdTyping } from "../shell/typing";
 import { copies, forget, NOTE, type Note, saveNow, typed, useUnsaved, type Words, wordsOf } from "./saving";
 
 type Shown = Omit<Note, "id"> & { id?: string };
@@ -96,7 +97,7 @@ export default function NotesPage() {
     setText("");
     go([to, uid]);
   };
-  useKeys({ n: books && (() => attempt(add())), "/": focusSearch });
+  useKeys({ n: books && (() => attempt(add().finally(holdTyping()))), "/": focusSearch });
   const move = async (moved: Shown, to: Folder) => {
     const id = await idOf(moved);
     if (id) await changing(NOTE, () => update(NOTE, to.accountId, id, { notebookId: to.id }));

@@ -8,6 +8,7 @@ import { isPassing, problemOf } from "../../jmap/client";
 import { accountsWith, useJmapSession } from "../../jmap/session";
 import { Tool } from "../../shell/icon";
 import { useKeys } from "../../shell/keys";
+import { HoldTyping } from "../../shell/typing";
 import { unread } from "../../shell/state";
 import { question } from "../asking";
 import { commandsOf, keysFor } from "../commands";
@@ -137,7 +138,7 @@ export default function MessageWindow({ here }: { here: Place }): ReactElement {
           )}
           {email && <Conversation account={account} email={email} emails={[email]} isActive />}
         </div>
-        <Suspense>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
+        <Suspense fallback={<HoldTyping />}>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
       </section>
     </div>
   );
