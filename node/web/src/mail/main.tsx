@@ -8,6 +8,7 @@ import { createRoot } from "react-dom/client";
 
 import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
+import { ignoreSecondClicks } from "../shared/double-click";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, returnFromProvider, start } from "../shared/start";
 import { closeOfflineMail } from "../shared/worker";
@@ -46,6 +47,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 
 async function begin() {
   guardTyping();
+  ignoreSecondClicks();
   await returnFromProvider();
   await completeStart();
   if (start.session) {

@@ -148,7 +148,7 @@ export default function CalendarPage() {
   const bar = (
     <>
       <Button variant="default" className="cal-second" px="sm" onClick={() => goTo(view, today(zone))}>{t("Today")}</Button>
-      <span className="cal-turn"><Tool icon="previous" label={t("Earlier")} onClick={turn(-1)} /><Tool icon="next" label={t("Later")} onClick={turn(1)} /></span>
+      <span className="cal-turn"><Tool icon="previous" data-repeats label={t("Earlier")} onClick={turn(-1)} /><Tool icon="next" data-repeats label={t("Later")} onClick={turn(1)} /></span>
       <h1 aria-live="polite">{title}</h1>
       <span className="cal-break" />
       <Search label={t("Search events")} value={typed} onChange={setTyped} />

@@ -30,8 +30,8 @@ export function SmallMonth({ day, today, firstDay, onChoose }: { day: Day; today
     <div className="cal-small" role="group" aria-label={t("Go to a day")}>
       <div className="cal-small-head">
         <b aria-live="polite">{dayText(cursor, { month: "long", year: "numeric" })}</b>
-        <Tool icon="previous" label={t("Previous month")} onClick={() => setCursor(cursor.subtract({ months: 1 }))} />
-        <Tool icon="next" label={t("Next month")} onClick={() => setCursor(cursor.add({ months: 1 }))} />
+        <Tool icon="previous" data-repeats label={t("Previous month")} onClick={() => setCursor(cursor.subtract({ months: 1 }))} />
+        <Tool icon="next" data-repeats label={t("Next month")} onClick={() => setCursor(cursor.add({ months: 1 }))} />
       </div>
       <div className="cal-small-days" onKeyDown={key}>
         {days.slice(0, 7).map((one) => <span key={one.dayOfWeek} className="gw-dim" aria-hidden>{weekdayName(one.dayOfWeek, "narrow")}</span>)}

@@ -64,8 +64,8 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
           <Tool icon="back" label={t("Back to the list")} keys="u" onClick={commands.close} />
           {choice.count === 0 && <Tools commands={commands} isOpen isReadOnOpen={markReadPolicy(account) === 0} />}
           <span className="mail-count" />
-          <Tool icon="up" label={t("Previous conversation")} keys="k" disabled={choice.index === 0} onClick={() => commands.step(choice.index - 1)} />
-          <Tool icon="down" label={t("Next conversation")} keys="j" disabled={choice.index >= listing.total - 1} onClick={() => commands.step(choice.index + 1)} />
+          <Tool icon="up" data-repeats label={t("Previous conversation")} keys="k" disabled={choice.index === 0} onClick={() => commands.step(choice.index - 1)} />
+          <Tool icon="down" data-repeats label={t("Next conversation")} keys="j" disabled={choice.index >= listing.total - 1} onClick={() => commands.step(choice.index + 1)} />
         </div>
       )}
       <div className="mail-stack">

@@ -41,9 +41,9 @@ export default function Viewer({ files, first, onClose }: Props): ReactElement {
       <div className="mail-viewer-tools">
         {files.length > 1 && (
           <>
-            <Tool icon="previous" label={t("Previous attachment")} onClick={() => step(-1)} />
+            <Tool icon="previous" data-repeats label={t("Previous attachment")} onClick={() => step(-1)} />
             <span role="status">{t("{position} of {count}", { position: index + 1, count: files.length })}</span>
-            <Tool icon="next" label={t("Next attachment")} onClick={() => step(1)} />
+            <Tool icon="next" data-repeats label={t("Next attachment")} onClick={() => step(1)} />
           </>
         )}
         <a className="shell-button" href={file.address} target="_blank" rel="noreferrer">{t("Open in new tab")}</a>
