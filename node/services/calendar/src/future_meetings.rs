@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
 use posthouse_groupware::{
-    Calendar, TimeZones, filter::TimeRange, instances, itip, itip::suspension,
+    Calendar, TimeZones,
+    filter::TimeRange,
+    instances, itip,
+    itip::suspension::{self, Ending},
 };
 use posthouse_store::{FolderUse, MailboxId, Object, ObjectMetadata, ObjectSelector, Refusal};
 
@@ -21,8 +24,8 @@ pub struct ChangedMeetings {
     pub refused: usize,
 }
 
-/// Returns the new text of a meeting at the given time, or `None` to leave it alone.
-type MeetingEdit = fn(&Calendar<'_>, &TimeZones, i64) -> Option<Vec<u8>>;
+/// Returns what becomes of a meeting at the given time, or `None` to leave it alone.
+type MeetingEdit<T = Vec<u8>> = fn(&Calendar<'_>, &TimeZones, i64) -> Option<T>;
 
 impl CalendarService {
     /// Cancels the meetings and occurrences that a user organises and that have not begun. They stay
@@ -61,12 +64,7 @@ impl CalendarService {
         outcome: &mut ChangedMeetings,
     ) -> Result<(), CalendarError> {
         for meeting in meetings {
-            let stored = meeting.content.clone().unwrap_or_default();
-            let (zones, now) = (self.time_zones(view), self.now());
-            let work = move |_: &Self| {
-                Ok::<_, CalendarError>(edit(&Calendar::parse(&stored)?, &zones, now))
-            };
-            let Some(text) = self.compute(false, work).await? else { continue };
+            let Some(text) = self.plan_edit(view, &meeting, edit).await? else { continue };
             let (name, text) = (meeting.row.name.clone(), text.into());
             let request = PutRequest { name, existing: Some(meeting), text, send_messages: true };
             match self.put_object(organizer, view, request).await {
@@ -81,6 +79,19 @@ impl CalendarService {
             }
         }
         Ok(())
+    }
+
+    async fn plan_edit<T: Send + 'static>(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        meeting: &Object,
+        edit: MeetingEdit<T>,
+    ) -> Result<Option<T>, CalendarError> {
+        let stored = meeting.content.clone().unwrap_or_default();
+        let (zones, now) = (self.time_zones(view), self.now());
+        let work =
+            move |_: &Self| Ok::<_, CalendarError>(edit(&Calendar::parse(&stored)?, &zones, now));
+        self.compute(false, work).await
     }
 
     async fn suspended_meetings(
@@ -110,13 +121,15 @@ impl CalendarService {
     ) -> Result<usize, CalendarError> {
         let mut count = 0;
         for view in self.calendars_of(organizer).await? {
-            count += self.future_meetings(&view).await?.len();
+            for meeting in self.future_meetings(&view).await? {
+                let ending = self.plan_edit(&view, &meeting, suspension::end).await?;
+                count += usize::from(ending.is_some());
+            }
         }
         Ok(count)
     }
 
-    /// Cancels and removes the meetings that a user organises and that have not ended. A series is
-    /// cancelled as a whole.
+    /// Permanently cancels what [`Self::suspend_future_meetings`] would suspend.
     ///
     /// A meeting whose cancellation may not be sent is kept. The first such refusal is returned
     /// after the other meetings have been cancelled.
@@ -127,7 +140,7 @@ impl CalendarService {
         let mut refusal = None;
         for view in self.calendars_of(organizer.id).await? {
             for meeting in self.future_meetings(&view).await? {
-                match self.remove_object(organizer, &view, &meeting, NotifyScope::All).await {
+                match self.end_meeting(organizer, &view, &meeting).await {
                     Ok(()) | Err(CalendarError::Refused(Refusal::NotFound)) => {}
                     Err(error @ CalendarError::SendDenied(_)) => refusal = refusal.or(Some(error)),
                     Err(error) => return Err(error),
@@ -135,6 +148,31 @@ impl CalendarService {
             }
         }
         refusal.map_or(Ok(()), Err)
+    }
+
+    async fn end_meeting(
+        self: &Arc<Self>,
+        organizer: &Arc<Account>,
+        view: &CollectionView,
+        meeting: &Object,
+    ) -> Result<(), CalendarError> {
+        let Some(ending) = self.plan_edit(view, meeting, suspension::end).await? else {
+            return Ok(());
+        };
+        if let Ending::KeepPast(text) = ending {
+            let (name, existing) = (meeting.row.name.clone(), Some(meeting.clone()));
+            let request = PutRequest { name, existing, text: text.into(), send_messages: true };
+            match self.put_object(organizer, view, request).await {
+                // Nobody could cancel the series later, so it is cancelled as a whole.
+                Err(
+                    CalendarError::Scheduling(_)
+                    | CalendarError::Invalid(_)
+                    | CalendarError::Refused(Refusal::OverQuota(_)),
+                ) => {}
+                result => return result.map(drop),
+            }
+        }
+        self.remove_object(organizer, view, meeting, NotifyScope::All).await
     }
 
     pub(crate) async fn calendars_of(

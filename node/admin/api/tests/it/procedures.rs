@@ -237,15 +237,21 @@ async fn offboarding_cancels_only_the_future_meetings_that_the_user_organises() 
         events.concat()
     );
     assert_eq!(import(&mut anna, &calendar, &file).await["new"], 5);
+    let draft = format!(
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Posthouse//Calendar//EN\r\n{}END:VCALENDAR\r\n",
+        meeting("draft", "anna", "ben", 2060, "")
+    );
+    assert_eq!(import(&mut anna, &calendar, &draft).await["new"], 1);
     assert_eq!(office.entries("secure").await, json!([]));
     assert_eq!(office.entries("offboard").await[0]["count"], 2);
 
     office.post("users/anna/offboard", json!({}), 200).await;
     let path = format!("/api/v1/{}/export", calendar.replace("session", "users/anna"));
     let export = office.admin.get(&path).await.text();
-    let remaining = ["future", "endless", "past", "ended", "invited"]
+    let remaining = ["future", "endless", "past", "ended", "invited", "draft"]
         .map(|uid| export.contains(&format!("UID:{uid}")));
-    assert_eq!(remaining, [false, false, true, true, true]);
+    assert_eq!(remaining, [false, true, true, true, true, true]);
+    assert!(export.contains("WEEKLY;UNTIL=") && !export.contains("FORMER"), "{export}");
     let store = office.node.context.stores.in_store(GroupId(1));
     let queue = store.spool(SpoolId::base(GroupId(1)), 10, None).await.unwrap();
     let recipients: Vec<_> =

@@ -1,4 +1,5 @@
-//! Cancels what is left of a meeting in its organizer's calendar, in a way that can be undone.
+//! Cancels what is left of a meeting in its organizer's calendar, permanently or in a way that can
+//! be undone.
 
 use ical::tree::{
     cst::{IcalCst, IcalItem},
@@ -14,6 +15,7 @@ use super::{
     object::{DateTimeFormat, SCHEDULE_STATUS, component_at, components_mut, remove_times},
 };
 use crate::{
+    PRODID,
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, email_address, partstat},
     content_line::{Component, EditProperties, Property, replace_value},
@@ -35,7 +37,7 @@ const RECURRENCE: [(&str, &str); 2] =
 /// instances from the attendees' calendars.
 pub fn suspend(calendar: &Calendar<'_>, zones: &TimeZones, now: i64) -> Option<Vec<u8>> {
     let meeting = Meeting::new(calendar, zones);
-    if is_draft(&meeting) {
+    if is_draft(calendar, &meeting) {
         return None;
     }
     let (mut changed, mut is_changed) = (calendar.editable(), false);
@@ -52,6 +54,32 @@ pub fn suspend(calendar: &Calendar<'_>, zones: &TimeZones, now: i64) -> Option<V
         }
     }
     is_changed.then(|| changed.to_bytes())
+}
+
+/// How a meeting is cancelled permanently.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// No instance remains, so the meeting is removed.
+    Remove,
+    /// The meeting is replaced by this text, which has the instances that have begun.
+    KeepPast(Vec<u8>),
+}
+
+/// Works like [`suspend`], but leaves nothing for [`resume`] to restore.
+pub fn end(calendar: &Calendar<'_>, zones: &TimeZones, now: i64) -> Option<Ending> {
+    let text = suspend(calendar, zones, now)?;
+    let suspended = Calendar::parse(&text).ok()?;
+    if suspended.items().all(|item| item.has_value("STATUS", "CANCELLED")) {
+        return Some(Ending::Remove);
+    }
+    let mut changed = suspended.editable();
+    for event in components_mut(&mut changed.tree) {
+        event.remove_property(FORMER_STATUS);
+        for (_, former) in RECURRENCE {
+            event.remove_property(former);
+        }
+    }
+    Some(Ending::KeepPast(changed.to_bytes()))
 }
 
 /// Undoes [`suspend`], with a SEQUENCE that outranks the cancellation. Returns `None` if the meeting
@@ -78,7 +106,13 @@ pub fn resume(meeting: &Calendar<'_>) -> Option<Vec<u8>> {
 
 /// Returns whether nothing shows that an attendee knows of the meeting. A cancellation would reveal
 /// its subject, and a later invitation everything else.
-fn is_draft(meeting: &Meeting<'_>) -> bool {
+///
+/// Drafts are saved through EWS and JMAP, whose objects this server writes. The meeting of another
+/// program was imported or mailed by that program, which has left no status here.
+fn is_draft(calendar: &Calendar<'_>, meeting: &Meeting<'_>) -> bool {
+    if !calendar.root().has_value("PRODID", PRODID) {
+        return false;
+    }
     let is_informed = |line: Property<'_>| {
         line.parameter(SCHEDULE_STATUS).is_some()
             || line.parameter("SCHEDULE-AGENT").is_some()

@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::{
+    PRODID,
     date_time::format_utc,
     filter::TimeRange,
-    itip::suspension::{resume, suspend},
+    itip::suspension::{Ending, end, resume, suspend},
 };
 
 const SINGLE: &str = "DTSTART:20260504T090000Z";
@@ -101,12 +102,34 @@ fn tentative_meeting_is_resumed_as_tentative() {
 
 #[test]
 fn draft_is_not_suspended() {
-    for (parameter, is_known) in [
-        ("PARTSTAT=NEEDS-ACTION", false),
-        ("PARTSTAT=DECLINED", true),
-        ("SCHEDULE-STATUS=1.1", true),
+    for (product, parameter, is_known) in [
+        (PRODID, "PARTSTAT=NEEDS-ACTION", false),
+        (PRODID, "PARTSTAT=DECLINED", true),
+        (PRODID, "SCHEDULE-STATUS=1.1", true),
+        ("-//Other//EN", "PARTSTAT=NEEDS-ACTION", true),
     ] {
         let text = object(&[event(SINGLE, &[BEN])]).replace("PARTSTAT=NEEDS-ACTION", parameter);
-        assert_eq!(suspended(text.as_bytes()).is_some(), is_known, "{parameter}");
+        let text = text.replace("-//X//EN", product);
+        assert_eq!(suspended(text.as_bytes()).is_some(), is_known, "{product} {parameter}");
+    }
+}
+
+#[test]
+fn ending_keeps_past_instances_and_cannot_be_undone() {
+    let future = "RECURRENCE-ID:20260504T090000Z\r\nDTSTART:20260505T090000Z";
+    for (events, remaining) in [
+        (vec![SINGLE], None),
+        (vec![WEEKLY], None),
+        (vec![RUNNING], Some("0420 0427")),
+        (vec![RUNNING, future], Some("0420 0427")),
+    ] {
+        let stored = accepted(&events);
+        let ending = as_user(ANNA, |owner| end(&parse(&stored), owner.zones, owner.now));
+        let kept = match ending.unwrap() {
+            Ending::Remove => None,
+            Ending::KeepPast(text) => Some(text),
+        };
+        assert_eq!(kept.as_deref().map(days).as_deref(), remaining, "{events:?}");
+        assert_eq!(kept.as_deref().and_then(|text| resume(&parse(text))), None, "{events:?}");
     }
 }
