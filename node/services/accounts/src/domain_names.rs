@@ -3,14 +3,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{
-    Account, AccountFilter, AccountKind, AccountOrigin, AccountRule, Directory, Domain,
-    FormerDomainName, Forwarding, RuleDomain, RuleTemplate, name,
+    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountRule, Directory,
+    DocumentKey, DocumentSpace, Domain, FormerDomainName, RuleDomain, RuleTemplate, key, name,
 };
 
 use crate::{AccountError, Conflict, account};
 
 /// The number of accounts that are named for each kind of use.
 const MAX_EXAMPLES: usize = 3;
+
+/// The documents that store addresses as text, each with the phrase that precedes its owner.
+const DOCUMENTS: [(DocumentSpace, &str); 8] = [
+    (DocumentSpace::Forwarding, "the forwarding of"),
+    (DocumentSpace::LeaverPolicy, "the forward after offboarding of"),
+    (DocumentSpace::MailingList, "the mailing list options of"),
+    (DocumentSpace::ListMember, "a member of the mailing list"),
+    (DocumentSpace::SieveScript, "a Sieve script of"),
+    (DocumentSpace::MailRules, "the mail flow rules of"),
+    (DocumentSpace::AlertChannel, "an alert channel of"),
+    (DocumentSpace::CollectionAccount, "a collection account of"),
+];
+/// The owner of what belongs to no account or domain.
+const CLUSTER: &str = "the cluster";
 
 /// Fails if the update removes a domain alias that is in use.
 pub fn check_update(
@@ -71,6 +85,16 @@ fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
             users.entry(kind).or_default().insert(account::qualified_name(directory, &account));
         }
     }
+    for (space, kind) in DOCUMENTS {
+        for (key, text) in directory.documents(space, &[]) {
+            if has_address_in(&text, host) {
+                users.entry(kind).or_default().insert(owner_name(directory, &key));
+            }
+        }
+    }
+    if has_address_in(&directory.text(key::ATTACHMENTS_EXEMPT), host) {
+        users.entry("the attachment exemptions of").or_default().insert(CLUSTER.to_owned());
+    }
     for source in directory.sources() {
         let rules = directory.site_rules(source.id);
         if rules.stored().rules.iter().any(|rule| is_used_by(directory, rule, domain, host)) {
@@ -90,6 +114,24 @@ fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
         uses.push("it is a former name, with which users can still sign in".to_owned());
     }
     uses
+}
+
+/// Searches the whole text, so that conditions, scripts and fields of any type are covered.
+fn has_address_in(text: &str, host: &str) -> bool {
+    let ends_host = |c: char| !c.is_alphanumeric() && c != '-' && c != '.';
+    let mut hosts = text.split('@').skip(1).filter_map(|rest| rest.split(ends_host).next());
+    hosts.any(|one| name::domain(one.trim_end_matches('.')).as_deref() == Some(host))
+}
+
+/// Names the account or domain with whose id the key of a document starts.
+fn owner_name(directory: &Directory, key: &[u8]) -> String {
+    let id = key.get(..size_of::<AccountId>()).and_then(AccountId::decode);
+    let Some(id) = id else { return CLUSTER.to_owned() };
+    if let Some(owner) = directory.account(id) {
+        return account::qualified_name(directory, &owner);
+    }
+    let domain = directory.domains().into_iter().find(|domain| domain.id.0 == id.0);
+    domain.map_or_else(|| CLUSTER.to_owned(), |domain| format!("the domain {}", domain.name))
 }
 
 /// A rule refers to a domain by its id, so only its template can depend on a domain alias.
@@ -123,9 +165,56 @@ fn uses_by(directory: &Directory, account: &Account, host: &str) -> Vec<&'static
     {
         uses.push("a target of the alias");
     }
-    let forwarding = directory.get::<Forwarding>(account.id).ok().flatten();
-    if forwarding.is_some_and(|one| one.to.iter().any(is_there)) {
-        uses.push("the forwarding of");
-    }
     uses
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_directory::{Change, LeaverMail, LeaverPolicy, ListMember, MemberStatus};
+    use posthouse_testkit::TestNode;
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn only_the_whole_host_of_an_address_matches() {
+        for (text, expected) in [
+            (r#"{"to":"a@old.test"}"#, true),
+            ("a@new.test, B@OLD.test.", true),
+            (r#"redirect \"a@old.test\";"#, true),
+            ("a@sub.old.test", false),
+            ("a@old.test.example", false),
+            ("old.test", false),
+        ] {
+            assert_eq!(has_address_in(text, "old.test"), expected, "{text}");
+        }
+    }
+
+    #[tokio::test]
+    async fn stored_addresses_are_uses_of_their_host() {
+        let node = TestNode::builder().users(&["anna"]).start().await;
+        let directory = &node.directory;
+        let domain = directory.domain_by_name("example.test").unwrap();
+        let anna = AccountId(node.mailbox("anna").0);
+        let mail = |to: &str| LeaverMail::Forward { to: to.to_owned(), copy: false };
+        let policy = LeaverPolicy { mail: mail("x@b.test"), outside: false };
+        let address = "x@c.test".to_owned();
+        let member = ListMember { address, name: String::new(), status: MemberStatus::Subscribed };
+        let rules = Change::PutDocument {
+            space: DocumentSpace::MailRules,
+            key: Uuid::nil().encode(),
+            value: Some(r#"[{"name":"Copy","decision":"copy","address":"x@d.test"}]"#.to_owned()),
+        };
+        for (host, change, expected) in [
+            ("a.test", Change::put(anna, &mail("x@a.test")), "offboarding of anna@example.test"),
+            ("b.test", Change::put(domain.id, &policy), "offboarding of the domain example.test"),
+            ("c.test", Change::put(ListMember::key(anna, "x@c.test"), &member), "list anna@"),
+            ("d.test", rules, "the mail flow rules of the cluster"),
+        ] {
+            assert!(uses(directory, &domain, host).is_empty(), "{host}");
+            node.change(change).await;
+            let found = uses(directory, &domain, host).join("; ");
+            assert!(found.contains(expected), "{host}: {found}");
+        }
+    }
 }
