@@ -309,11 +309,15 @@ async fn forward(session: &CliSession, name: &str, wanted: Option<UserForwarding
         Some(wanted) => session.put(&format!("{path}/forwarding"), &wanted).await?,
         None => session.get(&path).await?,
     };
-    let forwarding = serde_json::from_value::<UserView>(response)?.forwarding;
+    let UserView { forwarding, deleted_recipients, .. } = serde_json::from_value(response)?;
     let text = match &forwarding {
         Some(UserForwarding { to, copy }) => {
             let kept = if *copy { "a" } else { "no" };
-            let to = to.join(", ");
+            let shown = to.iter().map(|one| match deleted_recipients.get(one) {
+                Some(former) => format!("{former} (deleted account)"),
+                None => one.clone(),
+            });
+            let to = Vec::from_iter(shown).join(", ");
             format!("Mail for {name} is forwarded to {to}; the mailbox keeps {kept} copy.")
         }
         None => format!("No administrator's forwarding is set for {name}."),

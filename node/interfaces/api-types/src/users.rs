@@ -40,6 +40,10 @@ pub struct UserView {
     /// The forwarding that an administrator has set; null if there is none.
     #[serde(default)]
     pub forwarding: Option<crate::UserForwarding>,
+    /// Maps the recipients in `forwarding` whose accounts were deleted to their former addresses.
+    /// These are for display only, because other accounts may have them now.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deleted_recipients: BTreeMap<String, String>,
     /// What the external directory says about the user; null for a local user.
     #[serde(default)]
     pub directory_state: Option<DirectoryState>,

@@ -1,6 +1,6 @@
 //! The forwarding that an administrator sets for a user.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use posthouse_api_types::UserForwarding;
 use posthouse_directory::{Account, AccountId, Change, Directory, Forwarding, name};
@@ -12,6 +12,15 @@ use crate::{AccountError, AdminContext, account, aliases};
 pub fn view(directory: &Directory, user: AccountId) -> Option<UserForwarding> {
     let Forwarding { to, copy } = directory.get::<Forwarding>(user).ok()??;
     Some(UserForwarding { to, copy })
+}
+
+/// Maps the recipients of a user's forwarding whose accounts were deleted to their former addresses.
+pub fn deleted_recipients(directory: &Directory, user: AccountId) -> BTreeMap<String, String> {
+    let with_former = |to: String| {
+        let former = directory.deleted_recipient(&to)?;
+        Some((to, directory.full_address(&former)))
+    };
+    view(directory, user).unwrap_or_default().to.into_iter().filter_map(with_former).collect()
 }
 
 /// Replaces a user's forwarding, or turns it off if there are no recipients.

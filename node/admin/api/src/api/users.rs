@@ -62,6 +62,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         login_names: user.login_names.clone(),
         conflicts: context.directory.conflicts_of(account.id).into_iter().map(Into::into).collect(),
         forwarding: user_forwarding::view(&context.directory, account.id),
+        deleted_recipients: user_forwarding::deleted_recipients(&context.directory, account.id),
         directory_state: states.directory,
         enabled_locally: states.is_enabled_locally,
         password_reported: context.auth.is_password_reported(account.id),

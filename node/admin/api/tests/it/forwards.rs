@@ -178,6 +178,13 @@ async fn deleted_recipient_is_listed_under_its_former_address() {
     assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
     send(&mut admin, "POST", "users", json!({"name": "ben"}), 201).await;
     assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
+
+    // Saving the form again must not pass the mail to the new owner of the address.
+    let stored = format!("deleted.{}@example.test", ben.0.simple());
+    let form = json!({"to": [&stored], "copy": true});
+    let user = send(&mut admin, "PUT", "users/anna/forwarding", form, 200).await;
+    assert_eq!(user["deleted_recipients"][&stored], "ben@example.test");
+    assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,6 +1,6 @@
 // The forwarding that an administrator sets for a user.
 
-import { Checkbox, Paper, Stack, TextInput, Title } from "@mantine/core";
+import { Badge, Checkbox, CloseButton, Group, Paper, Stack, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 
@@ -18,21 +18,51 @@ export function Forwarding({ id }: { id: string }): ReactElement {
   });
   return (
     <Loaded query={user}>
-      {({ forwarding }) => <Form id={id} stored={forwarding ?? { to: [], copy: true }} />}
+      {({ forwarding, deleted_recipients }) => (
+        <Form
+          id={id}
+          stored={forwarding ?? { to: [], copy: true }}
+          deleted={deleted_recipients ?? {}}
+        />
+      )}
     </Loaded>
   );
 }
 
-function Form({ id, stored }: { id: string; stored: Schemas["UserForwarding"] }): ReactElement {
+interface FormProps {
+  id: string;
+  stored: Schemas["UserForwarding"];
+  /** The former address of each stored recipient whose account was deleted. */
+  deleted: Record<string, string>;
+}
+
+/**
+ * Returns the stored recipients that stand for these former addresses. They are read again, because
+ * they change when another account gets such an address.
+ */
+async function storedRecipients(id: string, former: string[]): Promise<string[]> {
+  if (former.length === 0) return [];
+  const user = await api("get", "/users/{id}", { at: { id } });
+  return Object.entries(user.deleted_recipients ?? {})
+    .filter(([, address]) => former.includes(address))
+    .map(([recipient]) => recipient);
+}
+
+function Form({ id, stored, deleted }: FormProps): ReactElement {
   const [draft, setDraft, isChanged] = useDraft({
-    to: stored.to.join(", "),
+    to: stored.to.filter((one) => !(one in deleted)).join(", "),
+    deleted: [...new Set(Object.values(deleted))],
     copy: Boolean(stored.copy),
   });
-  const to = lines(draft.to);
+  const typed = lines(draft.to);
   const save = useMutation({
-    mutationFn: () =>
-      api("put", "/users/{id}/forwarding", { at: { id }, body: { to, copy: draft.copy } }),
+    mutationFn: async () => {
+      const to = [...typed, ...(await storedRecipients(id, draft.deleted))];
+      return api("put", "/users/{id}/forwarding", { at: { id }, body: { to, copy: draft.copy } });
+    },
   });
+  const remove = (address: string) =>
+    setDraft({ ...draft, deleted: draft.deleted.filter((one) => one !== address) });
   useSection(isChanged, save.mutateAsync);
   return (
     <Paper withBorder p="md">
@@ -49,7 +79,19 @@ function Form({ id, stored }: { id: string; stored: Schemas["UserForwarding"] })
           autoCapitalize="none"
           spellCheck={false}
         />
-        {to.length > 0 && (
+        {draft.deleted.map((address) => (
+          <Group key={address} gap="xs">
+            <span className="wrap">{address}</span>
+            <Badge color="red" variant="light" size="sm">
+              {t("deleted account")}
+            </Badge>
+            <CloseButton
+              aria-label={t("Remove {entry}", { entry: address })}
+              onClick={() => remove(address)}
+            />
+          </Group>
+        ))}
+        {typed.length + draft.deleted.length > 0 && (
           <Checkbox
             label={t("Keep a copy in the mailbox")}
             description={t("The user’s out-of-office reply and rules apply only to this copy.")}
