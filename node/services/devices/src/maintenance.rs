@@ -8,6 +8,7 @@ use posthouse_directory::{
     LeaverExemption, LeaverStep, key,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
+use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use crate::{
     AccessState, Device, DeviceError, DeviceService, Requester, UserOptions, Wipe, WipeState,
@@ -18,6 +19,28 @@ use crate::{
 /// An account expires without a directory update, so leavers are also looked for periodically.
 const LEAVER_INTERVAL: Duration = Duration::from_secs(30);
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
+/// The number of changed accounts that are examined one by one.
+const MAX_SINGLE_ACCOUNTS: usize = 100;
+
+/// Takes the waiting updates. Returns the accounts that have changed, or `None` if all accounts must
+/// be examined.
+pub(crate) fn changed_accounts(
+    updates: &mut Receiver<DirectoryUpdate>,
+) -> Option<BTreeSet<AccountId>> {
+    let (mut accounts, mut is_complete) = (BTreeSet::new(), true);
+    loop {
+        match updates.try_recv() {
+            Ok(DirectoryUpdate::Account(id)) => {
+                accounts.insert(id);
+            }
+            Ok(DirectoryUpdate::Document(DocumentSpace::Departure))
+            | Err(TryRecvError::Lagged(_)) => is_complete = false,
+            Ok(_) => {}
+            Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+        }
+    }
+    (is_complete && accounts.len() <= MAX_SINGLE_ACCOUNTS).then_some(accounts)
+}
 
 impl DeviceService {
     /// Runs the periodic jobs until the future is dropped.
@@ -30,6 +53,8 @@ impl DeviceService {
     }
 
     async fn run_leaver_job(self: Arc<Self>) {
+        let mut updates = self.directory.updates();
+        let mut next_full_run = Duration::ZERO;
         let mut job = Job::every(LEAVER_INTERVAL, &self.env)
             .wake_on(self.directory.updates(), |update| {
                 matches!(update, DirectoryUpdate::Account(_))
@@ -37,7 +62,16 @@ impl DeviceService {
             })
             .only_on_leader(Leadership::WithQuorum, &self.directory, self.node.0);
         while job.next_run().await {
-            if let Err(error) = self.process_leavers().await {
+            let now = self.env.clock.monotonic();
+            let result = match changed_accounts(&mut updates).filter(|_| now < next_full_run) {
+                Some(accounts) => self.process_accounts(accounts).await,
+                None => {
+                    // Each update restarts the job's interval, which must not postpone this.
+                    next_full_run = now + LEAVER_INTERVAL / 2;
+                    self.process_leavers().await
+                }
+            };
+            if let Err(error) = result {
                 tracing::warn!(target: "warning", %error, "cannot request the wipe of leavers' devices");
                 fail_run(error);
             }
@@ -62,27 +96,45 @@ impl DeviceService {
     /// Requests the wipes of users who have left, and cancels those of users who have returned. A
     /// disabled user may return, so only deletion causes a wipe regardless of the setting.
     pub(crate) async fn process_leavers(&self) -> Result<(), ChangeError> {
+        self.process_prefixed(&[]).await
+    }
+
+    /// Works like [`Self::process_leavers`] for some accounts.
+    pub(crate) async fn process_accounts(
+        &self,
+        accounts: BTreeSet<AccountId>,
+    ) -> Result<(), ChangeError> {
+        for account in accounts {
+            self.process_prefixed(&account.encode()).await?;
+        }
+        Ok(())
+    }
+
+    /// Processes the accounts whose encoded ids start with `prefix`.
+    async fn process_prefixed(&self, prefix: &[u8]) -> Result<(), ChangeError> {
         // While the clock is in doubt, an expiry date neither causes nor cancels a wipe.
         let status = self.directory.clock_status();
         let earliest =
             if status.is_paused() { status.clock.min(status.guarded_time()) } else { status.clock };
         let has_left = |id, now| self.directory.account(id).is_none_or(|user| user.has_left(now));
-        for (account, options) in self.directory.get_all::<UserOptions>() {
+        for (account, options) in self.directory.get_prefixed::<UserOptions>(prefix) {
             let is_exempt = self.directory.contains::<LeaverExemption>(account);
             if options.leaver_wipe_requested && (is_exempt || !has_left(account, status.stamp())) {
                 self.cancel_leaver_wipes(account).await?;
             }
         }
-        let deleted = self.directory.get_all::<DeletedDeviceUser>().into_iter().map(|(id, _)| id);
+        let deleted = self.directory.get_prefixed::<DeletedDeviceUser>(prefix);
+        let deleted = deleted.into_iter().map(|(id, _)| id);
         let mut accounts: BTreeSet<_> =
             deleted.filter(|id| self.deleted_user(*id).is_some()).collect();
         if self.directory.flag(key::ACTIVESYNC_WIPE_LEAVERS) {
-            let devices = self.directory.documents(DocumentSpace::Device, &[]);
+            let devices = self.directory.documents(DocumentSpace::Device, prefix);
             let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
             accounts.extend(keys.map(|key| device_key(key).0));
         }
         accounts.retain(|id| !self.directory.defers_leaver_actions(*id));
-        accounts.extend(self.directory.leavers_with_step(LeaverStep::WipeDevices));
+        let leavers = self.directory.leavers_with_step(LeaverStep::WipeDevices);
+        accounts.extend(leavers.into_iter().filter(|id| id.0.as_bytes().starts_with(prefix)));
         for account in accounts {
             if has_left(account, earliest) && !self.user_options(account).leaver_wipe_requested {
                 self.request_leaver_wipes(account).await?;

@@ -13,9 +13,9 @@ use posthouse_cluster::{
 };
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountRule, AccountRules, AccountState, Actor,
-    Change, Departure, DepartureState, DevicePolicy, Directory, DirectoryOptions, DocumentSpace,
-    Domain, DomainId, LeaverExemption, LeaverSchedule, LeaverStep, LeaverSteps, Rights,
-    SettingChange, SourceId, SourceState, User, key, new_id,
+    Change, Departure, DepartureState, DevicePolicy, Directory, DirectoryOptions, DirectoryUpdate,
+    DocumentSpace, Domain, DomainId, LeaverExemption, LeaverSchedule, LeaverStep, LeaverSteps,
+    Rights, SettingChange, SourceId, SourceState, User, key, new_id,
 };
 use posthouse_store::{Store, StoreOptions, Stores};
 use tokio::time::timeout;
@@ -309,6 +309,38 @@ async fn leaver_is_wiped_once_and_the_request_ends_when_the_user_returns() {
     set_state(AccountState::Enabled).await;
     service.process_leavers().await.unwrap();
     assert_eq!(it.admit("phone").await, Allowed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changed_account_is_processed_without_the_others() {
+    let it = Fixture::start().await;
+    let (phone, service) = (it.add("phone").await, &it.service);
+    it.set(key::ACTIVESYNC_WIPE_LEAVERS, "true").await;
+    let left = AccountState::Disabled("left".into());
+    for (state, is_wiped) in [(left, true), (AccountState::Enabled, false)] {
+        it.change(Change::SetState { account: it.user, state }).await;
+        service.process_accounts([AccountId(new_id())].into()).await.unwrap();
+        assert_eq!(service.has_wipe(phone), !is_wiped);
+        service.process_accounts([it.user].into()).await.unwrap();
+        assert_eq!(service.has_wipe(phone), is_wiped);
+    }
+}
+
+#[test]
+fn departure_or_missed_update_makes_all_accounts_be_examined() {
+    let account = || DirectoryUpdate::Account(AccountId(new_id()));
+    for (updates, expected) in [
+        (vec![account(), DirectoryUpdate::Moves], Some(1)),
+        (vec![DirectoryUpdate::Document(DocumentSpace::Departure), account()], None),
+        (vec![account(), account(), account()], None),
+    ] {
+        let (sender, mut receiver) = tokio::sync::broadcast::channel(2);
+        for update in updates {
+            sender.send(update).unwrap();
+        }
+        let changed = crate::maintenance::changed_accounts(&mut receiver);
+        assert_eq!(changed.map(|accounts| accounts.len()), expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
