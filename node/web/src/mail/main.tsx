@@ -9,6 +9,7 @@ import { createRoot } from "react-dom/client";
 import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { ignoreSecondClicks } from "../shared/double-click";
+import { followTimeZone } from "../shared/format";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, returnFromProvider, start } from "../shared/start";
 import { closeOfflineMail } from "../shared/worker";
@@ -48,6 +49,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 async function begin() {
   guardTyping();
   ignoreSecondClicks();
+  followTimeZone(() => preferences().timeZone || undefined);
   await returnFromProvider();
   await completeStart();
   if (start.session) {

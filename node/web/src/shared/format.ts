@@ -13,9 +13,16 @@ export function bytes(count: number | null | undefined): string {
   return `${unit === 0 ? value : value.toLocaleString(locale, { minimumFractionDigits: 1, maximumFractionDigits: 1, useGrouping: false })} ${units[unit]}`;
 }
 
-/** A moment in the language and zone of the browser. */
-export function when(milliseconds: number): string {
-  return new Date(milliseconds).toLocaleString(locale, { dateStyle: "medium", timeStyle: "medium" });
+/** The time zone that the user has chosen. Without one, times are shown in the browser's. */
+let chosenZone = (): string | undefined => undefined;
+
+export function followTimeZone(source: typeof chosenZone): void {
+  chosenZone = source;
+}
+
+/** A moment in the user's language and time zone. */
+export function when(milliseconds: number, timeStyle: "short" | "medium" = "medium"): string {
+  return new Date(milliseconds).toLocaleString(locale, { dateStyle: "medium", timeStyle, timeZone: chosenZone() });
 }
 
 /** A span of time in its two largest units. */

@@ -2,7 +2,7 @@
 import { locale, t } from "../../shared/language";
 import { start } from "../../shared/start";
 import type { Address } from "../compose/open";
-import { timeZone } from "../preferences";
+import { preferences, timeZone } from "../preferences";
 import { type Account, type Email, type Folder, isActivityLog, isSnoozedFolder, type Role, ROLES } from "./data/account";
 import type { QuickFilter, SortOrder } from "./place";
 
@@ -59,7 +59,7 @@ export const isMe = (who: Address | undefined) => who?.email.toLowerCase() === s
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 function format(date: Date, options: Intl.DateTimeFormatOptions): string {
-  const key = JSON.stringify(options);
+  const key = JSON.stringify(options) + preferences().timeZone;
   return (formats.get(key) ?? formats.set(key, new Intl.DateTimeFormat(locale, { ...options, timeZone: timeZone() })).get(key)!).format(date);
 }
 

@@ -1,5 +1,5 @@
 // The period of the out-of-office reply, which is entered in local time and stored as two instants.
-import { Group, Text, TextInput } from "@mantine/core";
+import { Alert, Group, Text, TextInput } from "@mantine/core";
 import type { ComponentType, ReactElement } from "react";
 
 import type { Schemas } from "../api/client";
@@ -58,11 +58,19 @@ function BoundFields({ away, change, side, inputs: { zone, DateField, TimeField 
   );
 }
 
+function periodWarning({ starts_at, ends_at }: Away): string | undefined {
+  const [start, end] = [starts_at, ends_at].map((instant) => Date.parse(instant ?? ""));
+  if (end <= start) return t("This period ends before it starts.");
+  return end <= Date.now() ? t("This period is in the past, so no replies are sent.") : undefined;
+}
+
 export function AwayPeriod({ away, change, inputs = NATIVE_INPUTS }: Props): ReactElement {
+  const warning = periodWarning(away);
   return (
     <>
       <BoundFields side="start" away={away} change={change} inputs={inputs} />
       <BoundFields side="end" away={away} change={change} inputs={inputs} />
+      {warning && <Alert color="yellow" variant="light">{warning}</Alert>}
       <Text size="sm" c="dimmed">{t("Time zone: {zone}", { zone: inputs.zone.replaceAll("_", " ") })}</Text>
     </>
   );

@@ -1,5 +1,7 @@
 // Converts search terms to a filter for `Email/query` (RFC 8621 §4.4.1).
+import { DAY, fromLocalTime, toLocalTime } from "../../../shared/local-time";
 import { start } from "../../../shared/start";
+import { timeZone } from "../../preferences";
 import { type Account, accountOf, isActivityLog } from "../data/account";
 import { keywordForName } from "../label-keywords";
 import { labelNamed, labelsIn } from "../labels";
@@ -25,14 +27,23 @@ const STATES: [RegExp, Filter][] = [
 const NOTHING: Filter = { inMailbox: "none" };
 
 const combine = (operator: string, conditions: Filter[]): Filter => (conditions.length === 1 && operator !== "NOT" ? conditions[0] : { operator, conditions });
-const startOf = (day: Date, daysLater = 0): string => new Date(day.getFullYear(), day.getMonth(), day.getDate() + daysLater).toISOString().replace(/\.\d+/, "");
+
+/** A calendar day is held as its midnight in UTC. */
+const today = (): Date => new Date(toLocalTime(Date.now(), timeZone()).slice(0, 10));
+
+/** Returns the instant at which a day begins in the user's time zone. */
+function startOf(day: Date, daysLater = 0): string {
+  // `fromLocalTime` reads only years of four digits, and offsets of whole minutes.
+  const midnight = Math.min(Math.max(day.getTime() + daysLater * DAY, 0), Date.UTC(9999, 0));
+  return fromLocalTime(new Date(midnight).toISOString().slice(0, 16), timeZone()).toISOString().replace(/\.\d+/, "");
+}
 
 /** Dates with the year last and slashes are rejected, because the order of day and month is ambiguous. */
 function parseDay(value: string): Date | undefined {
-  if (value === "today" || value === "yesterday") return new Date(startOf(new Date(), value === "today" ? 0 : -1));
+  if (value === "today" || value === "yesterday") return new Date(today().getTime() - (value === "today" ? 0 : DAY));
   const [year, month, day] = (/^(\d{4})[-/](\d\d?)[-/](\d\d?)$/.exec(value)?.slice(1) ?? /^(\d\d?)\.(\d\d?)\.(\d{4})$/.exec(value)?.slice(1).reverse() ?? []).map(Number);
-  const date = new Date(year, month - 1, day);
-  return date.getMonth() === month - 1 && year >= 1970 ? date : undefined;
+  const date = new Date(Date.UTC(year, month - 1, day));
+  return date.getUTCMonth() === month - 1 && year >= 1970 ? date : undefined;
 }
 
 function dateCondition(comparison: string, value: string): Filter | undefined {
@@ -45,7 +56,7 @@ function dateCondition(comparison: string, value: string): Filter | undefined {
 function ageCondition(name: "before" | "after", value: string): Filter | undefined {
   const [, count, unit] = /^(\d{1,3})([dwmy])$/.exec(value) ?? [];
   const days = Number(count) * ({ w: 7, m: 30.44, y: 365.25 }[unit] ?? 1);
-  return count ? { [name]: startOf(new Date(), -Math.round(days)) } : undefined;
+  return count ? { [name]: startOf(today(), -Math.round(days)) } : undefined;
 }
 
 function sizeCondition(name: "minSize" | "maxSize", value: string): Filter | undefined {

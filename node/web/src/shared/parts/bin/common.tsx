@@ -4,7 +4,8 @@ import { useInfiniteQuery } from "@tanstack/react-query";
 import { type KeyboardEvent, useEffect } from "react";
 
 import { request } from "../../api/client";
-import { locale, t } from "../../language";
+import { when } from "../../format";
+import { t } from "../../language";
 
 interface Page { items: unknown[]; next?: string | number | null }
 
@@ -34,7 +35,7 @@ export function folderTitle(name: string): string {
 
 export const who = (name: string) => (name === "clean-out" ? t("retention policy") : name);
 
-export const moment = (at: number) => new Date(at).toLocaleString(locale, { dateStyle: "medium", timeStyle: "short" });
+export const moment = (at: number) => when(at, "short");
 
 /** A cell with a second, fainter line. */
 export function Lines({ main, note }: { main: string; note?: string }) {

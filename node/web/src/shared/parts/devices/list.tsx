@@ -3,7 +3,7 @@
 import { type ReactElement, type ReactNode, useState } from "react";
 
 import { when } from "../../format";
-import { locale, t } from "../../language";
+import { t } from "../../language";
 import { Editor } from "../editor";
 import { type Fact, Facts } from "../facts";
 import { type Column, Listing } from "../listing";
@@ -15,7 +15,7 @@ const NAME_COLUMN: Column<Device> = { title: t("Device"), cell: (device) => <bdi
 const USER_COLUMN: Column<Device> = { title: t("User|account"), cell: (device) => device.user_name };
 const COLUMNS: Column<Device>[] = [
   { title: t("Model"), cell: (device) => device.model || device.device_type },
-  { title: t("Last sync"), cell: (device) => new Date(device.last_sync).toLocaleString(locale, { dateStyle: "medium", timeStyle: "short" }) },
+  { title: t("Last sync"), cell: (device) => when(device.last_sync, "short") },
   { title: t("Status"), cell: (device) => <DeviceBadges device={device} /> },
   { title: t("Device policy"), cell: (device) => POLICY_STATES[device.policy] },
 ];
