@@ -49,6 +49,13 @@ function wording({ kind, list, address }: Schemas["ListLinkView"]): [string, str
   }
 }
 
+function outcome({ kind }: Schemas["ListLinkView"], isAccepted: boolean): string {
+  if (kind === "moderate") return isAccepted ? t("The post was approved.") : t("The post was rejected.");
+  if (kind === "admit") return isAccepted ? t("The subscription was approved.") : t("The subscription was rejected.");
+  // A confirmed subscription may still need a moderator's approval.
+  return t("Your decision was recorded.");
+}
+
 function Confirmation({ token }: { token: string }) {
   const preview = useQuery({ queryKey: ["list-link", token], queryFn: () => api("post", "/list-link/preview", { body: { token } }), staleTime: "static", retry: false });
   const decide = useMutation({ mutationFn: (accept: boolean) => api("post", "/list-link/confirm", { body: { token, accept } }) });
@@ -59,7 +66,7 @@ function Confirmation({ token }: { token: string }) {
           <>
             <Text className="wrap">{wording(request)[0]}</Text>
             <ProblemAlert error={decide.error} />
-            {decide.isSuccess ? <Alert color="green" variant="light">{t("Your decision was recorded.")}</Alert> : (
+            {decide.isSuccess ? <Alert color="green" variant="light">{outcome(request, decide.variables)}</Alert> : (
               <Group>
                 <Button disabled={decide.isPending} onClick={() => decide.mutate(true)}>{wording(request)[1]}</Button>
                 {["admit", "moderate"].includes(request.kind) && <Button variant="default" disabled={decide.isPending} onClick={() => decide.mutate(false)}>{t("Reject|list")}</Button>}

@@ -129,8 +129,10 @@ export const setLabel = (target: Target, keyword: string, value: boolean) => app
 
 export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted", "{n} messages deleted"));
 
-export const movedTo = (folder: Folder, { name }: Account) => (n: number) =>
-  plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: name ? `${folderName(folder)} (${name})` : folderName(folder) });
+export const destinationName = (folder: Folder, { name }: Account): string => (name ? `${folderName(folder)} (${name})` : folderName(folder));
+
+export const movedTo = (folder: Folder, account: Account) => (n: number) =>
+  plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: destinationName(folder, account) });
 
 export const move = (target: Target, folder: Folder, to = target.account) =>
   (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder, to)) : import("./move-across").then(({ moveAcross }) => moveAcross(target, to, folder), complain));

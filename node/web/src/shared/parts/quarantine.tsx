@@ -55,6 +55,7 @@ export function HeldMessages({ selection, ...scope }: Scope & { selection?: Held
   const [typed, setTyped] = useState("");
   const [search] = useDebouncedValue(typed.trim(), 300);
   const [opened, setOpened] = useState<Held | null>(null);
+  const [released, setReleased] = useState<Held | null>(null);
   const list = useQuery({
     queryKey: ["quarantine", scope.isAdmin, search],
     queryFn: () => (scope.isAdmin ? api("get", "/quarantine", { query: { search } }) : api("get", "/session/quarantine", { query: { search } })),
@@ -63,18 +64,19 @@ export function HeldMessages({ selection, ...scope }: Scope & { selection?: Held
   return (
     <>
       <TextInput type="search" label={t("Sender, recipient, subject or reason")} maw={420} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} />
+      {released && <Alert color="green" variant="light" role="status" title={<bdi>{subjectOf(released)}</bdi>}>{t("The message was released and is being delivered.")}</Alert>}
       <Loaded query={list}>
         {({ items, total, incomplete }) => (
           <>
             {incomplete && <Alert color="yellow" variant="light">{t("Part of the quarantine cannot be read at the moment.")}</Alert>}
             {selection?.actions(items)}
-            {items.length > 0 && <Listing label={t("Quarantine")} columns={columns()} rows={items} rowKey={(held) => held.id} onOpen={setOpened} choice={selection?.choice} />}
+            {items.length > 0 && <Listing label={t("Quarantine")} columns={columns()} rows={items} rowKey={(held) => held.id} onOpen={(held) => { setReleased(null); setOpened(held); }} choice={selection?.choice} />}
             {items.length === 0 && !incomplete && <Empty title={search ? t("No held message matches the search") : t("The quarantine is empty")} />}
             {total > items.length && <Text size="sm" c="dimmed">{t("The newest {shown} of {total} messages are shown. Search to find the others.", { shown: items.length, total })}</Text>}
           </>
         )}
       </Loaded>
-      {opened && <HeldDialog {...scope} held={opened} close={() => setOpened(null)} />}
+      {opened && <HeldDialog {...scope} held={opened} close={() => setOpened(null)} onReleased={() => setReleased(opened)} />}
     </>
   );
 }
@@ -91,7 +93,7 @@ export function HeldContent({ held, preview }: { held: Held; preview?: Preview }
   );
 }
 
-function HeldDialog({ held, close, isAdmin, maySkipScan }: Scope & { held: Held; close: () => void }) {
+function HeldDialog({ held, close, onReleased, isAdmin, maySkipScan }: Scope & { held: Held; close: () => void; onReleased: () => void }) {
   const queries = useQueryClient();
   const at = { id: held.id };
   const mayAct = Boolean(isAdmin) || held.self_service;
@@ -107,6 +109,7 @@ function HeldDialog({ held, close, isAdmin, maySkipScan }: Scope & { held: Held;
       ? api("post", "/quarantine/{id}/release", { at, body: { skip_virus_scan: skipsScan } })
       : api("post", "/session/quarantine/{id}/release", { at })),
     onSuccess: async () => {
+      onReleased();
       close();
       await queries.invalidateQueries({ queryKey: ["quarantine"] });
     },
