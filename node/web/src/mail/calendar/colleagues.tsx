@@ -9,6 +9,7 @@ import { FRESH } from "../groupware/records";
 import { WORKS_OFFLINE } from "../offline/fallback";
 import { editPreference, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
+import { HoldTyping } from "../shell/typing";
 import { type BusyPeriod, busyPeriods, EVENT, show, type Shown } from "./events";
 import { showAsOfPeriod } from "./show-as";
 import { type Day, localOf, localText } from "./time";
@@ -59,7 +60,7 @@ export function Colleagues(): ReactElement {
         <h2>{t("Colleagues and rooms")}</h2>
         <Tool icon="plus" label={t("Show a colleague’s free/busy times")} aria-expanded={isAdding} onClick={() => setAdding(!isAdding)} />
       </div>
-      {isAdding && <Suspense><ColleagueFinder onChoose={(chosen) => void editPreference("colleagues", (all) => [...without(all, chosen.id), chosen])} /></Suspense>}
+      {isAdding && <Suspense fallback={<HoldTyping />}><ColleagueFinder onChoose={(chosen) => void editPreference("colleagues", (all) => [...without(all, chosen.id), chosen])} /></Suspense>}
       <ul className="gw-folders">
         {colleagues.map(({ id, name }, index) => (
           <li key={id} style={tinted(colourAt(index))}>

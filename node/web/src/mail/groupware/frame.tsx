@@ -7,6 +7,7 @@ import { t } from "../../shared/language";
 import { ownAccount } from "../jmap/session";
 import { Recoverable } from "../recoverable";
 import { Icon, Tool } from "../shell/icon";
+import { HoldTyping } from "../shell/typing";
 import { ColourChoice } from "./colour-choice";
 import { changeFolder, colours, type Folder, type FolderType, hasDefaultName, keyOf } from "./folders";
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
@@ -108,10 +109,10 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
         </AskToRemove>
       )}
       {asked?.what === "import" && <Suspense><ImportDialog type={type} folder={asked.folder} onClose={close} /></Suspense>}
-      {asked?.what === "subscribe" && <Suspense><SubscribeDialog count={folders.length} onClose={close} /></Suspense>}
+      {asked?.what === "subscribe" && <Suspense fallback={<HoldTyping />}><SubscribeDialog count={folders.length} onClose={close} /></Suspense>}
       {asked?.what === "status" && <Suspense><StatusDialog folder={asked.folder} onClose={close} /></Suspense>}
       {asked?.what === "unsubscribe" && <Suspense><UnsubscribeDialog folder={asked.folder} onClose={close} /></Suspense>}
-      {asked?.what === "share" && <Suspense><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}
+      {asked?.what === "share" && <Suspense fallback={<HoldTyping />}><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}
     </div>
   );
 }
