@@ -211,11 +211,13 @@ async function workOnMail(kind) {
   await step("she saves a draft, finishes it later, and takes it back once after sending", async () => {
     await write("Quote");
     await anna.button("Save and close").click();
+    // The server has the draft before the page knows it, and until then the page may object to being left.
+    await anna.notice("Draft saved.").waitFor();
     await becomes(() => subjectsIn("drafts"), ["Quote"]);
     await anna.call("Preferences/set", { update: { singleton: { undoSeconds: 30 } } });
-    await openFolder(/^Drafts/);
-    await anna.row(/Quote/).waitFor();
+    // A folder that has just been opened is still loading frames, so the reload comes first.
     await page.reload();
+    await openFolder(/^Drafts/);
     await anna.row(/Quote/).locator(".mail-row-subject").click();
     await send();
     await anna.notice("Message sent.").getByRole("button", { name: "Undo" }).click();
