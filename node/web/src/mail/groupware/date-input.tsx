@@ -22,7 +22,9 @@ const HALF_HOURS = Array.from({ length: 48 }, (_, index) => new Date(index * 1_8
 function useParsedText({ value, onChange, min, error, ...rest }: Props, { format, parse, hint }: Notation): TextInputProps & React.RefAttributes<HTMLInputElement> {
   const [edit, setEdit] = useState<{ text: string; value: string; isValid: boolean; hasBlurred?: boolean }>();
   if (edit && edit.value !== value) setEdit(undefined);
-  const problem = edit && !edit.isValid ? hint : "";
+  // The minimum can move past a value that was valid when it was entered.
+  const isTooEarly = !edit && !!value && value < (min ?? "");
+  const problem = isTooEarly || (edit && !edit.isValid) ? hint : "";
   const ref = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => ref.current?.setCustomValidity(problem), [problem]);
   const type = (text: string): void => {
@@ -32,7 +34,7 @@ function useParsedText({ value, onChange, min, error, ...rest }: Props, { format
     if (isValid) onChange(parsed);
   };
   return {
-    ...rest, ref, autoComplete: "off", withAsterisk: false, value: edit?.text ?? (value && format(value)), error: (edit?.hasBlurred && problem) || error,
+    ...rest, ref, autoComplete: "off", withAsterisk: false, value: edit?.text ?? (value && format(value)), error: ((isTooEarly || edit?.hasBlurred) && problem) || error,
     onChange: ({ target }) => type(target.value), onBlur: () => setEdit(edit && problem ? { ...edit, hasBlurred: true } : undefined),
   };
 }
