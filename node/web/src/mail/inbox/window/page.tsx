@@ -138,7 +138,9 @@ export default function MessageWindow({ here }: { here: Place }): ReactElement {
           )}
           {email && <Conversation account={account} email={email} emails={[email]} isActive />}
         </div>
-        <Suspense fallback={<HoldTyping />}>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
+        <Suspense fallback={<HoldTyping />}>
+          {asked && <Dialogs key={asked.kind} question={asked} />}
+        </Suspense>
       </section>
     </div>
   );
