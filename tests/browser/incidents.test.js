@@ -35,7 +35,7 @@ scenario("phishing mail is removed from all mailboxes, its sender is blocked, an
   await deliver("fritz@example.test");
   const asUser = (name, ...commands) => run(Number(need("POSTHOUSE_IMAPS")), name, need("POSTHOUSE_PASSWORD"), commands);
   await asUser("greta", "SELECT INBOX", "STORE 1 +FLAGS (\\Seen)", "MOVE 1 Archive");
-  await expect.poll(async () => (await api("GET", "/messages?text=overdue")).items.length).toBe(2);
+  await expect.poll(async () => (await api("GET", "/messages?text=overdue")).items.filter((event) => event.what === "accepted").length).toBe(2);
 
   const { page } = await openConsole(browser, { path: "/messages", title: "Message tracking" });
   await page.getByLabel("Sender, recipient or subject").fill("overdue");

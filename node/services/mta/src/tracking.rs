@@ -6,6 +6,7 @@
 //! are lost if the machine crashes.
 
 mod database;
+mod direct_delivery;
 mod discard;
 mod file;
 mod group_use;

@@ -218,8 +218,15 @@ async fn virus_is_rejected_and_scanner_outage_defers_mail() {
     assert_eq!((events[0].what, events[0].cause.as_str()), (EventKind::Postponed, "unchecked"));
     let counted: Vec<_> =
         site.tracker.counts(0).unwrap().into_iter().map(|one| (one.what, one.messages)).collect();
-    let want =
-        ["accepted", "postponed", "postponed:unchecked", "received", "refused", "refused:virus"];
+    let want = [
+        "accepted",
+        "delivered",
+        "postponed",
+        "postponed:unchecked",
+        "received",
+        "refused",
+        "refused:virus",
+    ];
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
     assert_eq!(site.mta.filter_problems().len(), 1);
     site.set(key::FILTER_SCANNERS, "\"\"").await;
@@ -323,7 +330,7 @@ async fn tracking_explains_an_ignored_allow_list_entry() {
     assert!(send(&site, TO, &forged).await.starts_with("250"));
     assert_eq!(counts(&site).await, (0, 1));
     let events = site.wait_for_event("money", |one| one.what == EventKind::Accepted).await;
-    let [accepted, sorted] = events.as_slice() else { panic!("{events:?}") };
+    let [accepted, sorted, _delivered] = events.as_slice() else { panic!("{events:?}") };
     assert!(accepted.because.iter().any(|rule| rule.name == "allow-list-ignored"), "{accepted:?}");
     assert!(sorted.junk && sorted.text.contains("the entry was ignored"), "{sorted:?}");
 }
@@ -340,8 +347,9 @@ async fn tracking_records_acceptance_rejection_and_filing() {
     let search =
         TrackingQuery { text: "anna@example.test".into(), limit: 10, ..TrackingQuery::default() };
     let events = async || site.tracker.find(&search).unwrap();
-    let found = eventually("two events", events, |found| found.len() >= 2).await;
-    let [refused, accepted] = found.as_slice() else { panic!("{found:?}") };
+    let found = eventually("three events", events, |found| found.len() >= 3).await;
+    let [refused, accepted, delivered] = found.as_slice() else { panic!("{found:?}") };
+    assert!(delivered.what == EventKind::Delivered && delivered.to == accepted.to, "{delivered:?}");
     assert_eq!((accepted.what, accepted.subject.as_str()), (EventKind::Accepted, "Grüße"));
     assert_eq!(refused.by, "The message fails the DMARC policy of bank.test.");
     let unknown = TrackingQuery { text: "nobody@example.test".into(), ..search };
@@ -362,7 +370,10 @@ async fn tracking_records_acceptance_rejection_and_filing() {
     send(&site, &["ben@example.test"], &mail("Subject: listed\r\n\r\nx\r\n")).await;
     let events = site.wait_for_event("ben@example.test", |one| one.subject == "listed").await;
     let found: Vec<_> = events.iter().map(|one| (one.what, one.junk)).collect();
-    assert_eq!(found, [(EventKind::Accepted, false), (EventKind::Sorted, true)]);
+    assert_eq!(
+        found,
+        [(EventKind::Accepted, false), (EventKind::Sorted, true), (EventKind::Delivered, false)]
+    );
     site.change(set_sender_list(ben, &SenderList::default())).await;
     let text = "require [\"fileinto\", \"mailbox\", \"reject\"];
         if header :is \"subject\" \"a\" { fileinto :create \"Bills\"; }

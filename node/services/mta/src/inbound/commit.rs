@@ -181,6 +181,13 @@ impl Mta {
                             local,
                             delivery_ref,
                         );
+                        let stored: Vec<_> = store_plan
+                            .local
+                            .iter()
+                            .map(|(mailbox, rcpt)| (*mailbox, rcpt.address.as_str()))
+                            .filter(|(mailbox, _)| !duplicates.contains(mailbox))
+                            .collect();
+                        tracker.record_direct_delivery(&self.directory, &stored, delivery_ref);
                         tracker.record_duplicates(&self.directory, &duplicates, delivery_ref);
                     }
                     return self.acceptance_reply(&plan, store);

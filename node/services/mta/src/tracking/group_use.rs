@@ -30,7 +30,7 @@ impl TrackingEvent {
     }
 
     /// Returns those of the addresses that are not among the stored recipients, in lower case.
-    fn unnamed(&self, addresses: impl Iterator<Item = String>) -> Vec<String> {
+    pub(super) fn unnamed(&self, addresses: impl Iterator<Item = String>) -> Vec<String> {
         let mut addresses: BTreeSet<String> = addresses.map(|one| one.to_lowercase()).collect();
         for named in self.to.iter().take(MAX_EVENT_RECIPIENTS) {
             addresses.remove(&named.to_lowercase());
