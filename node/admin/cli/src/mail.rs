@@ -369,6 +369,9 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         if id != last_id {
             let subject = if subject.is_empty() { String::new() } else { format!("  {subject:?}") };
             say!("{}{id}{subject}", if last_id.is_empty() { "" } else { "\n" });
+            if let Some(status) = found.statuses.get(id) {
+                say!("  Status: {}", status.label());
+            }
             last_id = id;
         }
         print_event(event);

@@ -174,7 +174,7 @@ pub use leavers::{
 pub use login_failures::{FailureList, FailureView};
 pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
-    MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
+    MessageEvent, MessageList, MessageReason, MessageSearch, MessageStatus, SpamTrainingInput,
 };
 pub use mail_statistics::{MailStatistics, MailTotals, StatisticsInterval};
 pub use mailbox_summaries::{

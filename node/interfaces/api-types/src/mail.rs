@@ -1,5 +1,7 @@
 //! The API types for DNS records, message tracking, reports and logs.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -108,11 +110,66 @@ pub struct MessageSearch {
     pub limit: usize,
 }
 
+/// The outcome of a message for all of its recipients. Journal reports and the copies that mail
+/// flow rules send do not count.
+// The order matters: it goes from best to worst, and the values before `Accepted` mean arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MessageStatus {
+    /// The message was released from the quarantine.
+    Released,
+    /// The message is in the mailboxes of its recipients.
+    Delivered,
+    /// Another server has accepted the message.
+    Sent,
+    /// The message was delivered to a Junk folder.
+    Junk,
+    /// The message was accepted, and an outcome is not known yet.
+    Accepted,
+    /// The message has reached some recipients, but not others.
+    PartlyDelivered,
+    /// The message was discarded.
+    Discarded,
+    /// The message is in the quarantine.
+    Held,
+    /// Delivery will be retried.
+    Deferred,
+    /// Delivery failed permanently.
+    Failed,
+    /// The message was rejected temporarily.
+    Postponed,
+    /// The message was rejected permanently.
+    Refused,
+}
+
+impl MessageStatus {
+    /// Returns the status in words.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Released => "released",
+            Self::Delivered => "delivered",
+            Self::Sent => "sent",
+            Self::Junk => "in Junk",
+            Self::Accepted => "accepted",
+            Self::PartlyDelivered => "partly delivered",
+            Self::Discarded => "discarded",
+            Self::Held => "held in quarantine",
+            Self::Deferred => "deferred",
+            Self::Failed => "failed",
+            Self::Postponed => "temporarily rejected",
+            Self::Refused => "rejected",
+        }
+    }
+}
+
 /// Message tracking results from all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
     /// The events, grouped by message, newest message first.
     pub items: Vec<MessageEvent>,
+    /// The status of each listed message, by its ID.
+    #[serde(default)]
+    pub statuses: BTreeMap<String, MessageStatus>,
     /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
     /// The host names of nodes that returned their matches, but not their other events of the

@@ -1,12 +1,15 @@
 //! Cluster-wide message tracking. Each node records the messages that it handled, and queries merge
 //! the results of all nodes.
 
+mod status;
+
 use std::{collections::HashSet, time::Duration};
 
 use anyhow::Result;
 use posthouse_api_types::{
     Correction, MailCount, MailReport, MessageEvent, MessageList, MessageSearch,
 };
+use posthouse_directory::{DeliveryTarget, Directory};
 use posthouse_filter::{api::MailRuleUse, bayes_training::TrainingContext};
 use posthouse_jobs::NodeState;
 use posthouse_mta::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
@@ -135,7 +138,14 @@ impl Nodes {
         let Answers { items: related, silent: mut partial } = self.ask_all(EventsOf(ids)).await;
         partial.retain(|host| !silent.contains(host));
         let items = group_by_message(add_related(matched, related), limit);
-        MessageList { items, silent, partial }
+        let expand = |address: &str| final_addresses(&self.state.directory, address);
+        let messages = items.chunk_by(|a, b| a.id == b.id);
+        let statuses = messages
+            .filter_map(|events| {
+                Some((events.first()?.id.clone(), status::status_of(events, expand)))
+            })
+            .collect();
+        MessageList { items, statuses, silent, partial }
     }
 
     /// Returns the daily counts of all nodes from the day `since` onwards.
@@ -186,6 +196,15 @@ impl Nodes {
     }
 }
 
+/// Returns the primary addresses of the mailboxes and the external addresses behind an address.
+fn final_addresses(directory: &Directory, address: &str) -> Vec<String> {
+    let address_of = |target: DeliveryTarget| match target {
+        DeliveryTarget::Mailbox(id) => directory.address_of(&*directory.account(id)?),
+        DeliveryTarget::Remote(address) => Some(address),
+    };
+    directory.resolve(address).targets.into_iter().filter_map(address_of).collect()
+}
+
 /// Adds the events of each node that `matched` does not yet have for the same message.
 fn add_related(mut matched: Vec<MessageEvent>, related: Vec<MessageEvent>) -> Vec<MessageEvent> {
     let key = |event: &MessageEvent| (event.node.clone(), event.id.clone());
@@ -210,10 +229,7 @@ fn group_by_message(mut all: Vec<MessageEvent>, limit: usize) -> Vec<MessageEven
 
 /// Opens this node's tracking log. A failure is only logged, because mail flow does not depend on
 /// tracking.
-pub fn open_tracking_log(
-    folder: &std::path::Path,
-    directory: posthouse_directory::Directory,
-) -> Option<MessageTracker> {
+pub fn open_tracking_log(folder: &std::path::Path, directory: Directory) -> Option<MessageTracker> {
     MessageTracker::open(&folder.join(FOLDER), directory)
         .inspect_err(|error| {
             tracing::warn!(target: "warning", error, "cannot record message tracking events");

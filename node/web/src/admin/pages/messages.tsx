@@ -76,13 +76,13 @@ export function MessagesPage() {
         </Stack>
       </form>
       {!isReversed && <Loaded query={messages}>{(found) => <Results found={found} onOpen={setOpened} onRemove={remove} />}</Loaded>}
-      {opened && <MessageDialog events={opened} close={() => setOpened(null)} onRemove={remove} />}
+      {opened && <MessageDialog events={opened} isHeld={messages.data?.statuses?.[idOf(opened)] === "held"} close={() => setOpened(null)} onRemove={remove} />}
       {removing && <RemovalDialog messages={removing} close={() => setRemoving(null)} />}
     </Page>
   );
 }
 
-function Results({ found: { items, silent, partial = [] }, onOpen, onRemove }: { found: Schemas["MessageList"]; onOpen: (events: Event[]) => void; onRemove: (ids: string[]) => void }) {
+function Results({ found: { items, statuses = {}, silent, partial = [] }, onOpen, onRemove }: { found: Schemas["MessageList"]; onOpen: (events: Event[]) => void; onRemove: (ids: string[]) => void }) {
   const groups = together(items);
   const [chosen, setChosen] = useState<string[]>([]);
   const removable = groups.filter((group) => chosen.includes(idOf(group)) && wasAccepted(group)).map(idOf);
@@ -112,7 +112,7 @@ function Results({ found: { items, silent, partial = [] }, onOpen, onRemove }: {
             { title: t("From"), cell: (group) => group[0]?.from || group[0]?.host || t("delivery report"), by: true },
             { title: t("To"), cell: (group) => people(group), by: true },
             { title: t("Time"), cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
-            { title: t("Status"), cell: (group) => <Outcome events={group} /> },
+            { title: t("Status"), cell: (group) => <Outcome status={statuses[idOf(group)]} /> },
           ]} />
       )}
       {groups.length >= LIMIT && <Text size="sm" c="dimmed">{t("Only the newest {limit} messages are shown. Narrow the search or set an end date to see older ones.", { limit: LIMIT })}</Text>}
@@ -125,7 +125,7 @@ const idOf = (events: Event[]): string => events[0]?.id ?? "";
 const wasAccepted = (events: Event[]): boolean => events.some((one) => !["refused", "postponed"].includes(one.what ?? ""));
 
 function details(event: Event): string {
-  const from = [event.from || t("<> (delivery report)"), event.host, event.user && t("authenticated as {user}", { user: event.user })].filter(Boolean).join(", ");
+  const from = [event.from || t("<> (delivery report, journal report or copy)"), event.host, event.user && t("authenticated as {user}", { user: event.user })].filter(Boolean).join(", ");
   const text = t("{time} on {node}; from {from} to {to}", { time: when(event.at ?? 0), node: event.node ?? "", from, to: (event.to ?? []).join(", ") });
   return event.size ? `${text}; ${bytes(event.size)}` : text;
 }
@@ -141,15 +141,18 @@ function people(group: Event[]): string {
   return others.length > 0 ? t("{addresses} and {n} more", { addresses: first ?? "", n: others.length }) : (first ?? "—");
 }
 
-function Outcome({ events }: { events: Event[] }) {
-  const last = (...whats: string[]) => events.filter((one) => whats.includes(one.what ?? "")).pop();
-  const event = events.filter((one) => one.what !== "corrected").pop();
-  if (!event) return null;
-  const junk = ["accepted", "sorted", "delivered"].includes(event.what ?? "") && (last("sorted") ?? last("accepted"))?.junk;
-  return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? t("in Junk") : eventLabel(event.what)}</Badge>;
+const STATUSES: Record<string, { label: string; color: string }> = {
+  junk: { label: t("in Junk"), color: "yellow" },
+  partly_delivered: { label: t("partly delivered"), color: "orange" },
+};
+
+function Outcome({ status }: { status?: string }) {
+  if (!status) return null;
+  const { label, color } = STATUSES[status] ?? { label: eventLabel(status), color: COLORS[status] };
+  return <Badge variant="light" color={color}>{label}</Badge>;
 }
 
-function MessageDialog({ events, close, onRemove }: { events: Event[]; close: () => void; onRemove: (ids: string[]) => void }) {
+function MessageDialog({ events, isHeld, close, onRemove }: { events: Event[]; isHeld: boolean; close: () => void; onRemove: (ids: string[]) => void }) {
   const first = events[0];
   const judged = events.filter((event) => event.by).pop();
   const rights = useRights();
@@ -168,7 +171,8 @@ function MessageDialog({ events, close, onRemove }: { events: Event[]; close: ()
         ))}
       </Timeline>
       {judged && <Why event={judged} />}
-      {judged && rights.full && !judged.user && !(judged.what === "refused" && ["virus", "attachment"].includes(judged.cause ?? "")) && <Wrong event={judged} />}
+      {isHeld && <Text size="sm">{t("This message is in the quarantine. Release or delete it under Mail flow › Quarantine.")}</Text>}
+      {judged && !isHeld && rights.full && !judged.user && !(judged.what === "refused" && ["virus", "attachment"].includes(judged.cause ?? "")) && <Wrong event={judged} />}
       <Text size="sm" c="dimmed">{t("ID in the logs: {id}", { id: first?.id ?? "" })}</Text>
     </Editor>
   );
