@@ -52,7 +52,7 @@ scenario("a user makes and revokes application passwords, with the own password 
   await dialog.getByRole("button", { name: "Create" }).click();
   await dialog.getByRole("alert").waitFor();
   await shot(page, "account-app-password-refused");
-  await dialog.getByRole("button", { name: "Close" }).click();
+  await dialog.getByRole("button", { name: "Cancel" }).click();
   await dialog.waitFor({ state: "hidden" });
 
   const { password, shown } = await makePassword(page, "telephone", { without: ["Mail (POP3)", "Address book"], proof: PASSWORD });

@@ -64,7 +64,7 @@ scene("whole", "every node shows all nodes, stores and round trips", async () =>
   }
 });
 
-scene("dead", "a node that is away stands out, and its replacement is offered with the dry run first", async () => {
+scene("dead", "a node that is away stands out, and its replacement shows the dry run and then the invite code", async () => {
   const away = need("POSTHOUSE_AWAY");
   const { page } = await administrator(URLS[0]);
   await page.getByRole("region", { name: "Health" }).getByText(new RegExp(`^Node ${away} .* is unreachable`)).waitFor({ timeout: SETTLES });
@@ -84,7 +84,9 @@ scene("dead", "a node that is away stands out, and its replacement is offered wi
   const dialog = page.getByRole("dialog", { name: `Replace node ${away}` });
   await dialog.getByText("Planned steps").waitFor();
   await shot(page, "nodes-dead-replace");
-  await dialog.getByRole("button", { name: "Cancel" }).click();
+  await dialog.getByRole("button", { name: "Replace" }).click();
+  await node.getByText("removed", { exact: true }).waitFor({ timeout: SETTLES });
+  await dialog.getByLabel("Code", { exact: true }).waitFor({ timeout: SETTLES });
 });
 
 scene("cut", "on a node that is cut off every page says that settings are read-only, and a change is refused with the reason", async () => {

@@ -83,7 +83,7 @@ scenario("a local user is linked to a directory entry, and made local again", as
   await assertAccessible(page);
   await shot(page, "make-local-password");
   const password = await local.getByRole("code").textContent();
-  await page.keyboard.press("Escape");
+  await local.getByRole("button", { name: "Close" }).last().click();
   await expect(local).toBeHidden();
   await shot(page, "made-local");
 

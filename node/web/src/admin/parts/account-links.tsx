@@ -5,6 +5,7 @@ import { type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
+import { useKeepOpen } from "../../shared/parts/dialog";
 import { Editor } from "../../shared/parts/editor";
 import { Loaded } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
@@ -300,6 +301,7 @@ export function MakeLocalDialog({
     // After an error, the earlier parts have been converted all the same.
     onSettled: () => void queries.invalidateQueries(),
   });
+  useKeepOpen(done.length > 0);
   const ids = preview.data?.map((result) => result.account.id) ?? [];
   return (
     <Editor

@@ -1,9 +1,10 @@
-import { Alert, Button, type ButtonProps, Group, List, Loader, Modal, Stack, Text } from "@mantine/core";
+import { Alert, Button, type ButtonProps, Group, List, Loader, Stack, Text } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
+import { Dialog, useKeepOpen } from "../../shared/parts/dialog";
 import { ProblemAlert } from "../../shared/parts/feedback";
 
 export type Order = Schemas["ClusterOperation"];
@@ -55,9 +56,10 @@ export function OrderDialog(props: {
       await queries.invalidateQueries({ queryKey: ["users"] });
     },
   });
+  useKeepOpen(done.isPending && after !== undefined);
   const refused = (plan.data?.refuses.length ?? 0) > 0;
   return (
-    <Modal opened onClose={props.onClose} title={props.title} centered size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
+    <Dialog opened onClose={props.onClose} title={props.title} centered size="lg">
       {done.data && after ? (
         <Stack>
           {after(done.data)}
@@ -77,7 +79,7 @@ export function OrderDialog(props: {
           </Group>
         </Stack>
       )}
-    </Modal>
+    </Dialog>
   );
 }
 
@@ -88,14 +90,13 @@ export function OrderButton(props: {
   action?: string;
   title: string;
   order: Order;
-  after?: (outcome: Outcome) => ReactNode;
   button?: ButtonProps;
 }) {
   const [opened, setOpened] = useState(false);
   return (
     <>
       <Button variant="default" {...props.button} onClick={() => setOpened(true)}>{props.label}</Button>
-      {opened && <OrderDialog title={props.title} action={props.action ?? props.label} order={props.order} after={props.after} onClose={() => setOpened(false)} />}
+      {opened && <OrderDialog title={props.title} action={props.action ?? props.label} order={props.order} onClose={() => setOpened(false)} />}
     </>
   );
 }

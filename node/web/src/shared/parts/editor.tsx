@@ -1,10 +1,10 @@
-import { Button, Group, Modal, Stack } from "@mantine/core";
-import { useWindowEvent } from "@mantine/hooks";
+import { Button, Group, Stack } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import { type FormEvent, type ReactNode, useRef, useState } from "react";
+import { type FormEvent, type ReactNode, useState } from "react";
 
 import { Problem } from "../api/client";
 import { t } from "../language";
+import { Dialog } from "./dialog";
 import { useIsPhone } from "./listing";
 import { ProblemAlert } from "./feedback";
 import { type Section, Sections } from "./form";
@@ -40,16 +40,8 @@ export function Editor(props: {
   children: ReactNode;
 }) {
   const phone = useIsPhone();
-  const form = useRef<HTMLFormElement>(null);
   const [sections] = useState(() => new Set<Section>());
   const saving = useMutation({ mutationFn: saveSections, onSuccess: (saved) => void (saved && props.onSave?.()) });
-  // Mantine closes every open dialog on Escape, which would discard the input of a dialog beneath the active one.
-  useWindowEvent("keydown", ({ key, isComposing, target }) => {
-    if (key !== "Escape" || isComposing || !props.opened || !(target instanceof Element)) return;
-    const active = target.closest('[aria-modal="true"]');
-    const isDropdownOpen = target.getAttribute("data-mantine-stop-propagation") === "true";
-    if (!isDropdownOpen && (!active || active.contains(form.current))) props.onClose();
-  }, { capture: true });
   const submit = (event: FormEvent) => {
     event.preventDefault();
     // a dialog over this one is outside of it on the page, but not for events
@@ -59,18 +51,17 @@ export function Editor(props: {
     props.onSave?.();
   };
   return (
-    <Modal
+    <Dialog
       opened={props.opened}
       onClose={props.onClose}
       title={props.title}
       size={props.wide ? "70rem" : "lg"}
       styles={{ title: { fontWeight: 600, fontSize: "var(--mantine-font-size-lg)" }, content: { scrollPaddingBlock: "5rem" } }}
       fullScreen={phone}
-      closeButtonProps={{ "aria-label": t("Close") }}
-      closeOnEscape={false}
-      closeOnClickOutside={!props.onSave && !props.keep}
+      isForm={props.onSave !== undefined}
+      keep={props.keep}
     >
-      <form ref={form} onSubmit={submit} noValidate>
+      <form onSubmit={submit} noValidate>
         <Stack>
           <Sections value={props.onSave ? sections : null}>{props.children}</Sections>
           <Stack style={props.onSave && STICKY_FOOTER}>
@@ -85,6 +76,6 @@ export function Editor(props: {
           </Stack>
         </Stack>
       </form>
-    </Modal>
+    </Dialog>
   );
 }

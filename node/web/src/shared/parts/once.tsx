@@ -2,10 +2,12 @@ import { Alert, Button, Code, CopyButton, Group, Stack, Text } from "@mantine/co
 
 import { saveText } from "../format";
 import { t } from "../language";
+import { useKeepOpen } from "./dialog";
 
 /** A secret that is shown once: to read, to copy, and, with a name for it, to save as a file. */
 export function ShownOnce(props: { label: string; value: string; about: string; file?: string }) {
   const { label, value, about, file } = props;
+  useKeepOpen();
   return (
     <Stack gap="xs">
       <Alert color="yellow" variant="light" title={t("Shown only once")}>{about}</Alert>

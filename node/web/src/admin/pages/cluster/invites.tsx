@@ -1,4 +1,4 @@
-import { Alert, Badge, Button, Code, CopyButton, Group, Modal, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
+import { Alert, Badge, Button, Code, CopyButton, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { QRCodeSVG } from "qrcode.react";
 import { type FormEvent, useEffect, useState } from "react";
@@ -6,6 +6,7 @@ import { type FormEvent, useEffect, useState } from "react";
 import { api, type Schemas } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
 import { t } from "../../../shared/language";
+import { Dialog, useKeepOpen } from "../../../shared/parts/dialog";
 import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
@@ -50,12 +51,13 @@ export function InviteDialog({ close }: { close: () => void }) {
     },
     onSuccess: () => queries.invalidateQueries(),
   });
+  useKeepOpen(make.isPending);
   const submit = (event: FormEvent) => {
     event.preventDefault();
     make.mutate();
   };
   return (
-    <Modal opened onClose={close} title={t("Invite a node")} centered size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
+    <Dialog opened isForm={!make.data} onClose={close} title={t("Invite a node")} centered size="lg">
       {make.data ? (
         <Stack>
           <InviteShown invite={make.data} lifetime={Number(minutes) * 60_000} />
@@ -81,7 +83,7 @@ export function InviteDialog({ close }: { close: () => void }) {
           </Stack>
         </form>
       )}
-    </Modal>
+    </Dialog>
   );
 }
 
@@ -94,6 +96,7 @@ export function InviteShown({ invite, lifetime }: { invite: Invite; lifetime?: n
     const timer = setInterval(() => setLeft(end - performance.now()), 1000);
     return () => clearInterval(timer);
   }, [end]);
+  useKeepOpen();
   const command = `posthouse join ${invite.code}`;
   return (
     <Stack>

@@ -25,6 +25,8 @@ const unknown = (value: number | null | undefined, text: (n: number) => string) 
 
 export function Nodes({ cluster }: { cluster: Cluster }) {
   const [opened, setOpened] = useState<number | null>(null);
+  // The replacement removes the node and its actions, and the invite code must outlast them.
+  const [replacing, setReplacing] = useState<number | null>(null);
   const node = cluster.nodes.find((one) => one.id === opened);
   if (cluster.nodes.length === 0) return <Empty title={t("No nodes were found")} />;
   return (
@@ -39,12 +41,16 @@ export function Nodes({ cluster }: { cluster: Cluster }) {
           { title: t("Free disk space"), cell: (one) => bytes(one.disk_free), by: (one) => one.disk_free },
           { title: t("Version"), cell: (one) => one.version || "—", by: true },
         ]} />
-      {node && <NodeDialog node={node} cluster={cluster} close={() => setOpened(null)} />}
+      {node && <NodeDialog node={node} cluster={cluster} close={() => setOpened(null)} onReplace={() => setReplacing(node.id)} />}
+      {replacing !== null && (
+        <OrderDialog title={t("Replace node {id}", { id: replacing })} action={t("Replace")} order={{ kind: "replace", node: replacing }} onClose={() => setReplacing(null)}
+          after={(outcome) => outcome.invite ? <InviteShown invite={outcome.invite} /> : <Text>{t("The node is being replaced.")}</Text>} />
+      )}
     </>
   );
 }
 
-function NodeDialog({ node, cluster, close }: { node: Node; cluster: Cluster; close: () => void }) {
+function NodeDialog({ node, cluster, close, onReplace }: { node: Node; cluster: Cluster; close: () => void; onReplace: () => void }) {
   const rights = useRights();
   const facts: [string, string][] = [
     [t("Site"), node.site],
@@ -70,13 +76,13 @@ function NodeDialog({ node, cluster, close }: { node: Node; cluster: Cluster; cl
           {facts.map(([label, value]) => <div key={label}><Text size="sm" c="dimmed">{label}</Text><Text className="wrap">{value}</Text></div>)}
         </SimpleGrid>
         {node.what_if_lost && <div><Text size="sm" c="dimmed">{t("If the node were lost now")}</Text><Text className="wrap">{sentence(node.what_if_lost)}</Text></div>}
-        {rights.full && node.state !== "removed" && <Actions node={node} self={node.id === cluster.this_node} />}
+        {rights.full && node.state !== "removed" && <Actions node={node} self={node.id === cluster.this_node} onReplace={onReplace} />}
       </Stack>
     </Editor>
   );
 }
 
-function Actions({ node, self }: { node: Node; self: boolean }) {
+function Actions({ node, self, onReplace }: { node: Node; self: boolean; onReplace: () => void }) {
   const id = node.id;
   return (
     <Group>
@@ -84,10 +90,7 @@ function Actions({ node, self }: { node: Node; self: boolean }) {
       {node.state === "draining"
         ? <OrderButton label={t("Reactivate")} title={t("Reactivate node {id}", { id })} order={{ kind: "activate", node: id }} />
         : <OrderButton label={t("Drain")} title={t("Drain node {id}", { id })} order={{ kind: "drain", node: id }} />}
-      {!node.reachable && (
-        <OrderButton label={t("Replace")} title={t("Replace node {id}", { id })} order={{ kind: "replace", node: id }}
-          after={(outcome) => outcome.invite ? <InviteShown invite={outcome.invite} /> : <Text>{t("The node is being replaced.")}</Text>} />
-      )}
+      {!node.reachable && <Button variant="default" onClick={onReplace}>{t("Replace")}</Button>}
       {self
         ? <OrderButton label={t("Leave|cluster")} title={t("Leave the cluster")} order={{ kind: "leave" }} button={{ color: "red", variant: "light" }} />
         : <RemoveNode node={node} />}
