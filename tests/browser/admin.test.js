@@ -131,6 +131,7 @@ scenario("a user can be added, found, changed and removed", async () => {
   await page.waitForFunction(() => document.querySelector("[role=tabpanel] img")?.naturalWidth === 8);
   await shot(page, "user-photo");
   await form.getByRole("button", { name: "Remove the photo" }).click();
+  await page.getByRole("dialog", { name: "Remove the photo", exact: true }).getByRole("button", { name: "Remove the photo" }).click();
   await form.getByRole("button", { name: "Choose a photo" }).waitFor({ state: "attached" });
   await form.getByRole("tab", { name: "Sign-in" }).click();
   await form.getByRole("switch", { name: "Account enabled" }).click();

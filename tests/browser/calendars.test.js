@@ -62,6 +62,7 @@ scenario("a calendar is made, filled from a file, shared with a colleague, and e
   await dialog.getByLabel("Include descriptions").click();
   await expect.poll(read).toMatch(/Lakeside/);
   await dialog.getByRole("button", { name: "Stop publishing" }).click();
+  await page.getByRole("dialog", { name: "Stop publishing", exact: true }).getByRole("button", { name: "Stop publishing" }).click();
   await dialog.getByRole("button", { name: "Publish" }).waitFor();
 
   const download = page.waitForEvent("download");

@@ -60,6 +60,7 @@ scenario("an administrator decides about senders and writes a rule", async () =>
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("button", { name: "<b>Offers</b>" }).click();
   await tab.page.getByRole("dialog").getByRole("button", { name: "Delete rule", exact: true }).click();
+  await tab.page.getByRole("dialog", { name: "Delete rule", exact: true }).getByRole("button", { name: "Delete rule" }).click();
   await tab.page.getByText("There are no rules").waitFor();
   await go(tab.page, "Allow and block lists");
   await tab.page.getByLabel("Blocked senders").fill("");
@@ -94,6 +95,7 @@ scenario("a user is out of office and sorts the mail", async () => {
   await expect(tab.page.getByRole("switch", { name: "Send automatic replies" })).toBeChecked();
   await tab.page.getByRole("button", { name: "Bills", exact: true }).click();
   await tab.page.getByRole("dialog").getByRole("button", { name: "Remove", exact: true }).click();
+  await tab.page.getByRole("dialog", { name: "Remove", exact: true }).getByRole("button", { name: "Remove" }).click();
   await tab.page.getByText("There are no rules").waitFor();
   await tab.page.getByRole("switch", { name: "Send automatic replies" }).uncheck({ force: true });
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, type Schemas, sentence } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { said, t } from "../../shared/language";
+import { ConfirmButton } from "../../shared/parts/confirm-button";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
@@ -109,7 +110,10 @@ function Shown({ tls }: { tls: Tls }) {
         <Group>
           <Button component="a" variant="default" href="/api/v1/tls/ca" download="posthouse-ca.pem" h="auto" py={10} styles={{ label: { whiteSpace: "normal", overflow: "visible" } }}>{t("Download the built-in CA certificate")}</Button>
           {rights.full && tls.given && <ExportCertificate />}
-          {rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{tls.given ? t("Revert to the built-in CA") : t("Issue new certificates")}</Button>}
+          {rights.full && !tls.orders.agreed && (tls.given
+            ? <ConfirmButton label={t("Revert to the built-in CA")} loading={reset.isPending} onConfirm={() => reset.mutate()}
+              consequence={t("The certificate and its private key will be deleted. Clients that do not trust the built-in CA will show a certificate warning.")} />
+            : <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{t("Issue new certificates")}</Button>)}
         </Group>
         {!tls.given && (
           <Text size="sm" c="dimmed">

@@ -6,6 +6,7 @@ import { Base, useHeld } from "../../shared/api/base";
 import { api, type Schemas } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { locale, t } from "../../shared/language";
+import { ConfirmButton } from "../../shared/parts/confirm-button";
 import { Conditions, inWords, NEW_CONDITION } from "../../shared/parts/conditions";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -164,7 +165,7 @@ function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; er
   };
   return (
     <Editor title={props.before?.name ?? t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent, scope: rule.scope ?? "inbound", address: hasAddress(rule) ? rule.address : "" })}
-      extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Delete rule")}</Button>}>
+      extra={props.before && !props.readOnly && <ConfirmButton label={t("Delete rule")} onConfirm={() => props.save(null)} />}>
       <TextInput label={t("Name")} required value={rule.name ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Select label={t("Applies to")} data={MAIL_SCOPES} value={rule.scope ?? "inbound"} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => setScope(value as Rule["scope"])} />
       <Conditions administrator groupOfSender={!isInbound(rule)} conditions={rule.conditions ?? []} any={rule.any ?? false} readOnly={props.readOnly} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />

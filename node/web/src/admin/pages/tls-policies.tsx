@@ -5,6 +5,7 @@ import { type ReactElement, useState } from "react";
 import { useBase } from "../../shared/api/base";
 import { api, Problem, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
+import { ConfirmButton } from "../../shared/parts/confirm-button";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
@@ -65,7 +66,7 @@ function PolicyEditor({ entry, readOnly, onClose }: { entry: Entry; readOnly: bo
   return (
     <Editor title={isNew ? t("Add a partner domain") : entry.domain} opened onClose={onClose} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate({ ...policy, ca: verifies ? policy.ca : "" })}
-      extra={!isNew && !readOnly && <Button variant="default" color="red" onClick={() => save.mutate(null)}>{t("Remove")}</Button>}>
+      extra={!isNew && !readOnly && <ConfirmButton label={t("Remove")} consequence={t("TLS will no longer be required for this partner by this policy.")} onConfirm={() => save.mutate(null)} />}>
       {isNew && <TextInput label={t("Domain")} required value={domain} onChange={(e) => setDomain(e.currentTarget.value)} data-autofocus />}
       <Select label={t("Security level")} data={LEVELS} value={policy.level} allowDeselect={false} readOnly={readOnly}
         onChange={(value) => setPolicy({ ...policy, level: value === "verify" ? "verify" : "encrypt" })} />

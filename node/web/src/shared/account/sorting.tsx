@@ -6,6 +6,7 @@ import { Base, useHeld } from "../api/base";
 import { request, type Schemas } from "../api/client";
 import { appearance } from "../appearance";
 import { t } from "../language";
+import { ConfirmButton } from "../parts/confirm-button";
 import { folderTitle } from "../parts/bin/common";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
@@ -185,7 +186,7 @@ function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: b
   const make = (kind: Action["do"], text: string): Action => (ACTIONS.find((one) => one.value === kind)?.asks ? { do: kind, with: text } : { do: kind }) as Action;
   return (
     <Editor title={props.before?.name || t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={() => { setProof(proof); props.save(rule, proof); }}
-      extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Remove")}</Button>}>
+      extra={props.before && <ConfirmButton label={t("Remove")} onConfirm={() => props.save(null)} />}>
       <TextInput label={t("Name")} value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Title order={3} size="h5">{t("If")}</Title>
       <Conditions conditions={rule.conditions ?? []} any={rule.any ?? false} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />

@@ -6,6 +6,7 @@ import { useBase } from "../../../shared/api/base";
 import { request, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { LANGUAGES, t } from "../../../shared/language";
+import { ConfirmButton } from "../../../shared/parts/confirm-button";
 import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { confirmDiscard, useUnsavedWarning } from "../../../shared/parts/form";
 import { Page } from "../../../shared/parts/page";
@@ -114,7 +115,7 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
                   <FileButton onChange={(file) => file && logo.mutate(file)} accept="image/png,image/jpeg,image/svg+xml" inputProps={{ "aria-label": t("Logo") }}>
                     {(button) => <Button {...button} variant="default" loading={logo.isPending}>{saved.logo ? t("Choose another logo") : t("Choose a logo")}</Button>}
                   </FileButton>
-                  {saved.logo && <Button variant="default" onClick={() => logo.mutate(new Blob([]))}>{t("Remove the logo")}</Button>}
+                  {saved.logo && <ConfirmButton label={t("Remove the logo")} onConfirm={() => logo.mutate(new Blob([]))} />}
                   <Text size="sm" c="dimmed">{t("PNG, JPEG or SVG, up to 100 KB. The logo is saved immediately.")}</Text>
                 </Group>
               )}

@@ -7,6 +7,7 @@ import { useState } from "react";
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
 import { locale, plural, t } from "../../../shared/language";
+import { ConfirmButton } from "../../../shared/parts/confirm-button";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
@@ -72,7 +73,7 @@ export function RestoreDialog({ id, close }: { id: string; close: () => void }) 
   return (
     <Editor title={restore?.state === "ready" || restore?.state === "previewing" ? t("Preview") : t("Restore|noun")} opened keep onClose={close} error={act.error}
       save={t("Restore now")} busy={act.isPending} onSave={mayStart ? () => act.mutate("start") : undefined}
-      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>{t("Stop restore")}</Button>}>
+      extra={isOpen(restore) && <ConfirmButton color="red" variant="light" label={t("Stop restore")} onConfirm={() => act.mutate("cancel")} />}>
       <Loaded query={found}>
         {(restore) => {
           const report = restore.report ?? (restore.state === "running" ? undefined : restore.preview);

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
+import { ConfirmButton } from "../../../shared/parts/confirm-button";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Longer side of a photo in points, and what the node takes of it in bytes. */
@@ -56,7 +57,7 @@ export function Photo({ user, readOnly }: { user: Schemas["UserView"]; readOnly:
             {(button) => <Button {...button} variant="default" loading={put.isPending}>{user.has_photo ? t("Choose another photo") : t("Choose a photo")}</Button>}
           </FileButton>
         )}
-        {!readOnly && user.has_photo && <Button variant="subtle" color="red" loading={remove.isPending} onClick={() => remove.mutate()}>{t("Remove the photo")}</Button>}
+        {!readOnly && user.has_photo && <ConfirmButton variant="subtle" color="red" loading={remove.isPending} label={t("Remove the photo")} onConfirm={() => remove.mutate()} />}
       </Group>
       <ProblemAlert error={put.error ?? remove.error} />
     </>

@@ -5,6 +5,7 @@ import { useRef, useState } from "react";
 import { request, type Schemas, staleSave } from "../../api/client";
 import { readText } from "../../file-text";
 import { said, t } from "../../language";
+import { ConfirmButton } from "../confirm-button";
 import { CharsetChoice, CharsetGuess } from "../charset";
 import { Editor } from "../editor";
 import { fieldError, ProblemAlert } from "../feedback";
@@ -71,7 +72,7 @@ function Publication({ home, id, known }: { home: Home; id: string; known?: Sche
         {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate({})}>{known ? t("Show link") : t("Publish")}</Button>}
         {known && <Checkbox label={t("Free/busy only")} checked={known.busy_only} onChange={(e) => publish.mutate({ busy_only: e.currentTarget.checked })} />}
         {known && !known.busy_only && <Checkbox label={t("Include descriptions")} checked={!!known.descriptions} onChange={(e) => publish.mutate({ descriptions: e.currentTarget.checked })} />}
-        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Stop publishing")}</Button>}
+        {known && <ConfirmButton variant="subtle" color="red" loading={withdraw.isPending} label={t("Stop publishing")} onConfirm={() => withdraw.mutate()} />}
       </Group>
       <ProblemAlert error={publish.error ?? withdraw.error} />
     </Stack>
