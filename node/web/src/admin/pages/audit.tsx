@@ -11,6 +11,7 @@ import { Confirm, Empty, Loaded } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { rangeError } from "../parts/date-range";
 import { midnight, useSave } from "./archive/parts";
 
 type Line = Schemas["AuditEntryView"];
@@ -86,7 +87,7 @@ export function AuditPage() {
         <TextInput type="search" label={t("Search")} placeholder={t("Search by action or user")} flex="1 1 220px" autoCapitalize="none" {...field("search")} />
         <TextInput label={t("Object|audit")} placeholder={t("Address, domain or setting")} flex="1 1 220px" autoCapitalize="none" {...field("object")} />
         <TextInput type="date" label={t("Start date")} {...field("first")} />
-        <TextInput type="date" label={t("End date")} {...field("last")} />
+        <TextInput type="date" label={t("End date")} {...field("last")} error={rangeError(form.first, form.last)} />
         <Button variant="default" component="a" href={`/api/v1/audit/export?${new URLSearchParams(criteria)}`} download>{t("Export as CSV|audit")}</Button>
       </Group>
       <Loaded query={audit}>

@@ -12,7 +12,9 @@ import { fieldError, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { rangeError } from "../../parts/date-range";
 import { type Erasure, ErasureCount, useIsCounting } from "../../parts/erasure";
+import { HoldWarnings } from "./hold-warnings";
 import { midnight, Section, useDomainNames, useSave } from "./parts";
 
 type Hold = Schemas["HoldView"];
@@ -61,10 +63,11 @@ function HoldEditor({ close }: { close: () => void }) {
     <Editor title={t("Add a legal hold")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
       <TextInput label={t("Address")} description={t("Enter an internal or external address, or * for all mail.")} required value={address} error={fieldError(save.error, "address")}
         onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" data-autofocus />
+      <HoldWarnings address={address} />
       <TextInput label={t("Reason")} required value={reason} error={fieldError(save.error, "reason")} onChange={(e) => setReason(e.currentTarget.value)} />
       <SimpleGrid cols={2}>
         <TextInput type="date" label={t("Start date")} description={t("Leave empty to include all older mail.")} value={first} onChange={(e) => setFirst(e.currentTarget.value)} />
-        <TextInput type="date" label={t("End date")} description={t("Leave empty to include future mail.")} value={last} error={fieldError(save.error, "before")} onChange={(e) => setLast(e.currentTarget.value)} />
+        <TextInput type="date" label={t("End date")} description={t("Leave empty to include future mail.")} value={last} error={rangeError(first, last) ?? fieldError(save.error, "before")} onChange={(e) => setLast(e.currentTarget.value)} />
       </SimpleGrid>
     </Editor>
   );

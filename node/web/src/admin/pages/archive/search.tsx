@@ -9,6 +9,7 @@ import { Editor } from "../../../shared/parts/editor";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
+import { rangeError } from "../../parts/date-range";
 import { DIRECTIONS, directionsInWords, midnight } from "./parts";
 
 type Found = Schemas["ArchivedMessage"];
@@ -35,9 +36,10 @@ export function ArchiveSearchPage() {
     value: form[name],
     onChange: (e: ChangeEvent<HTMLInputElement | HTMLSelectElement>) => setForm({ ...form, [name]: e.currentTarget.value }),
   });
+  const reversed = rangeError(form.first, form.last);
   const search = (event: FormEvent) => {
     event.preventDefault();
-    setAsked({ form, at: Date.now() });
+    setAsked(reversed ? null : { form, at: Date.now() });
   };
   return (
     <Page title={t("Archive search")} about={t("Every search, message view and export is recorded in the audit log under your name. Partial words also match. In an address, each side of the @ that you enter must match exactly.")}>
@@ -47,7 +49,7 @@ export function ArchiveSearchPage() {
             <TextInput label={t("Keywords")} {...field("words")} />
             <TextInput label={t("Subject")} {...field("subject")} />
             <TextInput type="date" label={t("Start date")} {...field("first")} />
-            <TextInput type="date" label={t("End date")} {...field("last")} />
+            <TextInput type="date" label={t("End date")} {...field("last")} error={reversed} />
             <TextInput label={t("Sender")} autoCapitalize="none" {...field("sender")} />
             <TextInput label={t("Recipient")} autoCapitalize="none" {...field("recipient")} />
             <TextInput label={t("Sender or recipient")} autoCapitalize="none" {...field("person")} />

@@ -117,6 +117,7 @@ export function ExpiryField({ form, user, readOnly }: FieldProps): ReactElement 
   // While a year is being typed, the field passes through early years that would not convert back, so it keeps its own text.
   const [typed, setTyped] = useState<{ day: string; expires: number }>();
   const shown = typed?.expires === expires ? typed.day : expires ? lastDay(expires) : "";
+  const isPast = !user.mapped && !!expires && expires <= Date.now();
   const change = (day: string): void => {
     setTyped({ day, expires: endOfDay(day) });
     form.change({ expires: endOfDay(day) });
@@ -127,7 +128,9 @@ export function ExpiryField({ form, user, readOnly }: FieldProps): ReactElement 
       min="2000-01-01"
       max="9998-12-31"
       label={t("Account expires")}
-      description={description}
+      description={
+        isPast ? t("This date is in the past, so the user cannot sign in.") : description
+      }
       value={shown}
       readOnly={readOnly || user.mapped}
       error={fieldError(form.error, "expires")}
