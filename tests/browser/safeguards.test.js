@@ -1,11 +1,14 @@
 // The console reports what happened, and loses neither input nor results to a stray key or click.
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before } from "node:test";
 
 import { launch } from "./browser.js";
 import { api, openConsole } from "./console.js";
 import { newUsers } from "./new-users.js";
-import { expect, scenario } from "./scenario.js";
+import { defer, expect, scenario } from "./scenario.js";
 import { deliver } from "./smtp.js";
 
 let browser;
@@ -95,4 +98,17 @@ scenario("a legal hold names a mistyped local address and an existing hold", asy
   await dialog.getByRole("textbox", { name: "Address" }).fill("mara@example.test");
   await dialog.getByText("This address already has a legal hold.").waitFor();
   await expect(dialog.getByText("No mailbox has this address.")).toHaveCount(0);
+});
+
+scenario("a corrected file is read again when it is chosen again", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "posthouse-import-"));
+  defer(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "users.csv");
+  const { page } = await openConsole(browser, { path: "/import", title: "Import users" });
+  for (const name of ["Karri", "Kari"]) {
+    writeFileSync(file, `First Name,Last Name,Email\n${name},Nord,kari@example.test\n`);
+    await page.getByLabel("User import file").setInputFiles(file);
+    await page.getByRole("row", { name: `${name} Nord` }).waitFor();
+    await expect(page.getByLabel("User import file")).toHaveValue("");
+  }
 });

@@ -1,9 +1,10 @@
-import { Alert, Button, Code, FileButton, Group, List, Paper, Stack, Text, Title } from "@mantine/core";
+import { Alert, Button, Code, Group, List, Paper, Stack, Text, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { api, type Schemas, request } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { FileButton } from "../../shared/parts/file-button";
 import { Page } from "../../shared/parts/page";
 import { useRights, useSession } from "../../shared/session";
 import { WithElements } from "../parts/with-elements";

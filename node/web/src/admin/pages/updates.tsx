@@ -1,10 +1,11 @@
-import { Alert, Badge, Button, FileButton, Group, Paper, Progress, Stack, Text, TextInput, Title } from "@mantine/core";
+import { Alert, Badge, Button, Group, Paper, Progress, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, request, type Schemas, sentence } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { FileButton } from "../../shared/parts/file-button";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";

@@ -1,4 +1,4 @@
-import { Button, FileButton, Group, Input, Paper, Stack, Text, TextInput } from "@mantine/core";
+import { Button, Group, Input, Paper, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -7,6 +7,7 @@ import { when } from "../format";
 import { t } from "../language";
 import { certificates } from "../pem";
 import { fieldError } from "./feedback";
+import { FileButton } from "./file-button";
 import { Editor } from "./editor";
 import { noProof, type Proof, ProofFields } from "./proof";
 import { RemoveButton } from "./remove";

@@ -1,4 +1,4 @@
-import { Box, Button, CloseButton, FileButton, Flex, Group, Input, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { Box, Button, CloseButton, Flex, Group, Input, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
@@ -8,6 +8,7 @@ import { lines } from "../../../shared/format";
 import { LANGUAGES, t } from "../../../shared/language";
 import { ConfirmButton } from "../../../shared/parts/confirm-button";
 import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { FileButton } from "../../../shared/parts/file-button";
 import { confirmDiscard, useUnsavedWarning } from "../../../shared/parts/form";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";

@@ -1,4 +1,4 @@
-import { Alert, Button, FileButton, Group, Textarea } from "@mantine/core";
+import { Alert, Button, Group, Textarea } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 
@@ -6,6 +6,7 @@ import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { said, t } from "../../../shared/language";
 import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { ProblemAlert } from "../../../shared/parts/feedback";
+import { FileButton } from "../../../shared/parts/file-button";
 import { type Column, Listing } from "../../../shared/parts/listing";
 import { textOf } from "../users/import";
 

@@ -1,4 +1,4 @@
-import { Alert, Button, Code, FileButton, Group, List, Paper, Select, Stack, Switch, Text } from "@mantine/core";
+import { Alert, Button, Code, Group, List, Paper, Select, Stack, Switch, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -7,6 +7,7 @@ import { plural, t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
 import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { FileButton } from "../../../shared/parts/file-button";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { FromDirectory } from "./import-directory";

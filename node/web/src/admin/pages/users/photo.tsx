@@ -1,4 +1,4 @@
-import { Avatar, Button, FileButton, Group } from "@mantine/core";
+import { Avatar, Button, Group } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -6,6 +6,7 @@ import { api, Problem, request, type Schemas } from "../../../shared/api/client"
 import { t } from "../../../shared/language";
 import { ConfirmButton } from "../../../shared/parts/confirm-button";
 import { ProblemAlert } from "../../../shared/parts/feedback";
+import { FileButton } from "../../../shared/parts/file-button";
 
 /** Longer side of a photo in points, and what the node takes of it in bytes. */
 const SIDE = 400;
