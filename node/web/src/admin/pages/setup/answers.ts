@@ -137,6 +137,7 @@ export const missing = {
   },
   administrator(answers: Answers): string {
     if (!/^[a-z0-9._-]+$/i.test(answers.name.trim())) return t("The username may contain only letters, digits, dots, hyphens and underscores.");
+    if (answers.name.trim().split(".").includes("")) return t("A dot in the username must be between other characters.");
     const problem = passwordProblem(answers.password, answers.name);
     if (problem) return t("The password does not meet the requirements: {problem}.", { problem: problem.charAt(0).toLowerCase() + problem.slice(1) });
     if (answers.password !== answers.again) return t("The passwords do not match.");
