@@ -51,7 +51,7 @@ impl StorageErrorKind {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Unavailable => {
-                "Check that the server is running and that every node can reach it"
+                "Check that the folder exists or the server is running, and that every node can reach it"
             }
             Self::Full => "Free up space on the storage, or increase its quota",
             Self::AccessDenied => {
