@@ -22,10 +22,21 @@ fn without_display_names(mut text: &str) -> String {
     result + text
 }
 
+/// Returns whether a cell is one address with a space in its local part, and not a list.
+fn has_stray_space(text: &str) -> bool {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    matches!(words[..], [first, second] if !first.contains('@') && second.contains('@'))
+        && !text.contains([',', ';', '|', ':', '<', '\n'])
+}
+
 /// Splits a list of addresses, including the Exchange and Microsoft 365 form
 /// `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. In that form, non-SMTP addresses are dropped, as are
 /// addresses under `onmicrosoft.com`, which stay with that service.
 pub(super) fn addresses(text: &str) -> Vec<String> {
+    // It stays whole, so that it is reported as invalid.
+    if has_stray_space(text) {
+        return vec![text.trim().to_owned()];
+    }
     let mut text = without_display_names(text.trim_matches(['{', '}']));
     for scheme in SCHEMES {
         for spelling in [scheme.to_owned(), scheme.to_uppercase()] {
@@ -58,6 +69,18 @@ pub(super) fn addresses(text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_space_within_an_address_does_not_make_two_addresses() {
+        for (text, expected) in [
+            ("bad name@x.test", &["bad name@x.test"][..]),
+            ("a@x.test b@x.test", &["a@x.test", "b@x.test"][..]),
+            ("a, b@x.test", &["a", "b@x.test"][..]),
+            ("Anna <a@x.test>", &["a@x.test"][..]),
+        ] {
+            assert_eq!(addresses(text), expected, "{text}");
+        }
+    }
 
     #[test]
     fn other_address_types_are_skipped_whole() {
