@@ -18,6 +18,10 @@ impl UpdateManager {
         let query = |node: NodeInfo| async move {
             let (disks, note) = match self.call_node(node.id, &UpdateRequest::Disks).await {
                 Ok(disks) => (Some(disks), String::new()),
+                // Another node reports this as a refusal, although nothing is wrong with it.
+                Err(reason) if reason.ends_with(NOT_AN_APPLIANCE) => {
+                    (None, NOT_AN_APPLIANCE.to_owned())
+                }
                 Err(reason) => (None, reason),
             };
             NodeDisks { node: node.id, host: node.host, disks, note }
