@@ -55,6 +55,11 @@ fn incidents_are_handled_in_the_console() -> Result<()> {
 }
 
 #[test]
+fn the_console_guards_input_and_results() -> Result<()> {
+    run_console_scenarios("safeguards.test.js")
+}
+
+#[test]
 fn a_domain_is_administered_in_the_browser() -> Result<()> {
     run_console_scenarios("admin.test.js")
 }
@@ -582,6 +587,11 @@ fn webmail_plans_for_several_people() -> Result<()> {
 #[test]
 fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
     run_webmail_scenarios("webmail-editor.test.js")
+}
+
+#[test]
+fn webmail_does_what_the_user_meant_and_says_what_it_did() -> Result<()> {
+    run_webmail_scenarios("webmail-intent.test.js")
 }
 
 #[test]
