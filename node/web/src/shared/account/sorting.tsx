@@ -176,7 +176,7 @@ function doing(action: Action): string {
 
 function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null, confirmation?: Proof) => void }) {
   const [rule, setRule] = useState<Rule>(props.before ?? {
-    name: props.sender ?? "", disabled: false, any: false, conditions: [{ ...NEW_CONDITION, text: props.sender ?? "" }], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
+    id: null, name: props.sender ?? "", disabled: false, any: false, conditions: [{ ...NEW_CONDITION, text: props.sender ?? "" }], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
   });
   const [entered, setProof] = useState<Proof>();
   // The server asks for the password only for a new external forward, and not just after a sign-in.

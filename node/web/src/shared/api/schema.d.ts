@@ -11010,6 +11010,11 @@ export interface components {
         ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding" | "alias" | "directory" | "user_forwarding";
         /** @description An address to which some or all of a mailbox's mail is forwarded. */
         ForwardView: {
+            /**
+             * @description Whether the recipient's account was deleted. `to` is then its former address. Another account
+             *     that has this address now does not receive the mail.
+             */
+            deleted?: boolean;
             /** @description Whether the mail can leave the local domains, directly or through an alias or a group. */
             external: boolean;
             /**
@@ -12775,6 +12780,10 @@ export interface components {
             partial?: string[];
             /** @description The host names of nodes that did not respond. */
             silent: string[];
+            /** @description The status of each listed message, by its ID. */
+            statuses?: {
+                [key: string]: components["schemas"]["MessageStatus"];
+            };
         };
         /** @description A spam rule that matched a message. */
         MessageReason: {
@@ -12861,6 +12870,12 @@ export interface components {
             /** @description The IDs that message tracking shows, at most 100. */
             messages: string[];
         };
+        /**
+         * @description The outcome of a message for all of its recipients. Journal reports and the copies that mail
+         *     flow rules send do not count.
+         * @enum {string}
+         */
+        MessageStatus: "released" | "delivered" | "sent" | "junk" | "accepted" | "partly_delivered" | "discarded" | "held" | "deferred" | "failed" | "postponed" | "refused";
         /**
          * @description The status of a user's current or most recent run.
          * @enum {string}
@@ -15380,6 +15395,11 @@ export interface components {
              * @description The total size of the items.
              */
             bytes?: number | null;
+            /**
+             * @description Whether the caller may open and dispose of the mailbox. This depends on the role that its
+             *     user had.
+             */
+            changeable?: boolean;
             /** @description The full name. */
             display_name: string;
             /**
@@ -16956,7 +16976,7 @@ export interface components {
             orders: components["schemas"]["AcmeOrdersView"];
             presented?: components["schemas"]["PresentedCertificate"] | null;
             request?: components["schemas"]["SigningRequestView"] | null;
-            /** @description A warning that the certificate expires soon; otherwise null. */
+            /** @description A warning that the certificate expires soon or that its chain lacks an issuer; otherwise null. */
             warning?: string | null;
         };
         /** @description The addresses with the most accepted messages, in descending order. */
@@ -17391,6 +17411,12 @@ export interface components {
              */
             go_on: boolean;
             /**
+             * @description The id by which EWS clients know the rule. Keep it when you change the rule, and omit it in
+             *     a new one.
+             * @default null
+             */
+            id: string | null;
+            /**
              * @description The display name of the rule.
              * @default
              */
@@ -17597,11 +17623,20 @@ export interface components {
         };
         /** @description A user. */
         UserView: components["schemas"]["AccountView"] & components["schemas"]["AccountSiteView"] & {
+            /** @description Whether the caller may change and delete the user. Present only in lists. */
+            changeable?: boolean | null;
             /**
              * @description The name and address conflicts of a synchronised user. The field is omitted if there are
              *     none.
              */
             conflicts?: components["schemas"]["SyncConflictView"][];
+            /**
+             * @description Maps the recipients in `forwarding` whose accounts were deleted to their former addresses.
+             *     These are for display only, because other accounts may have them now.
+             */
+            deleted_recipients?: {
+                [key: string]: string;
+            };
             directory_state?: components["schemas"]["DirectoryState"] | null;
             /**
              * @description Whether the user is restricted to mail within the user's own domain, either directly or
