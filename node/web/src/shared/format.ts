@@ -1,4 +1,5 @@
 import { locale, t } from "./language";
+import { chosenZone } from "./local-time";
 
 /** Bytes as people read them. */
 export function bytes(count: number | null | undefined): string {
@@ -11,13 +12,6 @@ export function bytes(count: number | null | undefined): string {
     unit += 1;
   }
   return `${unit === 0 ? value : value.toLocaleString(locale, { minimumFractionDigits: 1, maximumFractionDigits: 1, useGrouping: false })} ${units[unit]}`;
-}
-
-/** The time zone that the user has chosen. Without one, times are shown in the browser's. */
-let chosenZone = (): string | undefined => undefined;
-
-export function followTimeZone(source: typeof chosenZone): void {
-  chosenZone = source;
 }
 
 /** A moment in the user's language and time zone. */

@@ -13,3 +13,10 @@ export function fromLocalTime(local: string, timeZone: string): Date {
   // For a time that a clock change skips, the guesses alternate between both sides of the gap.
   return new Date(Math.max(instant, nearer(instant)));
 }
+
+/** The time zone that the user has chosen. Without one, times are shown in the browser's. */
+export let chosenZone = (): string | undefined => undefined;
+
+export function followTimeZone(source: typeof chosenZone): void {
+  chosenZone = source;
+}
