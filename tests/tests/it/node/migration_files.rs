@@ -78,15 +78,15 @@ fn users_groups_and_aliases_import_from_other_servers_exports() -> Result<()> {
     }
 
     let (lines, problems) =
-        import_users(&node, "desk: erika, ben\nlog: |/bin/log\nerika: ben\n", &[])?;
+        import_users(&node, "desk: erika, ben\nlog: |/bin/log\nerika: erika, ben\n", &[])?;
     ensure!(
-        lines == ["alias desk made", "alias log bad", "alias erika bad"],
+        lines == ["alias desk made", "alias log bad", "alias erika made"],
         "{lines:?} {problems}"
     );
-    ensure!(
-        problems.contains("is a program") && problems.contains("set up forwarding"),
-        "{problems}"
-    );
+    ensure!(problems.contains("is a program"), "{problems}");
+    let erika = node.json(["user", "show", "erika"])?;
+    let forwarding = &erika["forwarding"];
+    ensure!(forwarding["to"][0] == "ben@example.test" && forwarding["copy"] == true, "{erika}");
     let (lines, problems) = import_users(&node, "Alias;Deliver to\n@example.test;desk\n", &[])?;
     ensure!(lines == ["alias * made"], "{lines:?} {problems}");
     let reached = node.json(["resolve", "anything@example.test"])?.to_string();
