@@ -58,6 +58,7 @@ fn describe_origin(setting: &ExplainedSetting) -> String {
         (SettingOrigin::Exception, Some(rule)) => format!("exception from {rule}"),
         (SettingOrigin::Exception, None) => "exception".to_owned(),
         (SettingOrigin::Default, _) => "default".to_owned(),
+        (SettingOrigin::FormerPeriods, _) => "former periods, which are longer".to_owned(),
     }
 }
 

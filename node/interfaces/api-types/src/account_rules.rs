@@ -155,6 +155,8 @@ pub enum SettingOrigin {
     Exception,
     /// The directory connection, a group, the domain or a global setting.
     Default,
+    /// Longer retention periods that applied before, and are still in force.
+    FormerPeriods,
 }
 
 /// A value that applies to a user, and the reason.

@@ -61,7 +61,7 @@ impl<'a> Settings<'a> {
         })
     }
 
-    /// Returns the value that applies.
+    /// Returns the value that applies, without former retention periods.
     pub(super) fn effective(&mut self, case: Case<'_>, value: RuleValue) -> Result<UserSetting> {
         let (context, default_quota) = (self.context, self.quota_bytes);
         let (directory, id, outcome) = (&context.directory, case.account.id, case.outcome);
@@ -145,15 +145,24 @@ impl<'a> Settings<'a> {
     /// Returns the value that applies, and the reason.
     pub(super) fn explain(&mut self, case: Case<'_>, value: RuleValue) -> Result<ExplainedSetting> {
         let rule = case.outcome.rule_of(value);
+        let present = self.effective(case, value)?;
+        let effective = match value {
+            RuleValue::Retention => {
+                UserSetting::Retention(self.context.directory.retention(case.account.id)?.into())
+            }
+            _ => present.clone(),
+        };
         let origin = if case.outcome.is_exempt(value) || self.has_own(case, value)? {
             SettingOrigin::Exception
+        } else if effective != present {
+            SettingOrigin::FormerPeriods
         } else if rule.is_some() {
             SettingOrigin::Rule
         } else {
             SettingOrigin::Default
         };
         Ok(ExplainedSetting {
-            effective: self.effective(case, value)?,
+            effective,
             origin,
             rule: rule.map(|(index, _)| index + 1),
             rule_name: rule.map(|(_, rule)| rule.name.clone()).unwrap_or_default(),

@@ -464,6 +464,27 @@ async fn domain_that_a_rule_names_is_in_use() {
 }
 
 #[tokio::test]
+async fn former_periods_are_explained_while_they_are_in_force() {
+    let company = Company::start().await;
+    company.sync(vec![company.user(1, "Anna", "Berg"), company.group(20, &[1])]).await;
+    let long = json!({"kind": "group", "value": id(20).0, "retention": {"all": 3650}});
+    company.set(json!([long, {"kind": "everyone", "retention": {"all": 90}}])).await;
+    let explained = || {
+        let mut settings = explain(&company.admin, id(1).0).unwrap().settings.into_iter();
+        settings.find_map(|one| match one.effective {
+            UserSetting::Retention(periods) => Some((one.origin, periods.all)),
+            _ => None,
+        })
+    };
+    assert_eq!(explained(), Some((SettingOrigin::Rule, Some(3650))));
+    company.sync(vec![company.group(20, &[])]).await;
+    assert_eq!(explained(), Some((SettingOrigin::FormerPeriods, Some(3650))));
+    company.period_after(1, 0).await;
+    company.period_after(1, 31).await;
+    assert_eq!(explained(), Some((SettingOrigin::Rule, Some(90))));
+}
+
+#[tokio::test]
 async fn only_an_administrator_shortens_retention_at_once() {
     #[derive(Clone, Copy, Debug)]
     enum Event {

@@ -141,5 +141,7 @@ export function describeOrigin({
       return label ? t("Exception from: {rule}", { rule: label }) : t("Exception");
     case "default":
       return t("Default");
+    case "former_periods":
+      return t("Former periods, which are longer");
   }
 }
