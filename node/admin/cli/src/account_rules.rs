@@ -115,9 +115,20 @@ pub(super) async fn rules(session: &CliSession, arguments: AccountRulesArguments
     Ok(())
 }
 
-async fn read_rules(session: &CliSession, file: &Path) -> Result<AccountRulesView> {
+/// Requires the list of rules, because an empty or wrong file would otherwise remove them all.
+fn read_rules_file(file: &Path) -> Result<Value> {
     let is_toml = file.extension().is_some_and(|one| one.eq_ignore_ascii_case("toml"));
-    let mut body = if is_toml { read_toml_file(file)? } else { read_json_file(file)? };
+    let body = if is_toml { read_toml_file(file)? } else { read_json_file(file)? };
+    ensure!(
+        body["rules"].is_array(),
+        "{} has no list named rules; to remove all rules, give an empty list",
+        file.display()
+    );
+    Ok(body)
+}
+
+async fn read_rules(session: &CliSession, file: &Path) -> Result<AccountRulesView> {
+    let mut body = read_rules_file(file)?;
     // The output of `--json` is a valid file.
     if let Some(fields) = body.as_object_mut() {
         fields.remove("preview");
@@ -324,6 +335,30 @@ mod tests {
             let inserted = insert(&mut rules, rule(office), number);
             let order: String = rules.iter().map(|rule| rule.value.as_str()).collect();
             assert_eq!(inserted.ok().map(|()| order.as_str()), expected, "{office} {number:?}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_without_a_valid_list_of_rules_is_refused_with_the_cause() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text, cause) in [
+            ("a.toml", "", Some("no list named rules")),
+            ("a.toml", "# rules\ndefault_site = 'b'\n", Some("no list named rules")),
+            ("a.json", "{}", Some("no list named rules")),
+            ("a.toml", "[[rules]]\r\nname = 'Büro'\r\nkind = everyone\r\n", Some("line 3")),
+            ("a.toml", "rules = []", None),
+        ] {
+            let file = folder.path().join(name);
+            std::fs::write(&file, text).unwrap();
+            match (read_rules_file(&file), cause) {
+                (Err(error), Some(cause)) => assert!(error.to_string().contains(cause), "{error}"),
+                (result, cause) => assert!(result.is_ok() && cause.is_none(), "{text}"),
+            }
         }
     }
 }

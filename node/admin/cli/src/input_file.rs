@@ -52,8 +52,13 @@ pub(super) fn read_secret(file: &Path) -> Result<Zeroizing<String>> {
 
 /// Reads a TOML file as a JSON value.
 pub(super) fn read_toml_file(file: &Path) -> Result<Value> {
-    let value: toml::Value = toml::from_str(&read_unicode(file)?)
-        .map_err(|error| anyhow::anyhow!("{}: {}", file.display(), error.message()))?;
+    let text = read_unicode(file)?;
+    // The library's own message would quote the line, which can hold a password.
+    let value: toml::Value = toml::from_str(&text).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        let line = before.matches('\n').count() + 1;
+        anyhow::anyhow!("{}, line {line}: {}", file.display(), error.message())
+    })?;
     Ok(serde_json::to_value(value)?)
 }
 
