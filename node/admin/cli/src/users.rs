@@ -312,7 +312,8 @@ async fn forward(session: &CliSession, name: &str, wanted: Option<UserForwarding
     let UserView { forwarding, deleted_recipients, .. } = serde_json::from_value(response)?;
     let text = match &forwarding {
         Some(UserForwarding { to, copy }) => {
-            let kept = if *copy { "a" } else { "no" };
+            let reaches_nobody = to.iter().all(|one| deleted_recipients.contains_key(one));
+            let kept = if *copy || reaches_nobody { "a" } else { "no" };
             let shown = to.iter().map(|one| match deleted_recipients.get(one) {
                 Some(former) => format!("{former} (deleted account)"),
                 None => one.clone(),
