@@ -396,7 +396,7 @@ fn print_event(event: &MessageEvent) {
     let junk = if event.junk { ", delivered to Junk" } else { "" };
     say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
     if !event.groups.is_empty() {
-        say!("    through the groups and aliases {}", event.groups.join(", "));
+        say!("    through {}", event.groups.join(", "));
     }
     if !event.mailboxes.is_empty() {
         say!("    expanded to the mailboxes {}", event.mailboxes.join(", "));

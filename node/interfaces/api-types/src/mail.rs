@@ -61,8 +61,8 @@ pub struct MessageEvent {
     /// For `accepted`, the other mailboxes to which these recipients expand, such as the members
     /// of a group.
     pub mailboxes: Vec<String>,
-    /// The groups, mailing lists and aliases through which the message passed, unless `to` names
-    /// them.
+    /// The groups, mailing lists, aliases and other addresses through which the message passed,
+    /// unless `to` names them.
     pub groups: Vec<String>,
     /// The host from which the message came.
     pub host: String,

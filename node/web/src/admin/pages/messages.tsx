@@ -165,7 +165,7 @@ function MessageDialog({ events, isHeld, close, onRemove }: { events: Event[]; i
           <Timeline.Item key={at} title={event.junk ? t("{event} (Junk folder)", { event: eventLabel(event.what) }) : eventLabel(event.what)} color={COLORS[event.what ?? ""]}>
             <Text size="sm" className="wrap">{said(event.text ?? "")}</Text>
             <Text size="sm" c="dimmed" className="wrap">{details(event)}</Text>
-            {event.groups && event.groups.length > 0 && <Text size="sm" c="dimmed" className="wrap">{t("Through the groups and aliases {addresses}", { addresses: event.groups.join(", ") })}</Text>}
+            {event.groups && event.groups.length > 0 && <Text size="sm" c="dimmed" className="wrap">{t("Through {addresses}", { addresses: event.groups.join(", ") })}</Text>}
             {event.mailboxes && event.mailboxes.length > 0 && <Text size="sm" c="dimmed" className="wrap">{t("Expanded to the mailboxes {addresses}", { addresses: event.mailboxes.join(", ") })}</Text>}
           </Timeline.Item>
         ))}

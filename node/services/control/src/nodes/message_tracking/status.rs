@@ -26,8 +26,13 @@ pub(super) fn status_of(
     }
 
     let mut outcomes: BTreeSet<MessageStatus> = recipients.outcomes.values().copied().collect();
+    // An address may lead elsewhere by now, so what a delivery has recorded comes first.
+    let deliveries = events.iter().filter(|event| event.what == "delivered");
+    let passed: BTreeSet<&String> = deliveries.flat_map(|event| &event.groups).collect();
     let is_pending = |address: &String| {
-        !recipients.knows(address) && !expand(address).iter().any(|one| recipients.knows(one))
+        !passed.contains(&address.to_lowercase())
+            && !recipients.knows(address)
+            && !expand(address).iter().any(|one| recipients.knows(one))
     };
     if accepted.is_some_and(|event| outcomes.is_empty() || event.to.iter().any(is_pending)) {
         let is_junk = recipients.is_junk && outcomes.is_empty();
@@ -117,7 +122,8 @@ fn without_outcome(events: &[MessageEvent]) -> MessageStatus {
 mod tests {
     use super::*;
 
-    /// Parses the type, the recipients and optionally `junk` or `<>` for the null sender.
+    /// Parses the type, the recipients and optionally `junk`, `via:ADDRESS` or `<>` for the null
+    /// sender.
     fn event(text: &str) -> MessageEvent {
         let words: Vec<&str> = text.split(' ').collect();
         MessageEvent {
@@ -125,6 +131,7 @@ mod tests {
             to: words[1].split(',').map(str::to_owned).collect(),
             from: if words.contains(&"<>") { String::new() } else { "sender".into() },
             junk: words.contains(&"junk"),
+            groups: words.iter().filter_map(|one| Some(one.strip_prefix("via:")?.into())).collect(),
             ..MessageEvent::default()
         }
     }
@@ -140,6 +147,8 @@ mod tests {
             ("accepted a junk", "junk"),
             ("accepted A; delivered a", "delivered"),
             ("accepted team; delivered a,b", "delivered"),
+            ("accepted Former; delivered a via:former", "delivered"),
+            ("accepted former,b; delivered a via:former", "accepted"),
             ("accepted a,b; sent a", "accepted"),
             ("accepted a,b; deferred a; sent b", "partly_delivered"),
             ("accepted a,b; failed a; sent b", "partly_delivered"),
