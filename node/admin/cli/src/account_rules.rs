@@ -337,11 +337,6 @@ mod tests {
             assert_eq!(inserted.ok().map(|()| order.as_str()), expected, "{office} {number:?}");
         }
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
 
     #[test]
     fn file_without_a_valid_list_of_rules_is_refused_with_the_cause() {
