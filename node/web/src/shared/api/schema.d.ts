@@ -12692,8 +12692,8 @@ export interface components {
              */
             from: string;
             /**
-             * @description The groups, mailing lists and aliases through which the message passed, unless `to` names
-             *     them.
+             * @description The groups, mailing lists, aliases and other addresses through which the message passed,
+             *     unless `to` names them.
              * @default []
              */
             groups: string[];
@@ -16061,7 +16061,7 @@ export interface components {
          * @description What has decided a value.
          * @enum {string}
          */
-        SettingOrigin: "rule" | "exception" | "default";
+        SettingOrigin: "rule" | "exception" | "default" | "former_periods";
         /** @description A setting. */
         SettingView: {
             /** @description The allowed values of a choice; empty for other kinds. */
