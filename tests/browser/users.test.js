@@ -214,16 +214,22 @@ scenario("an administrator's save keeps the user's forwarding rule and a rule th
   const names = async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name);
   const forwarding = { name: "To Lea", go_on: true, actions: [{ do: "forward", with: colleague.mail }] };
   const flag = (name) => ({ name, actions: [{ do: "flag" }] });
+  const removeRule = async () => {
+    const question = page.getByRole("dialog", { name: "Remove", exact: true });
+    await button("Remove").click();
+    await question.getByRole("button", { name: "Remove" }).click();
+    await question.waitFor({ state: "hidden" });
+  };
   await api("PUT", rulesPath, { rules: [forwarding, flag("Old"), flag("Obsolete")] });
   await openUser(user, "forwarding");
   await button("Obsolete").click();
-  await button("Remove").click();
+  await removeRule();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
   await expect.poll(names).toEqual(["To Lea", "Old"]);
 
   await button("Old").click();
   await api("PUT", rulesPath, { rules: [forwarding, flag("Old"), flag("New")] });
-  await button("Remove").click();
+  await removeRule();
   await page.getByText("The rules have been changed since this page was loaded.").waitFor();
   await expect.poll(names).toEqual(["To Lea", "Old", "New"]);
   await button("Cancel").click();
