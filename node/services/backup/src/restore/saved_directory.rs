@@ -20,7 +20,7 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 12] = [
+const SPACES: [DocumentSpace; 13] = [
     DocumentSpace::Share,
     DocumentSpace::Inheritance,
     DocumentSpace::Delegate,
@@ -33,6 +33,7 @@ const SPACES: [DocumentSpace; 12] = [
     DocumentSpace::MessageAuthor,
     DocumentSpace::RuleAuthor,
     DocumentSpace::InternetCalendar,
+    DocumentSpace::FolderPosition,
 ];
 /// The version byte that precedes an account in its row.
 const ACCOUNT_ROW_VERSION: u8 = 1;

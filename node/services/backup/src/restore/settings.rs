@@ -23,8 +23,14 @@ const RECIPIENT_PROPERTIES: [(&str, &str); 2] = [("bcc", "automatic Bcc"), ("rep
 #[derive(Clone, Copy)]
 pub(super) enum SettingsScope {
     /// The settings of a saved folder. `current` is `None` if the restore creates the folder. `slug`
-    /// is the last part of its path, if that is a UUID.
-    Folder { saved: FolderId, current: Option<FolderId>, slug: Option<Uuid> },
+    /// is the last part of its path, if that is a UUID. `created` is the id of the folder that the
+    /// restore has created, which a preview lacks.
+    Folder {
+        saved: FolderId,
+        current: Option<FolderId>,
+        created: Option<FolderId>,
+        slug: Option<Uuid>,
+    },
     /// The settings of the account.
     Account,
 }
@@ -34,11 +40,13 @@ pub(super) enum SettingsScope {
 pub(super) struct LiveSettings {
     scripts: Vec<StoredScript>,
     used_spaces: Vec<DocumentSpace>,
+    /// The keys of the folder positions.
+    positions: Vec<Vec<u8>>,
 }
 
 impl LiveSettings {
     pub(super) async fn read(documents: MailboxDocuments<'_>) -> CallResult<Self> {
-        let mut live = Self { scripts: user_scripts(documents).await?, used_spaces: Vec::new() };
+        let mut live = Self { scripts: user_scripts(documents).await?, ..Self::default() };
         for space in [
             DocumentSpace::SieveScript,
             DocumentSpace::Identity,
@@ -51,6 +59,13 @@ impl LiveSettings {
             }
         }
         Ok(live)
+    }
+
+    /// Reads only what the settings of an existing folder depend on.
+    pub(super) async fn read_for_folder(documents: MailboxDocuments<'_>) -> CallResult<Self> {
+        let stored = documents.load(DocumentSpace::FolderPosition).await?;
+        let positions = stored.iter().map(|(key, _)| key.clone()).collect();
+        Ok(Self { positions, ..Self::default() })
     }
 }
 
@@ -97,9 +112,10 @@ impl SettingsPlanner<'_> {
     pub(super) fn plan(&self, scope: SettingsScope) -> SettingsPlan {
         let (mut plan, owner) = (SettingsPlan::default(), self.owner.id);
         match scope {
-            SettingsScope::Folder { saved, current, slug } => {
+            SettingsScope::Folder { saved, current, created, slug } => {
                 self.report_shares(&mut plan, saved.0, current.map(|id| id.0));
                 self.add_subscription(&mut plan, slug.filter(|_| current.is_none()));
+                plan.changes.extend(current.or(created).and_then(|id| self.position(saved, id)));
             }
             SettingsScope::Account => {
                 self.report_shares(&mut plan, Share::ALL, Some(Share::ALL));
@@ -189,6 +205,16 @@ impl SettingsPlanner<'_> {
         if let Some(document) = self.documents(space).into_iter().find(is_own) {
             plan.add("the subscription", Ok(vec![self.copy(space, document)]));
         }
+    }
+
+    /// Returns the change that gives a folder its saved place among its siblings, unless it has one.
+    fn position(&self, saved: FolderId, restored: FolderId) -> Option<Change> {
+        let space = DocumentSpace::FolderPosition;
+        let [saved, restored] = [saved, restored].map(|id| u128::from(id.0).to_be_bytes());
+        let prefix = [self.saved_owner.0.into_bytes(), saved].concat();
+        let (_, text) = self.saved.documents(space, &prefix).pop()?;
+        let has_own = self.live.positions.iter().any(|key| key.ends_with(&restored));
+        (!has_own).then(|| self.copy(space, (restored.as_slice(), text)))
     }
 
     fn add_identities(&self, plan: &mut SettingsPlan) {

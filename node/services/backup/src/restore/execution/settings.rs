@@ -40,9 +40,11 @@ impl JobExecution<'_> {
         let saved = pair.saved.as_ref().map(|folder| folder.saved.state.folder.id);
         let slug = pair.path.rsplit('/').next().and_then(|slug| slug.parse().ok());
         let scope = match (saved, id) {
-            (Some(saved), _) if is_new => SettingsScope::Folder { saved, current: None, slug },
+            (Some(saved), _) if is_new => {
+                SettingsScope::Folder { saved, current: None, created: id, slug }
+            }
             (Some(saved), Some(current)) if context.target.is_recreated() => {
-                SettingsScope::Folder { saved, current: Some(current), slug }
+                SettingsScope::Folder { saved, current: Some(current), created: None, slug }
             }
             _ => return Ok(()),
         };
@@ -72,7 +74,8 @@ impl JobExecution<'_> {
         let documents = MailboxDocuments::new(directory, &worker.restores.stores, owner.id);
         let live = &match scope {
             SettingsScope::Account => LiveSettings::read(documents).await?,
-            _ => LiveSettings::default(),
+            SettingsScope::Folder { current: None, .. } => LiveSettings::default(),
+            SettingsScope::Folder { .. } => LiveSettings::read_for_folder(documents).await?,
         };
         let saved = self.saved_directory(context).await?;
         let saved_owner = AccountId(saved_owner);

@@ -211,3 +211,37 @@ async fn internet_calendar_gets_its_url_back_only_in_place() {
         assert_eq!(documents.load(space).await.unwrap().is_empty(), !is_restored);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_folders_keep_their_order() {
+    let fixture = RestoreFixture::new().await;
+    let (old, restores, space) = (fixture.anna, &fixture.restores, DocumentSpace::FolderPosition);
+    let documents = |owner| MailboxDocuments::new(&restores.directory, &restores.stores, id(owner));
+    let key = async |owner: MailboxId, path: &str| {
+        let folder = Uuid::from_u64_pair(0, fixture.folder(owner, path).await.0);
+        [owner.0.into_bytes(), folder.into_bytes()].concat()
+    };
+    let position = |order: u32| Some(format!(r#"{{"sort_order":{order}}}"#));
+    let place = async |owner: MailboxId, path: &str, order: u32| {
+        let change =
+            Change::PutDocument { space, key: key(owner, path).await, value: position(order) };
+        documents(owner).change(actor(), change).await.unwrap();
+    };
+    fixture.add(old, "Work", &["Plan"]).await;
+    for (path, order) in [("Work", 11), ("Sent", 12), ("INBOX", 13)] {
+        place(old, path, order).await;
+    }
+    let point = fixture.world.back_up().await;
+    fixture.apply(Change::RemoveAccount(id(old))).await;
+    let new = fixture.world.user("anna").await;
+    fixture.add(new, "INBOX", &["Welcome"]).await;
+    place(new, "INBOX", 1).await;
+
+    fixture.finish_with_notes(fixture.preview_all(point, Missing, Some(new.0)).await, &[]).await;
+    let stored = documents(new).load(space).await.unwrap();
+    for (path, order) in [("Work", 11), ("Sent", 12), ("INBOX", 1)] {
+        let key = key(new, path).await;
+        let found = stored.iter().find(|(other, _)| **other == key);
+        assert_eq!(found.map(|(_, document)| document.text.to_string()), position(order), "{path}");
+    }
+}
