@@ -302,8 +302,9 @@ async function recoverMessage({ manager, assistant }) {
   await assistant.page.getByRole("checkbox", { name: /Our visit/ }).check();
   await expect(assistant.page.getByText("Diagnosis")).toHaveCount(0);
   await assistant.button("Recover selected").click();
-  await assistant.page.getByText("1 item was recovered").waitFor();
-  await expect.poll(manager.subjects).toEqual(["Our visit"]);
+  await assistant.page.getByText("1 item was recovered to Inbox.").waitFor();
+  await manager.showFolder("Inbox");
+  await expect.poll(manager.subjects).toContain("Our visit");
 }
 
 const STEPS = [

@@ -76,7 +76,7 @@ pub(crate) fn truncate_line(text: &str, bytes: usize) -> String {
 }
 
 /// The header fields by which a user recognises a message.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MessageSummary {
     pub subject: String,
     /// The display name and address in From.

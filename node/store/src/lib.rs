@@ -82,7 +82,7 @@ pub use sort::*;
 pub use spam_feedback::{FeedbackAction, SpamFeedback};
 pub use status::{ReplicaState, StoreTotals};
 pub use store::{ScrubReport, Store, StoreOptions};
-pub use stores::{RecoverableItemsError, StoreLocator, Stores};
+pub use stores::{FiledMessage, RecoverableItemsError, StoreLocator, Stores};
 pub use submissions::*;
 
 /// Stored types that are exported only for the golden-file tests.

@@ -244,6 +244,12 @@ impl RecoveryResult {
     /// The maximum number of folders that a result lists.
     pub const MAX_FOLDERS: usize = 20;
 
+    /// Adds the result of the next batch.
+    pub(crate) fn followed_by(mut self, mut batch: Self) -> Self {
+        std::mem::take(&mut batch.folders).into_iter().for_each(|title| self.add_folder(title));
+        Self { items: self.items + batch.items, folders: self.folders, ..batch }
+    }
+
     pub(crate) fn add_folder(&mut self, title: String) {
         if self.folders.len() < Self::MAX_FOLDERS && !self.folders.contains(&title) {
             self.folders.push(title);

@@ -4,6 +4,7 @@ mod archive;
 mod document_cache;
 mod events;
 mod locate;
+mod origins;
 mod recent_copies;
 mod recoverable_items;
 mod renewal;
@@ -35,6 +36,7 @@ use crate::{
 };
 use events::EventBuffer;
 pub use locate::StoreLocator;
+pub use origins::FiledMessage;
 pub use recoverable_items::RecoverableItemsError;
 
 /// The time for which a call waits for an unresponsive store, which is longer than a leader

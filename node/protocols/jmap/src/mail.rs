@@ -17,6 +17,7 @@ mod mailbox_set;
 mod marks;
 mod mdn;
 mod message;
+mod origins;
 mod query;
 mod query_changes;
 mod search_snippet;
@@ -83,6 +84,7 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("Email/parse", MAIL, email::parse),
         method!("SearchSnippet/get", MAIL, search_snippet::get),
         method!("Blob/copy", CORE, blobs::copy),
+        method!("Email/origins", POSTHOUSE, origins::origins),
         method!("Email/unsubscribe", POSTHOUSE, unsubscribe::unsubscribe),
         method!("MDN/send", MDN, mdn::send),
         method!("MDN/parse", MDN, mdn::parse::parse),

@@ -6,15 +6,22 @@ use rusqlite::Connection;
 
 use super::fold::fold;
 use crate::{
-    AuditLogPage, AuditLogQuery, AuditLogRow, AuditRecord, MessageSummary, MoveStep,
+    AuditLogPage, AuditLogQuery, AuditLogRow, AuditRecord, MailEnvelope, MessageSummary, MoveStep,
     RecoverableFilter,
     audit_log::AuditBatch,
     error::OperationError,
-    rows::{MailboxRow, cached, signed, unsigned},
+    rows::{MailboxRow, cached, recovery_folder, signed, unsigned},
 };
 
 /// The approximate maximum size of the rows in one chunk.
 const MAX_CHUNK_BYTES: usize = 512 << 10;
+
+impl MessageSummary {
+    /// Returns the summary under which the audit log lists a message.
+    pub fn of(envelope: MailEnvelope) -> Self {
+        decode_summary(recovery_folder::summarise(envelope))
+    }
+}
 
 pub(super) fn decode_summary(summary: MessageSummary) -> MessageSummary {
     let decode = |text: &str| decode_words(text).trim().to_owned();

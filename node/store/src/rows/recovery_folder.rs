@@ -312,7 +312,11 @@ pub(crate) fn envelope(db: &Connection, body: i64) -> rusqlite::Result<MailEnvel
 
 /// Returns the summary of a message, without decoding its encoded words.
 pub(crate) fn summary(db: &Connection, body: i64) -> rusqlite::Result<MessageSummary> {
-    let MailEnvelope { subject, from, message_id, .. } = envelope(db, body)?;
+    envelope(db, body).map(summarise)
+}
+
+pub(crate) fn summarise(envelope: MailEnvelope) -> MessageSummary {
+    let MailEnvelope { subject, from, message_id, .. } = envelope;
     let sender = from.into_iter().next().map_or_else(String::new, |from| {
         let (local, host) = (from.mailbox.unwrap_or_default(), from.host.unwrap_or_default());
         match from.name {
@@ -320,9 +324,9 @@ pub(crate) fn summary(db: &Connection, body: i64) -> rusqlite::Result<MessageSum
             None => format!("{local}@{host}"),
         }
     });
-    Ok(MessageSummary {
+    MessageSummary {
         subject: truncate_line(&subject.unwrap_or_default(), 400),
         sender: truncate_line(&sender, 200),
         message_id: truncate_line(&message_id.unwrap_or_default(), 200),
-    })
+    }
 }

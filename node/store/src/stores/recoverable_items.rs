@@ -215,13 +215,11 @@ impl Stores {
         let (started, mut all) = (clock.monotonic(), RecoveryResult::default());
         loop {
             let request = Request::ChangeRecoverable { mailbox, change: change.clone() };
-            let RecoverableResponse::Processed(mut batch) =
-                self.recoverable_request(request).await?
+            let RecoverableResponse::Processed(batch) = self.recoverable_request(request).await?
             else {
                 return Err(unexpected());
             };
-            std::mem::take(&mut batch.folders).into_iter().for_each(|title| all.add_folder(title));
-            all = RecoveryResult { items: all.items + batch.items, folders: all.folders, ..batch };
+            all = all.followed_by(batch);
             if !all.more || clock.monotonic().saturating_sub(started) >= time_limit {
                 return Ok(all);
             }

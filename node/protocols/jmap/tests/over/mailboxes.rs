@@ -377,3 +377,26 @@ async fn sort_order_is_stored_and_reported_as_a_change() {
     request["accountId"] = json!(anna.account_id());
     assert_eq!(ben.call("Mailbox/set", request).await["notUpdated"][a]["type"], "forbidden");
 }
+
+#[tokio::test]
+async fn origins_name_the_visible_folder_from_which_an_email_was_moved() {
+    let server = TestServer::new().await;
+    let (anna, ben) = (&server.anna, &server.ben);
+    let moved = server.deliver_to_anna(COMPLEX_MESSAGE).await;
+    let unmoved = server.deliver_to_anna("Subject: Other\r\n\r\nText\r\n").await;
+    let (archive, trash) =
+        (anna.folder_with_role("archive").await, anna.folder_with_role("trash").await);
+    for folder in [&archive, &trash] {
+        let update = json!({ &moved: { "mailboxIds": { folder: true } } });
+        anna.call("Email/set", json!({ "update": update })).await;
+    }
+    let arguments = json!({ "accountId": anna.account_id(), "ids": [moved, unmoved, "unknown"] });
+    let known = json!({ &moved: archive });
+    assert_eq!(anna.call("Email/origins", arguments.clone()).await["origins"], known);
+
+    for (shared, expected) in [(&trash, json!({})), (&archive, known)] {
+        let folder: u64 = shared.trim_start_matches('f').parse().unwrap();
+        server.change(Share::set(anna.id, folder, ben.id, Some(ShareAccess::Read))).await;
+        assert_eq!(ben.call("Email/origins", arguments.clone()).await["origins"], expected);
+    }
+}

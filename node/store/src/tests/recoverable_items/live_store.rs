@@ -36,6 +36,45 @@ impl StoreLocator for MockDirectory {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn messages_deleted_from_trash_are_recovered_to_their_origins() {
+    let (dir, env) = (tempfile::tempdir().unwrap(), Environment::real());
+    let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));
+    let node = Node::open(env.clone(), options).await.unwrap();
+    let (group, folder) = (GroupId(1), dir.path().join("store"));
+    let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
+    let directory = Arc::new(MockDirectory { held: false.into() });
+    let stores = Stores::new(env, Arc::new(NoNetwork), directory);
+    stores.add(Store::open(&node, options).await.unwrap());
+    let client = stores.mailbox(ADA);
+    client.create(Quota::default()).await.unwrap();
+    for name in ["Work", "Work/Plans", "Workshop"] {
+        client.create_folder(name, FolderUse::None).await.unwrap();
+    }
+    let id = async |name: &str| client.folder(name).await.unwrap().id;
+    for name in ["INBOX", "Work/Plans", "Workshop", "Trash"] {
+        client.append(name, vec![new_item(message(name).as_bytes(), 0, &[])]).await.unwrap();
+    }
+    client.move_items(id("INBOX").await, uid_set(&[1]), "Archive").await.unwrap();
+    for name in ["Archive", "Work/Plans"] {
+        client.move_items(id(name).await, uid_set(&[1]), "Trash").await.unwrap();
+    }
+    // Some clients move by copying and deleting.
+    client.copy_items(id("Workshop").await, uid_set(&[1]), "Trash").await.unwrap();
+    client.remove_items(id("Workshop").await, uid_set(&[1])).await.unwrap();
+    for (from, to) in [("Work", "Jobs"), ("Jobs", "Projects")] {
+        client.rename_folder(from, to).await.unwrap();
+    }
+    client.remove_items(id("Trash").await, uid_set(&[1, 2, 3, 4])).await.unwrap();
+
+    let deleted = stores.recoverable_items(ADA, Default::default(), None, 1000).await.unwrap();
+    let items = Some(deleted.items.iter().map(|item| item.id).collect());
+    let filter = RecoverableFilter { items, ..RecoverableFilter::default() };
+    let result = stores.recover_to_origins(ADA, filter, Duration::MAX).await.unwrap();
+    assert_eq!(result.folders, ["Archive", "Projects/Plans", "Workshop", "Trash"]);
+    assert_eq!(result.items, 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn deletions_are_retained_and_expired_by_leader() {
     let (dir, env) = (tempfile::tempdir().unwrap(), Environment::real());
     let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));

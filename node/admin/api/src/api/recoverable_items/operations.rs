@@ -247,6 +247,8 @@ impl<'a> RecoverableItems<'a> {
         {
             return Err(Problem::invalid("to", "the folder is read-only"));
         }
+        // A selection by folder or time undoes a deletion, so it fills Trash again.
+        let is_to_origins = to.is_none() && filter.items.is_some();
         if self.hides_private() {
             filter.items = Some(privacy::visible_ids(self.context, self.mailbox, &filter).await?);
         }
@@ -258,9 +260,13 @@ impl<'a> RecoverableItems<'a> {
         .await?;
         let (calendar, owner) = (&self.context.calendar, AccountId(self.mailbox.0));
         let before = calendar.before_recovery(owner).await?;
-        let change = RecoverableChange::Recover { filter, to };
-        let result =
-            self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
+        let stores = &self.context.stores;
+        let result = if is_to_origins {
+            stores.recover_to_origins(self.mailbox, filter, REQUEST_TIME_BUDGET).await?
+        } else {
+            let change = RecoverableChange::Recover { filter, to };
+            stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?
+        };
         calendar.invite_again(owner, before).await.map_err(|error| {
             let text = format!("{} items were recovered, but a meeting among them was not sent again: {error}", result.items);
             Problem::new(StatusCode::CONFLICT, "not_invited", text).remedy(
