@@ -5,12 +5,13 @@
 
 mod addresses;
 mod apply;
-mod empty_units;
 mod matcher;
 mod outcome;
 mod pattern;
+mod save;
 #[cfg(test)]
 mod tests;
+mod units;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use uuid::Uuid;
 pub use matcher::{RuleSet, RuleSubject};
 pub use outcome::RuleOutcome;
 pub use pattern::{AddressPattern, NameParts};
+pub use units::{FoundUnit, TrackedUnit, UnitId, UnitSurvey};
 pub use watch::{AffectedAccounts, RuleWatch, nested_members};
 
 use crate::{AccountId, Document, DocumentSpace, DomainId, RetentionPolicy, SourceId};
@@ -64,6 +66,9 @@ pub struct AccountRule {
     pub device_policy: Option<DevicePolicy>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disclaimer: Option<RuleDisclaimer>,
+    /// The identity of the unit in the condition, once a sync has found it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<TrackedUnit>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -273,6 +278,7 @@ impl AccountRules {
             );
             is_new_condition
                 || rule.site.is_none()
+                || rule.unit.is_some()
                 || !rule.name.is_empty()
                 || rule.sets_user_values()
         })

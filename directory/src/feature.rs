@@ -153,6 +153,7 @@ impl DocumentSpace {
             Self::FormerEntry | Self::MergedAccount => Some(Feature::AccountLinks),
             Self::DismissedMatch => Some(Feature::AccountLinks),
             Self::RuleExceptions | Self::RetentionHistory => Some(Feature::AccountRules),
+            Self::SupersededRules => Some(Feature::AccountRules),
             Self::Standby => Some(Feature::Standby),
             Self::LeaverSteps | Self::LeaverExemption | Self::Departure => {
                 Some(Feature::LeaverSteps)

@@ -82,9 +82,10 @@ mod update_config;
 
 pub use account::*;
 pub use account_rules::{
-    AccountRule, AccountRules, AddressPattern, AffectedAccounts, DevicePolicy, NameParts,
-    RuleAttribute, RuleCondition, RuleDisclaimer, RuleDomain, RuleExceptions, RuleOutcome, RuleSet,
-    RuleSubject, RuleTemplate, RuleValue, RuleWatch, nested_members,
+    AccountRule, AccountRules, AddressPattern, AffectedAccounts, DevicePolicy, FoundUnit,
+    NameParts, RuleAttribute, RuleCondition, RuleDisclaimer, RuleDomain, RuleExceptions,
+    RuleOutcome, RuleSet, RuleSubject, RuleTemplate, RuleValue, RuleWatch, TrackedUnit, UnitId,
+    UnitSurvey, nested_members,
 };
 pub use account_states::{AccountStates, LocalState, SourceState};
 pub use actor::Actor;
@@ -159,7 +160,7 @@ pub use resolve::{
     DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep, SenderResolution,
 };
 pub use retained_mailbox::RetainedMailbox;
-pub use retention::{RetentionHistory, RetentionPolicy, RetentionScope};
+pub use retention::{RetentionHistory, RetentionPolicy, RetentionScope, SupersededRules};
 pub use send_as::SendAs;
 pub use service_override::{ClientPort, ClientPorts, ServiceOverride};
 pub use settings::*;

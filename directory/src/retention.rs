@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub use history::RetentionHistory;
+pub use history::{RetentionHistory, SupersededRules};
 
 use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, UnreadableDocument};
 

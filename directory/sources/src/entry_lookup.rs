@@ -6,7 +6,6 @@ use posthouse_directory::{SourceKind, SourceSpec};
 use crate::{
     BindPassword, SourceError, SourceOptions,
     ad::{LdapEntry, format_guid},
-    connection::LdapConnection,
     options::{EffectiveOptions, filetime_to_millis, parse_generalized_time},
     reader::SourceReader,
 };
@@ -48,16 +47,9 @@ impl EntryLookup {
         Ok(Self { reader, kind: spec.kind })
     }
 
-    fn connection(&mut self) -> &mut LdapConnection {
-        match &mut self.reader {
-            SourceReader::ActiveDirectory(reader) => &mut reader.connection,
-            SourceReader::Ldap(reader) => &mut reader.connection,
-        }
-    }
-
     /// Returns the entry, without attributes if the bind account may not read it.
     async fn read(&mut self, dn: &str, attributes: &[&str]) -> Result<LdapEntry, SourceError> {
-        Ok(self.connection().read_entry(dn, attributes).await?.unwrap_or_default())
+        Ok(self.reader.connection_mut().read_entry(dn, attributes).await?.unwrap_or_default())
     }
 
     /// Reads the password times of the user with this key and DN.

@@ -46,6 +46,7 @@ mod state_reader;
 mod statistics;
 mod syncer;
 mod trust;
+mod unit_lookup;
 mod user_import;
 mod watermark;
 mod x500;

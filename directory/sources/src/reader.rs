@@ -94,6 +94,13 @@ impl SourceReader {
         }
     }
 
+    pub(crate) fn connection_mut(&mut self) -> &mut LdapConnection {
+        match self {
+            Self::ActiveDirectory(reader) => &mut reader.connection,
+            Self::Ldap(reader) => &mut reader.connection,
+        }
+    }
+
     pub(crate) fn controller(&self) -> &Controller {
         &self.connection().controller
     }

@@ -7,6 +7,7 @@ mod indirect;
 mod listing;
 mod notify;
 mod placement;
+mod units;
 mod verify_removals;
 
 use std::{

@@ -123,7 +123,7 @@ fn is_numbered(address: &HostedAddress, wanted: &HostedAddress) -> bool {
 }
 
 /// Returns the addresses that `patterns` give a user of the domain `home`.
-pub(super) fn expand_patterns(
+fn expand_patterns(
     index: &Index,
     user: &AccountView<'_>,
     home: DomainId,

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    AffectedAccounts, RuleSet, RuleSubject, addresses::is_held_by, empty_units::EmptyUnits,
-    nested_members,
-};
+use super::{AffectedAccounts, RuleSet, RuleSubject, addresses::is_held_by, nested_members};
 use crate::{
     AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin, Actor, Change,
     ChangeError, Directory, DocumentKey, DocumentSpace, RuleAddressing,
@@ -52,16 +49,14 @@ impl Directory {
     }
 
     fn addressing_changes(&self, accounts: AffectedAccounts) -> Vec<Change> {
-        let mut empty_units = EmptyUnits::default();
         self.pending_addressing(accounts)
             .into_iter()
-            .filter(|(entry, rules)| !empty_units.hold_back(self, &entry.view(), rules))
             .map(|(entry, rules)| Change::SetRuleAddressing { account: entry.id(), rules })
             .collect()
     }
 
     /// Returns the users whose addressing must change, with the planned one.
-    pub(super) fn pending_addressing(
+    fn pending_addressing(
         &self,
         accounts: AffectedAccounts,
     ) -> Vec<(AccountEntry, RuleAddressing)> {

@@ -30,7 +30,8 @@ pub struct RuleSet {
 #[derive(Debug, PartialEq, Eq)]
 enum Test {
     Everyone,
-    Unit(Vec<Rdn>),
+    /// The present and former names of a unit.
+    Unit(Vec<Vec<Rdn>>),
     Group(AccountId),
     Equals(RuleAttribute, String),
     Pattern(RuleAttribute, String),
@@ -38,7 +39,7 @@ enum Test {
 
 impl From<AccountRules> for RuleSet {
     fn from(stored: AccountRules) -> Self {
-        let tests = stored.rules.iter().map(|rule| Test::new(&rule.condition)).collect();
+        let tests = stored.rules.iter().map(Test::new).collect();
         Self { stored, tests }
     }
 }
@@ -71,7 +72,7 @@ impl RuleSet {
         };
         let is_met = |test: &Test| match test {
             Test::Everyone => true,
-            Test::Unit(unit) => !unit.is_empty() && entry.ends_with(unit),
+            Test::Unit(names) => names.iter().any(|name| !name.is_empty() && entry.ends_with(name)),
             Test::Group(group) => subject.groups.contains(group),
             Test::Equals(attribute, text) => value(*attribute) == Some(text),
             Test::Pattern(attribute, pattern) => {
@@ -84,10 +85,13 @@ impl RuleSet {
 }
 
 impl Test {
-    fn new(condition: &RuleCondition) -> Self {
-        match condition {
+    fn new(rule: &AccountRule) -> Self {
+        match &rule.condition {
             RuleCondition::Everyone => Self::Everyone,
-            RuleCondition::OrganisationalUnit(unit) => Self::Unit(folded_rdns(unit)),
+            RuleCondition::OrganisationalUnit(unit) => {
+                let names = std::iter::once(unit).chain(rule.former_unit_names());
+                Self::Unit(names.map(|name| folded_rdns(name)).collect())
+            }
             RuleCondition::Group(group) => Self::Group(*group),
             RuleCondition::Attribute { attribute, pattern } => {
                 let pattern = name::fold_whitespace(pattern);
@@ -117,7 +121,7 @@ impl RuleAttribute {
     }
 }
 
-fn folded_rdns(text: &str) -> Vec<Rdn> {
+pub(super) fn folded_rdns(text: &str) -> Vec<Rdn> {
     let rdns = dn::parse(text).unwrap_or_default().into_iter();
     rdns.map(|rdn| Rdn { value: name::fold(&rdn.value), ..rdn }).collect()
 }

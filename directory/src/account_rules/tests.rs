@@ -16,7 +16,9 @@ fn site_rules_of_earlier_releases_keep_their_text_and_need_no_feature() {
 fn everything_else_needs_the_feature() {
     let site = AccountRule::for_site(RuleCondition::OrganisationalUnit("DC=a".into()), "hq");
     let title = RuleCondition::Attribute { attribute: RuleAttribute::Title, pattern: "*".into() };
+    let id = UnitId { attribute: "entryuuid".into(), value: "1".into() };
     for rule in [
+        AccountRule { unit: Some(TrackedUnit { id, former_names: Vec::new() }), ..site.clone() },
         AccountRule::for_site(RuleCondition::Everyone, "hq"),
         AccountRule::for_site(title, "hq"),
         AccountRule { name: "Sales".into(), ..site.clone() },

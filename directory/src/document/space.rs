@@ -300,6 +300,8 @@ document_spaces! {
     /// The place of a mail folder among its siblings. Only stores hold this space. Key: owner, then
     /// folder id, 16 bytes each.
     FolderPosition: "folder position", "position of a folder", Account;
+    /// The [`crate::SupersededRules`] of a source. Key: source.
+    SupersededRules: "superseded rules", "list of superseded account rules", Source;
 }
 
 impl DocumentSpace {
@@ -320,7 +322,7 @@ impl DocumentSpace {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
-            || matches!(self, Self::RemovedEvent | Self::RetentionHistory)
+            || matches!(self, Self::RemovedEvent | Self::RetentionHistory | Self::SupersededRules)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
     }
 

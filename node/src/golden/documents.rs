@@ -166,6 +166,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::AddressHistory => vec![json::<directory::AddressHistory>("")],
         DocumentSpace::LostAddresses => vec![json::<directory::LostAddresses>("")],
         DocumentSpace::AccountSite => vec![json::<directory::AccountSite>("")],
+        DocumentSpace::SupersededRules => vec![json::<directory::SupersededRules>("")],
         DocumentSpace::SiteRules => vec![json::<directory::AccountRules>("")],
         DocumentSpace::RuleExceptions => vec![json::<directory::RuleExceptions>("")],
         DocumentSpace::StoreSite => vec![json::<directory::StoreSite>("")],

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::{
     SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes,
+    units::RuleUnits,
 };
 use crate::{
     SourceError,
@@ -75,12 +76,15 @@ impl SyncerInner {
         let selective = options.is_selective();
         let has_states = self.directory.supports(Feature::AccountStates);
         let lacks_states = has_states && !state.has_read_states && self.has_unknown_states(spec);
-        let mode = match caught_up || lacks_states {
+        let mut units = RuleUnits::new(&self.directory, spec);
+        let has_renamed_units = units.survey(&mut reader).await?;
+        let mode = match caught_up || lacks_states || has_renamed_units {
             true => SyncMode::Full,
             false => state.choose_mode(start, selective),
         };
         state.has_read_states = has_states && !lacks_states;
         if mode == SyncMode::Skip {
+            units.store().await?;
             return Ok(status);
         }
         if reader.server_changed() {
@@ -142,8 +146,8 @@ impl SyncerInner {
         let unresolved = std::mem::take(&mut plan.unresolved);
         let has_new_accounts = !plan.new.is_empty();
         let fetched_individually = if status.full { &[][..] } else { &refetched[..] };
-        self.propose(spec, &mut reader, (mode, fetched_individually), plan, &status.problem)
-            .await?;
+        let scope = (mode, fetched_individually);
+        self.propose(spec, (&mut reader, units), scope, plan, &status.problem).await?;
         indirect.publish(&self.directory, spec).await;
         state.indirect = indirect;
         if let Some(unlisted) = unlisted {
@@ -226,7 +230,7 @@ impl SyncerInner {
     async fn propose(
         self: &Arc<Self>,
         spec: &SourceSpec,
-        reader: &mut SourceReader,
+        (reader, mut units): (&mut SourceReader, RuleUnits<'_>),
         (mode, refetched): (SyncMode, &[ListedEntry]),
         plan: SyncPlan,
         problem: &str,
@@ -243,7 +247,10 @@ impl SyncerInner {
             let written = self.directory.change(super::actor(spec), change).await;
             written.map_err(|error| SourceError::WriteFailed(error.to_string()))?;
         }
+        // A unit may have been renamed while the entries were being read.
+        units.survey(reader).await?;
         let deferred_rules = self.directory.defer_account_rules().await;
+        units.store().await?;
         let mut new_mailboxes = NewMailboxes::new(&self.directory, spec.id, &plan);
         let mut mail: HashMap<_, _> = plan.mail.into_iter().map(|m| (m.account, m)).collect();
         for mut account in plan.changed.drain() {
@@ -262,6 +269,9 @@ impl SyncerInner {
             proposer.disable(id, cause).await?;
         }
         proposer.flush().await?;
+        if mode == SyncMode::Full {
+            units.settle().await?;
+        }
         drop(deferred_rules);
         let since = match mode {
             SyncMode::Incremental { since, .. } => Some(since),

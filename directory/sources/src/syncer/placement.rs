@@ -1,9 +1,6 @@
 //! Chooses the domains and stores for the new users and rooms of a sync.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
-};
+use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{
     Account, AccountId, AccountKind, Change, Directory, MailboxPlacer, RuleSet, RuleSubject,
@@ -24,14 +21,17 @@ pub(super) struct Placement {
 pub(super) struct NewMailboxes {
     directory: Directory,
     placer: MailboxPlacer,
-    rules: Arc<RuleSet>,
+    rules: RuleSet,
     /// The direct and nested members that each group of the rules has after the sync.
     members: HashMap<AccountId, HashSet<AccountId>>,
 }
 
 impl NewMailboxes {
     pub(super) fn new(directory: &Directory, source: SourceId, plan: &SyncPlan) -> Self {
-        let rules = directory.site_rules(source);
+        // A new account has the present name of its unit, and another unit may have a former one.
+        let mut rules = directory.site_rules(source).stored().clone();
+        rules.forget_former_unit_names();
+        let rules = RuleSet::from(rules);
         let mut members = HashMap::new();
         if !plan.new.is_empty() && rules.groups().next().is_some() {
             let planned: HashMap<_, _> =

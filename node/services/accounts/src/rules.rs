@@ -8,12 +8,9 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
-
 use posthouse_api_types::{AccountRulesView, InvalidField, UserRulesView};
 use posthouse_directory::{
-    AccountOrigin, AccountRules, AffectedAccounts, Change, Directory, RuleSet, RuleValue, SourceId,
-    SourceSpec,
+    AccountOrigin, AccountRules, Directory, RuleValue, SourceId, SourceSpec,
 };
 use uuid::Uuid;
 
@@ -30,7 +27,8 @@ pub fn get(directory: &Directory, source: SourceId) -> Result<AccountRulesView, 
     Ok(form::view(directory, directory.account_rules(source)?.stored()))
 }
 
-/// Replaces the rules of a source, and gives its users their domains and addresses.
+/// Replaces the rules of a source. The users of a large source get their domains, addresses and
+/// shorter retention periods after it has returned.
 pub async fn set(
     context: &AdminContext,
     source: &SourceSpec,
@@ -40,11 +38,7 @@ pub async fn set(
     let rules = form::parse(directory, source, input)?;
     check(directory, &rules)?;
     let text = format!("changed the account rules of the directory connection {}", source.name);
-    let changes = vec![Change::put_unless_default(source.id, &rules), Change::Audit(text)];
-    let accepted = directory.accept_retention(source.id, &Arc::new(RuleSet::from(rules.clone())));
-    directory.change(context.caller.actor.clone(), Change::All(changes)).await?;
-    directory.follow_account_rules(AffectedAccounts::All).await;
-    directory.store_retention_histories(accepted).await?;
+    directory.save_account_rules(context.caller.actor.clone(), source.id, &rules, text).await?;
     Ok(form::view(directory, &rules))
 }
 

@@ -30,7 +30,10 @@ pub(super) async fn apply(parts: NodeState) {
             watch = None;
         }
         let affected = watch.get_or_insert_with(|| RuleWatch::new(directory)).take_affected();
-        if affected.is_empty() {
+        if let Err(error) = directory.accept_retention().await {
+            watch = None;
+            fail_run(error);
+        } else if affected.is_empty() {
             job.keep_last_result();
         } else if let Err(error) = directory.apply_account_rules(affected).await {
             let is_refused = matches!(error, ChangeError::Refused(_));

@@ -178,8 +178,15 @@ fn preview(company: &Company) -> Result<Value> {
 /// Returns the figures of one changed entry. The CPU time is measured without polling. Its mean
 /// includes the key listings that follow changes.
 fn measure_changes(company: &Company) -> Result<[(&'static str, f64); 5]> {
-    company.call("PUT", &company.rules_path, Some(&rules("{given}.{surname}")))?;
-    // The pause also lets the leader's job finish its own pass over all users.
+    let rules = rules("{given}.{surname}");
+    company.call("PUT", &company.rules_path, Some(&rules))?;
+    wait(TIMEOUT, || {
+        let path = format!("{}?dry_run=true", company.rules_path);
+        let response = company.call("PUT", &path, Some(&rules))?;
+        ensure!(response["preview"]["total"] == 0, "the rules have not been applied to all users");
+        Ok(())
+    })?;
+    // The pause also lets the leader's job finish its last pass over all users.
     let isolated = company.latency(2 * CHANGES, LONG_PAUSE)?;
     let latencies = (0..CHANGES).map(|user| company.latency(user, PAUSE));
     let latency = median(latencies.collect::<Result<_>>()?);

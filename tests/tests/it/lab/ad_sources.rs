@@ -915,6 +915,35 @@ fn controller_rollback_removes_no_mailbox() {
 }
 
 #[test]
+fn rule_follows_its_unit_but_not_the_users_who_leave_it() {
+    lab::run_both(|lab| async move {
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        let directory = &fixture.directory;
+        let berlin = format!("OU=Berlin,{}", fixture.lab.base_dn);
+        let rule = AccountRule::for_site(RuleCondition::OrganisationalUnit(berlin.clone()), "hq");
+        let rules = AccountRules { default_site: None, rules: vec![rule] };
+        let changes = vec![Change::SetLevel(LEVEL), Change::put(fixture.source, &rules)];
+        directory.change(actor(), Change::All(changes)).await?;
+        fixture.sync().await?;
+
+        let add = |name: &str| AdminOp::AddOu { name: name.into() };
+        let to = |name: &str, ou: &str| AdminOp::Move { name: name.into(), ou: ou.into() };
+        let germany = format!("OU=Germany,{}", fixture.lab.base_dn);
+        for (operations, is_matched) in [
+            (vec![add("Germany"), to(&berlin, "OU=Germany"), add("Berlin")], true),
+            (vec![add("Europe"), to(&germany, "OU=Europe")], true),
+            (vec![to("dave", "OU=Berlin")], false),
+        ] {
+            fixture.admin(&operations).await?;
+            let (dave, rules) = (fixture.user("dave")?, directory.site_rules(fixture.source));
+            let outcome = directory.outcome_under(&dave, &rules)?;
+            ensure!(outcome.site().is_some() == is_matched, "{operations:?}: {rules:?}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn site_rules_select_the_stores_of_new_users_and_rooms() {
     lab::run_both(|lab| async move {
         let fixture = SyncFixture::open(lab, |_| {}).await?;

@@ -83,7 +83,10 @@ pub(super) fn parse(
     source: &SourceSpec,
     input: &AccountRulesView,
 ) -> Result<AccountRules, InvalidField> {
-    parse_list(&input.default_site, &input.rules, |rule| parse_rule(directory, source, rule))
+    let mut rules =
+        parse_list(&input.default_site, &input.rules, |rule| parse_rule(directory, source, rule))?;
+    rules.keep_units_of(directory.site_rules(source.id).stored());
+    Ok(rules)
 }
 
 /// Parses each rule with `parse`, and names the rule in an error.
@@ -131,6 +134,7 @@ fn parse_rule(
         retention: input.retention.clone().map(parse_retention).transpose()?,
         device_policy: input.device_policy.map(check_device_policy).transpose()?,
         disclaimer: input.disclaimer.as_ref().map(parse_disclaimer).transpose()?,
+        unit: None,
     };
     match rule.site.is_some() || rule.sets_user_values() {
         true => Ok(rule),

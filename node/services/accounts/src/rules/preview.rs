@@ -20,6 +20,8 @@ use crate::{AccountError, AdminContext, account};
 const MAX_PAGE_SIZE: usize = 1_000;
 /// The number of users that a warning names.
 const MAX_NAMES: usize = 5;
+const FORMER_PERIODS: &str = "longer former retention periods stay in force for leavers, and for \
+    users whose group, entry or domain has changed in the last 30 days";
 
 /// Compares the stored rules of a source with `input`, for all of its users and rooms. It returns
 /// `limit` of the accounts that would change, from `offset`.
@@ -64,6 +66,9 @@ pub fn preview(
     warnings.extend(problems::unmatched(&proposed, |index| matches.get(index) == Some(&0)));
     warnings.extend(limited_templates(directory, &proposed));
     warnings.extend(consequences(&comparison.blocked, shorter_retention));
+    if shorter_retention > 0 {
+        warnings.push(FORMER_PERIODS.to_owned());
+    }
     let counts = counts.into_iter().map(|(value, accounts)| RuleChangeCount { value, accounts });
     let (accounts, counts) = (accounts.len(), counts.collect());
     Ok(AccountRulesPreview { items, total, accounts, counts, matches, shorter_retention, warnings })

@@ -32,7 +32,7 @@ pub(super) fn unmatched(rules: &RuleSet, is_unmatched: impl Fn(usize) -> bool) -
     let unmatched = numbered.filter(|(_, number)| is_unmatched(number - 1));
     let describe = |(rule, number): (&AccountRule, usize)| match &rule.condition {
         RuleCondition::OrganisationalUnit(unit) => {
-            format!("rule {number}: no account is in {unit}; it may have been renamed or moved")
+            format!("rule {number}: no account is in {unit}")
         }
         _ => format!("rule {number}: no account matches"),
     };

@@ -389,9 +389,6 @@ async fn misplaced_mailboxes_move_only_within_the_schedule() {
         assert_eq!(due_moves(directory, &actor()).len(), expected, "{times}");
         assert!(stranded(directory).is_empty());
     }
-    company.set(json!([{"kind": "ou", "value": "OU=Gone,DC=ad,DC=test", "site": "main"}])).await;
-    assert_eq!((due_moves(directory, &actor()).len(), stranded(directory)), (0, vec![id(1)]));
-    company.set(json!([])).await;
     node.change(Change::All(due_moves(directory, &actor()))).await;
     assert!(due_moves(directory, &actor()).is_empty());
 }
@@ -558,31 +555,44 @@ async fn only_an_administrator_shortens_retention_at_once() {
 }
 
 #[tokio::test]
-async fn users_of_a_renamed_unit_keep_their_domain_and_addresses() {
-    for (value, setting, ruled) in [
-        ("domain", json!(OTHER.0), "u1@other.test".to_owned()),
-        ("addresses", json!(["sales-{name}"]), address("sales-u1")),
-    ] {
-        let company = Company::start().await;
-        company.sync((1..=8).map(|one| company.user_in(one, "Sales")).collect()).await;
-        let rule = json!({"kind": "ou", "value": "OU=Sales,DC=ad,DC=test", value: setting});
-        company.set(json!([rule, {"kind": "everyone", "addresses": ["{name}"]}])).await;
-        company.sync(vec![company.user_in(2, "Staff")]).await;
-        assert_eq!(company.primary(2), address("u2"), "one user is transferred");
-        let removed = (id(3), SourceState::Removed.reason().to_owned());
-        company.node.change(company.batch(Vec::new(), vec![removed])).await;
+async fn users_who_all_leave_a_unit_lose_its_values() {
+    let company = Company::start().await;
+    company.sync((1..=8).map(|one| company.user_in(one, "Sales")).collect()).await;
+    company
+        .set(json!([{"kind": "ou", "value": "OU=Sales,DC=ad,DC=test", "domain": OTHER.0}]))
+        .await;
+    assert_eq!(company.account(1).domain, OTHER);
+    company.sync((1..=8).map(|one| company.user_in(one, "Trade")).collect()).await;
+    assert_eq!(company.account(1).domain, company.node.domain);
+}
 
-        company.sync([1, 4, 5, 6, 7, 8].map(|one| company.user_in(one, "Trade")).into()).await;
-        company.sync(vec![company.user_in(1, "Trade")]).await;
-        assert_eq!(company.primary(1), ruled);
-        assert_eq!(problems(&company.node.directory, &company.source).len(), 1);
-
-        let rule = json!({"kind": "ou", "value": "OU=Staff,DC=ad,DC=test", value: setting});
-        company.set(json!([rule, {"kind": "everyone", "addresses": ["{name}"]}])).await;
-        assert_eq!(company.primary(1), address("u1"), "the rule is changed");
-        company.sync(vec![company.user_in(2, "Trade")]).await;
-        assert_eq!(company.primary(2), address("u2"), "the only user is transferred");
+#[tokio::test]
+async fn saves_for_a_large_source_leave_the_work_to_the_next_run() {
+    let company = Company::start().await;
+    let directory = &company.node.directory;
+    company.sync(vec![company.user(1, "Anna", "Berg")]).await;
+    company.set(json!([{"kind": "everyone", "retention": {"all": 3650}}])).await;
+    let filler = |number: u16| {
+        let (name, key) = (format!("f{number}"), number.to_be_bytes().to_vec());
+        let dn = format!("CN={name},DC=ad,DC=test");
+        let origin = AccountOrigin::Mapped { source: company.source.id, key, dn };
+        Account { id: AccountId(new_id()), name, origin, ..company.group(20, &[]) }
+    };
+    for batch in 0..4 {
+        company.sync((batch * 500..(batch + 1) * 500).map(filler).collect()).await;
     }
+    for days in [365, 90] {
+        let rule =
+            json!({"kind": "everyone", "retention": {"all": days}, "addresses": ["{given}"]});
+        company.set(json!([rule])).await;
+    }
+    let state = || (company.primary(1), directory.retention(id(1)).unwrap().all);
+    assert_eq!(state(), (address("u1"), Some(3650)));
+
+    directory.accept_retention().await.unwrap();
+    directory.apply_account_rules(AffectedAccounts::All).await.unwrap();
+    assert_eq!(state(), (address("anna"), Some(90)));
+    assert!(!directory.contains::<posthouse_directory::SupersededRules>(company.source.id));
 }
 
 #[tokio::test]

@@ -83,7 +83,9 @@ fn with_sites(stored: &AccountRules, sites: &AccountRules) -> AccountRules {
         }
     }
     rules.extend(rest.iter().filter_map(without_site));
-    AccountRules { default_site: sites.default_site.clone(), rules }
+    let mut edited = AccountRules { default_site: sites.default_site.clone(), rules };
+    edited.keep_units_of(stored);
+    edited
 }
 
 /// Describes the rules whose groups cannot match.

@@ -24,22 +24,6 @@ fn is_in_use(directory: &Directory, account: AccountId) -> bool {
     directory.entry(account).is_some_and(|entry| entry.view().state.is_in_use())
 }
 
-/// Returns the accounts whose mailboxes are in the site of a rule with an empty organisational unit.
-/// The unit may have been renamed, which must not move the mailboxes of a whole department.
-fn held_back(directory: &Directory) -> HashSet<AccountId> {
-    let mut held = HashSet::new();
-    for source in directory.sources() {
-        let rules = directory.site_rules(source.id);
-        for index in directory.empty_unit_rules(source.id, &rules) {
-            let site = rules.stored().rules.get(index).and_then(|rule| rule.site.as_ref());
-            let Some(site) = site else { continue };
-            let ids = directory.accounts_of(source.id).into_iter().map(|entry| entry.id());
-            held.extend(ids.filter(|id| directory.mailbox_site(*id).as_ref() == Some(site)));
-        }
-    }
-    held
-}
-
 /// Returns the changes that queue the moves that are due now. Within the schedule, it examines all
 /// accounts. The mailboxes of disabled accounts stay where they are.
 pub fn due_moves(directory: &Directory, actor: &Actor) -> Vec<Change> {
@@ -53,13 +37,11 @@ pub fn due_moves(directory: &Directory, actor: &Actor) -> Vec<Change> {
     let recent =
         moves.iter().filter(|it| Duration::from_millis(now.0.abs_diff(it.changed.0)) < PAUSE);
     let recent: HashSet<_> = recent.map(|one| one.account).collect();
-    let held = held_back(directory);
     let mut survey = Survey::new(directory);
     let due = survey.misplaced().into_iter().filter_map(|mailbox| {
         let account = AccountId(mailbox.id);
         let is_due = mailbox.state == State::Misplaced
             && !recent.contains(&account)
-            && !held.contains(&account)
             && is_in_use(directory, account);
         let to = is_due.then(|| survey.placer.place_in(&mailbox.site)).flatten()?;
         queue_move(directory, actor, account, to)
@@ -71,11 +53,10 @@ pub fn due_moves(directory: &Directory, actor: &Actor) -> Vec<Change> {
 /// not move. It examines all accounts.
 pub fn stranded(directory: &Directory) -> Vec<AccountId> {
     let has_schedule = is_open(directory).is_some();
-    let held = held_back(directory);
     let mailboxes = Survey::new(directory).misplaced().into_iter();
     let stranded = mailboxes.filter(|mailbox| match mailbox.state {
         State::NoStore => true,
-        State::Misplaced => !has_schedule || held.contains(&AccountId(mailbox.id)),
+        State::Misplaced => !has_schedule,
         State::InSite | State::Moving => false,
     });
     stranded.map(|mailbox| AccountId(mailbox.id)).filter(|id| is_in_use(directory, *id)).collect()
