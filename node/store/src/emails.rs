@@ -368,7 +368,7 @@ pub struct CreatedEmail {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailSummary {
     /// The threading keys: a hash of the Message-ID and of each of up to ten references, each
-    /// combined with the base subject.
+    /// combined with the base subject, and up to three keys for earlier forms of an edited subject.
     pub links: Vec<i64>,
     /// See [`Email::preview`].
     pub preview: String,

@@ -50,7 +50,7 @@ pub fn search(message: &[u8]) {
 /// must be a single line.
 pub fn gist(message: &[u8]) {
     let gist = crate::read::emails::summary::summarise(message);
-    assert!(gist.links.len() <= 11 && gist.preview.chars().count() <= crate::Email::MAX_PREVIEW);
+    assert!(gist.links.len() <= 14 && gist.preview.chars().count() <= crate::Email::MAX_PREVIEW);
     assert!(!gist.preview.contains(char::is_control), "{:?}", gist.preview);
 }
 

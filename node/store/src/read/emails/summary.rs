@@ -17,6 +17,10 @@ use crate::{
 
 /// The number of references that are used for threading: the first and the most recent ones.
 const MAX_REFERENCES: usize = 10;
+/// The number of earlier forms of an edited subject that are used for threading.
+const MAX_EARLIER_SUBJECTS: usize = 3;
+/// The punctuation with which people append a remark to a subject.
+const REMARK_STARTS: [&str; 10] = [" -", " –", " —", " (", " [", " /", " |", ", ", ": ", "!"];
 /// The length of the prefix of a text in which the preview is sought.
 const MAX_PREVIEW_SOURCE_BYTES: usize = 256 << 10;
 /// The reply and forward prefixes that clients use in languages other than English.
@@ -107,13 +111,42 @@ fn threading_keys(message: &[u8], structure: &MessageStructure) -> Vec<i64> {
     }
     let subject =
         fold_for_threading(&decode_words(envelope.subject.as_deref().unwrap_or_default()));
-    // Spaces are ignored, because some clients fold long subjects at different positions.
-    let subject = blake3::hash(base_subject(&subject).replace(' ', "").as_bytes());
-    let link = |id: &[u8]| {
-        let hash = blake3::keyed_hash(subject.as_bytes(), id);
-        i64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    let base = subject_hash(base_subject(&subject));
+    let known = ids.iter().filter(|id| ***id != [0; HASH_LEN]);
+    let mut keys: Vec<i64> = known.map(|id| threading_key(&base, id)).collect();
+    // Every message of a conversation has the key of its first reference.
+    if let Some(root) = ids.get(1) {
+        let earlier = earlier_subjects(&subject).into_iter().map(subject_hash);
+        keys.extend(earlier.filter(|one| *one != base).map(|one| threading_key(&one, root)));
+    }
+    keys
+}
+
+/// Spaces are ignored, because some clients fold long subjects at different positions.
+fn subject_hash(subject: &str) -> blake3::Hash {
+    blake3::hash(subject.replace(' ', "").as_bytes())
+}
+
+fn threading_key(subject: &blake3::Hash, id: &[u8]) -> i64 {
+    let hash = blake3::keyed_hash(subject.as_bytes(), id);
+    i64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
+/// Returns what the subject of a reply may have been before its author put words in front of the
+/// reply prefix or appended a remark, as in "urgent re: order 7 - still waiting".
+fn earlier_subjects(subject: &str) -> Vec<&str> {
+    let is_prefix = |colon: &usize| {
+        let word = subject[..*colon].rsplit(|c: char| !c.is_alphanumeric()).next();
+        word.is_some_and(|word| word == "re" || REPLY_PREFIXES.contains(&word))
     };
-    ids.into_iter().filter(|id| **id != [0; HASH_LEN]).map(link).collect()
+    let Some(colon) = subject.match_indices(':').map(|(at, _)| at).find(is_prefix) else {
+        return Vec::new();
+    };
+    let rest = base_subject(subject[colon + 1..].trim_start()).trim();
+    let starts_remark = |at: &usize| REMARK_STARTS.iter().any(|one| rest[*at..].starts_with(one));
+    let ends = rest.char_indices().rev().map(|(at, _)| at).filter(starts_remark);
+    let shortened = ends.filter(|end| *end > 0).map(|end| &rest[..end]);
+    std::iter::once(rest).chain(shortened).take(MAX_EARLIER_SUBJECTS).collect()
 }
 
 fn base_subject(mut subject: &str) -> &str {

@@ -26,6 +26,23 @@ fn threads_require_shared_id_and_subject_and_never_merge() {
 }
 
 #[test]
+fn reply_with_additions_to_its_subject_stays_in_the_thread() {
+    for (subject, references, is_joined) in [
+        ("URGENT Re: Case 7 - still waiting", &["root"][..], true),
+        ("Dringend: AW: Case 7", &["root"], true),
+        ("Re: Case 7 (second reminder)", &["root", "unknown"], true),
+        ("Re: Case 7, please answer!", &["root"], true),
+        ("Re: Case 71", &["root"], false),
+        ("Re: Lunch - Case 7", &["root"], false),
+        ("URGENT Re: Case 7 - still waiting", &["unknown"], false),
+    ] {
+        let messages = [message("root", "Case 7", &[]), message("reply", subject, references)];
+        let emails = TestBench::with_ada().append_emails("INBOX", &messages);
+        assert_eq!(emails[0].thread == emails[1].thread, is_joined, "{subject}");
+    }
+}
+
+#[test]
 fn full_thread_overflows_into_new_thread() {
     let mut bench = TestBench::with_ada();
     let texts: Vec<_> = (0..205).map(|at| message(&at.to_string(), "Long", &["root"])).collect();
