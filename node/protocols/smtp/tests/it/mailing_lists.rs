@@ -276,7 +276,9 @@ async fn forged_from_is_held_and_a_moderator_decides_once_by_replying() {
     site.send(MEMBER, LIST, "second", "").await;
     assert_eq!((site.sent().len(), site.subjects("ben").await.len()), (0, 0));
     let requests = site.server.inbox("anna").await;
-    assert!(requests[0].contains("may be forged") && requests[0].contains("> How are you?"));
+    assert!(requests[0].contains("may be forged") && requests[0].contains("| How are you?"));
+    let subjects = ["first", "second"].map(|post| format!("Approval required for {LIST}: {post}"));
+    assert_eq!(site.subjects("anna").await, subjects);
 
     let approve = reply_address(&requests[0]);
     site.send(PAL, approve, "Out of office", "Auto-Submitted: auto-replied\r\n").await;

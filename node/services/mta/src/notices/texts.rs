@@ -386,11 +386,11 @@ texts! {
          Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
          Sie können auch hier entscheiden: {url}";
     ListModerate "list.approval.post":
-        "A post to {list} awaits your decision.\n\n\
+        "A post from {address} to {list} awaits your decision.\n\n\
          To approve the post, reply with \"Yes\".\n\
          To reject it, send any message to {reject}\nYou can also read it and decide here: {url}\n\n\
          From: {address}\nSubject: {subject}\n\n{text}",
-        "Ein Beitrag für {list} wartet auf Ihre Entscheidung.\n\n\
+        "Ein Beitrag von {address} für {list} wartet auf Ihre Entscheidung.\n\n\
          Zum Freigeben des Beitrags antworten Sie mit „Ja“.\n\
          Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
          Sie können ihn auch hier lesen und entscheiden: {url}\n\n\

@@ -168,7 +168,7 @@ async fn postmaster_stands_in_for_missing_moderators_members_and_folders() {
     site.spool(KIM, &address, &message(KIM, "for the folder", "")).await;
     assert_eq!(
         site.subjects("anna").await,
-        ["Approval required for news@example.test", "for the folder"]
+        ["Approval required for news@example.test: for nobody", "for the folder"]
     );
 }
 

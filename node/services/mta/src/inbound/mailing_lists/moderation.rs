@@ -103,8 +103,9 @@ impl MailingLists {
         let preview = self.mta.env.blocking(move || HeldPreview::new(&message.0)).await;
         let HeldPreview { text, attachments } = preview.map_err(unavailable)?;
         let lines = text.lines().take(QUOTED_LINES);
+        // Clients fold lines that start with ">", but the moderator has to read these.
         let mut quote: String =
-            lines.flat_map(|line| ["> ".into(), defang(line), "\n".into()]).collect();
+            lines.flat_map(|line| ["| ".into(), defang(line), "\n".into()]).collect();
         let texts = list.texts();
         for name in attachments {
             quote.push('\n');
@@ -117,6 +118,7 @@ impl MailingLists {
         }
         let values = [("address", &*author), ("subject", &subject), ("text", &quote)];
         let notice = Notice::new(Text::ListApprovalSubject, Text::ListModerate, &values)
+            .about(&subject)
             .quoting(&mail.message.0);
         self.send(list, trigger, &list.moderators(), notice.confirming(&token)).await?;
         if let Some(author) = mail.notified_author().filter(|_| list.options.notify_pending) {

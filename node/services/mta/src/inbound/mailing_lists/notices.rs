@@ -60,16 +60,22 @@ pub(super) struct Notice<'a> {
     /// The token of the request that a reply confirms.
     pub(super) token: Option<&'a str>,
     is_private: bool,
+    /// Follows the subject, so that requests of one kind can be told apart.
+    topic: &'a str,
 }
 
 impl<'a> Notice<'a> {
     pub(super) fn new(subject: Text, text: Text, values: &'a [(&'a str, &'a str)]) -> Self {
-        Self { subject, text, values, token: None, is_private: false }
+        Self { subject, text, values, token: None, is_private: false, topic: "" }
     }
 
     /// Makes the notice private if the post that it quotes is.
     pub(super) fn quoting(self, post: &[u8]) -> Self {
         Self { is_private: posthouse_mime::privacy::is_private(post), ..self }
+    }
+
+    pub(super) fn about(self, topic: &'a str) -> Self {
+        Self { topic, ..self }
     }
 
     pub(super) fn confirming(self, token: &'a str) -> Self {
@@ -138,13 +144,17 @@ impl MailingLists {
         let common = [("list", list.address.as_str()), ("url", &url), ("reject", &reject)];
         let values = [&common, notice.values].concat();
         let owner = list.service_address("owner");
+        let mut subject = texts.format(notice.subject, &values);
+        if !notice.topic.is_empty() {
+            subject = format!("{subject}: {}", notice.topic);
+        }
         let message = Notification {
             host: &self.mta.host,
             id: trigger.delivery.0,
             at: self.mta.env.clock.now(),
             from: &owner,
             to: if let [only] = to { only } else { &owner },
-            subject: &texts.format(notice.subject, &values),
+            subject: &subject,
             text: &texts.format(notice.text, &values),
         }
         .build();
