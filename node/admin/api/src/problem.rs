@@ -257,7 +257,9 @@ impl From<AccessError> for Problem {
         let remedy = match error {
             AccessError::NotDelegate => return Self::not_found("delegate or member"),
             AccessError::Owner => "",
-            AccessError::NotAnAccount => "Specify individual users or groups.",
+            AccessError::NotAnAccount | AccessError::SharedMailbox => {
+                "Specify individual users or groups."
+            }
             AccessError::TooManyShares => "Share it with a group instead of individual users.",
             AccessError::WholeMailbox => {
                 "Grant at least that access to each folder, or reduce that share first."

@@ -79,7 +79,7 @@ fn no_user(text: String) -> Error {
 fn refused(error: AccessError) -> Error {
     match error {
         AccessError::Owner => SELF,
-        AccessError::NotAnAccount => NO_USER,
+        AccessError::NotAnAccount | AccessError::SharedMailbox => NO_USER,
         AccessError::WholeMailbox => WHOLE_MAILBOX,
         AccessError::NotDelegate => NOT_DELEGATE,
         AccessError::TooManyShares | AccessError::TooManyDelegates => TOO_MANY,

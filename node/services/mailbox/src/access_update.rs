@@ -12,6 +12,8 @@ pub enum AccessError {
     Owner,
     #[error("a delegate cannot be everyone or a whole domain")]
     NotAnAccount,
+    #[error("a shared mailbox cannot be a delegate")]
+    SharedMailbox,
     #[error("the user or group is not a delegate")]
     NotDelegate,
     #[error("the folder is already shared with the maximum of {} users and groups", Share::MAX)]
@@ -62,10 +64,12 @@ impl<'a> AccessUpdate<'a> {
         if self.grantee == self.owner {
             return Err(AccessError::Owner);
         }
-        if self.directory.account(self.grantee).is_none() {
-            return Err(AccessError::NotAnAccount);
-        }
+        let grantee = self.directory.account(self.grantee).ok_or(AccessError::NotAnAccount)?;
         let all = self.directory.delegates_of(self.owner);
+        // Nobody signs in as a shared mailbox, and its members do not inherit its rights.
+        if grantee.is_shared_mailbox() && !all.contains(&self.grantee) {
+            return Err(AccessError::SharedMailbox);
+        }
         if all.len() >= Delegate::MAX && !all.contains(&self.grantee) {
             return Err(AccessError::TooManyDelegates);
         }

@@ -242,6 +242,15 @@ async fn delegate_access_changes_the_delegation_and_its_shares_together() {
         assert!(directory.acts_for(berta, owner) && directory.sees_private_items(berta, owner));
     }
 
+    let shared = json!({"name": "support"});
+    send(&mut node.command_line(), "POST shared-mailboxes", shared, 201).await;
+    for (who, reason) in [("berta", "already a delegate"), ("support", "a shared mailbox")] {
+        let wanted = permissions(json!("write"), Value::Null, "both");
+        let body = json!({"who": who, "permissions": wanted, "only_new": true});
+        let refusal = send(&mut anna, PUT, body, 422).await;
+        assert!(refusal["message"].to_string().contains(reason), "{refusal}");
+    }
+
     node.change(Share::set(owner, Share::ALL, berta, Some(ShareAccess::Read))).await;
     let before = get(&mut anna, "session/delegate-access").await;
     assert_eq!(before[0]["permissions"]["tasks"], "read");

@@ -66,6 +66,8 @@ pub(crate) struct DelegateAccessInput {
     who: String,
     /// The permissions, which replace the current ones.
     permissions: DelegatePermissions,
+    /// Whether to refuse the request if the user or group is already a delegate.
+    only_new: Option<bool>,
 }
 
 impl DelegatePermissions {
@@ -130,9 +132,13 @@ async fn set_delegate_access(
 ) -> Result<StatusCode, Problem> {
     let home = MailboxAccess::for_owner(&caller)?;
     // An existing delegate may be hidden from the address book.
-    let existing = context.directory.delegates_of(home.owner.id);
-    let existing = existing.into_iter().find(|id| id.0.to_string() == input.who);
+    let all = context.directory.delegates_of(home.owner.id);
+    let existing = all.iter().copied().find(|id| id.0.to_string() == input.who);
     let delegate = existing.map_or_else(|| find_delegate(&context, &home, &input.who), Ok)?;
+    if input.only_new == Some(true) && all.contains(&delegate) {
+        let problem = Problem::invalid("who", "the user or group is already a delegate");
+        return Err(problem.remedy("Select the name in the list to change the permissions."));
+    }
     let access = DelegateAccess::load(&context.directory, &context.stores, home.owner.id).await?;
     access.grant(delegate, &input.permissions.into_change()?)?.apply(home.actor, None).await?;
     Ok(StatusCode::NO_CONTENT)

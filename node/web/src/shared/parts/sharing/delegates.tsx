@@ -122,10 +122,8 @@ function DelegateEditor({
   const find = (all: Delegate[]): object | undefined =>
     inputOf(all.find((one) => one.who.id === delegate?.who.id));
   const base = useBase(inputOf(delegate), { list: { path: "/session/delegate-access", find } });
-  const save = useChange(
-    () => api("put", "/session/delegate-access", { body: { who, permissions }, base }),
-    close,
-  );
+  const body = { who, permissions, ...(!delegate && { only_new: true }) };
+  const save = useChange(() => api("put", "/session/delegate-access", { body, base }), close);
   const removal = delegate && <RemoveDelegate who={delegate.who} onRemoved={close} />;
   return (
     <Editor
