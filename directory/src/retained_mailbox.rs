@@ -35,6 +35,8 @@ pub struct RetainedMailbox {
     pub groups: Vec<AccountId>,
     #[serde(with = "NamedPerson")]
     pub person: Person,
+    /// Whether the account was a shared mailbox, as which it is then restored.
+    pub is_shared_mailbox: bool,
 }
 
 /// Encodes a [`Person`] with named fields. Its own encoding borrows its texts, which fails for JSON

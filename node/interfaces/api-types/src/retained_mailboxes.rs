@@ -33,6 +33,9 @@ pub struct RetainedMailboxView {
     /// user had.
     #[serde(default)]
     pub changeable: bool,
+    /// Whether the account was a shared mailbox, as which it is then restored.
+    #[serde(default)]
+    pub shared_mailbox: bool,
     /// The transfer in progress, if any.
     pub successor: Option<MailboxTransferView>,
 }

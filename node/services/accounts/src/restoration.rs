@@ -28,6 +28,9 @@ pub async fn restore(
         input.account.name.trim().to_lowercase() == former.name && Some(domain) == former.domain;
     let mut changes = retained::reattach_changes(&context.directory, id, &label);
     let mut omitted = Vec::new();
+    if former.is_shared_mailbox && input.password.take().is_some() {
+        omitted.push("the password: a shared mailbox has none".to_owned());
+    }
     if is_same_person.unwrap_or(has_same_name) {
         omitted.extend(restore_addresses(context, former, domain, &mut input.account));
         if account::validate_person(&input.person)? == Person::default() {
@@ -46,7 +49,7 @@ pub async fn restore(
     }
     // Even the same person must not inherit a forward or a device that nobody has reviewed.
     MailboxDocuments::new(&context.directory, &context.stores, id).clear().await?;
-    Ok((users::recreate(context, input, id, changes).await?, omitted))
+    Ok((users::recreate(context, input, (id, former), changes).await?, omitted))
 }
 
 /// Adds the former addresses that are still free, and returns the others with the reason.

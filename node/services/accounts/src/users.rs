@@ -9,7 +9,7 @@ use posthouse_api_types::UserInput;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, Delegate, Directory,
-    DomainId, MailLimits, Rights, StoreId, User,
+    DomainId, MailLimits, RetainedMailbox, Rights, StoreId, User,
 };
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
@@ -163,6 +163,13 @@ pub struct PlannedUser {
     must_change_password: bool,
 }
 
+impl PlannedUser {
+    fn make_shared_mailbox(&mut self) {
+        self.draft.account.state = AccountState::SharedMailbox;
+        self.password = None;
+    }
+}
+
 /// Validates a new user as far as is possible without writing, including the directory's own
 /// checks. Also returns the addresses at which the user will receive mail.
 pub async fn plan(
@@ -230,8 +237,7 @@ pub async fn create_shared_mailbox(
     groups: &[String],
 ) -> Result<Arc<Account>, AccountError> {
     let mut planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
-    planned.draft.account.state = AccountState::SharedMailbox;
-    planned.password = None;
+    planned.make_shared_mailbox();
     let (account, changes) = finalise(context, planned).await?;
     put_new(context, account, changes).await
 }
@@ -241,11 +247,14 @@ pub async fn create_shared_mailbox(
 pub async fn recreate(
     context: &AdminContext,
     input: UserInput,
-    id: AccountId,
+    (id, former): (AccountId, &RetainedMailbox),
     extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, AccountError> {
     let mut planned = plan(context, input, &[], &mut GroupCache::default()).await?.0;
     planned.draft.account.id = id;
+    if former.is_shared_mailbox {
+        planned.make_shared_mailbox();
+    }
     // Any remaining sessions of the removed user must not become valid again.
     context.auth.sign_out(context.caller.actor.clone(), id).await?;
     let (account, changes) = finalise(context, planned).await?;

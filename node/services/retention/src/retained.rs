@@ -44,6 +44,7 @@ pub fn record(directory: &Directory, account: &Account, rights: Rights) -> Retai
         assigned_addresses: account.addresses.clone(),
         groups: local_groups_of(directory, account.id),
         person: account.user().map(|user| user.person.clone()).unwrap_or_default(),
+        is_shared_mailbox: account.is_shared_mailbox(),
     }
 }
 

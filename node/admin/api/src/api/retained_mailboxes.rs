@@ -91,6 +91,7 @@ async fn view(
         mail: retained.label(id),
         changeable: permissions::check_can_open_retained(&caller.administrator(), &retained)
             .is_ok(),
+        shared_mailbox: retained.is_shared_mailbox,
         name: retained.name,
         display_name: retained.display_name,
         domain: retained.domain.map(|domain| domain.0),
@@ -202,7 +203,7 @@ pub(crate) struct RestoreParams {
 }
 
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
-/// contacts.
+/// contacts. A former shared mailbox becomes a shared mailbox without members.
 #[operation(POST "/retained-mailboxes/{id}/user", ChangeAccounts, tag = "retention",
     responses((status = 201, body = UserView)))]
 async fn reconnect_retained_mailbox(

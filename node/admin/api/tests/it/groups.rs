@@ -164,6 +164,20 @@ async fn deleted_user_is_restored_without_editing_dynamic_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleted_shared_mailbox_is_restored_as_a_shared_mailbox() {
+    let (node, mut admin) = started().await;
+    let info = ok(&mut admin, "POST", "shared-mailboxes", json!({"name": "info"})).await;
+    let removal = admin.send("DELETE", &format!("/api/v1/{}", path("users", &info)), None).await;
+    assert!(removal.status.is_success(), "{}", removal.text());
+
+    let restore = format!("{}/user", path("retained-mailboxes", &info));
+    let body = json!({"name": "info", "password": "plum orbit canyon fiddle"});
+    let restored = ok(&mut admin, "POST", &restore, body).await;
+    assert_eq!(restored["not_restored"], json!(["the password: a shared mailbox has none"]));
+    assert!(node.context.directory.account(id(&info)).unwrap().is_shared_mailbox());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_list_and_export_follow_the_filters() {
     let (node, mut admin) = started().await;
     let directory = &node.context.directory;

@@ -79,7 +79,7 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
       <Tabs value={tab} onChange={setTab} keepMounted={false}>
         <Tabs.List>
           <Tabs.Tab value="give">{t("Transfer")}</Tabs.Tab>
-          <Tabs.Tab value="revive">{t("Restore user")}</Tabs.Tab>
+          <Tabs.Tab value="revive">{kept.shared_mailbox ? t("Restore shared mailbox") : t("Restore user")}</Tabs.Tab>
           <Tabs.Tab value="read">{t("View messages")}</Tabs.Tab>
           <Tabs.Tab value="bin">{t("Recoverable items")}</Tabs.Tab>
           <Tabs.Tab value="export">{t("Export")}</Tabs.Tab>
@@ -132,11 +132,13 @@ function Revive({ kept, done }: { kept: Kept; done: () => void }) {
   }
   return (
     <Stack>
-      <Text size="sm">{t("This creates a local user with the existing mailbox. Rights, rules and devices are not restored.")}</Text>
+      <Text size="sm">{kept.shared_mailbox
+        ? t("This creates a shared mailbox with the existing contents. Add its members and rules again afterwards.")
+        : t("This creates a local user with the existing mailbox. Rights, rules and devices are not restored.")}</Text>
       <Checkbox label={t("Restore the addresses, groups and contact details")} checked={samePerson} onChange={(e) => setSamePerson(e.currentTarget.checked)} />
       <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel={t("Username")} />
-      <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
-      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>{t("Restore user")}</Button></Group>
+      {!kept.shared_mailbox && <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />}
+      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>{kept.shared_mailbox ? t("Restore shared mailbox") : t("Restore user")}</Button></Group>
       <ProblemAlert error={make.error} />
       {takeOver.dialog}
     </Stack>
