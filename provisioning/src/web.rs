@@ -28,7 +28,7 @@ pub use restorer::{RestoreProgress, Restorer};
 use session::{LoginResult, SetupSession};
 use types::{
     ChecksRequest, CodeRequest, DirectoryRequest, DoneResponse, InviteCodeResponse, JoinRequest,
-    ProbeRequest, ProbeResponse, SetupRequest, StateResponse,
+    PasswordRequest, ProbeRequest, ProbeResponse, SetupRequest, StateResponse,
 };
 
 /// The maximum size of a request body, in bytes.
@@ -122,6 +122,7 @@ pub fn router(setup: Arc<WebSetup>) -> Router {
         .route("/api/v1/setup", get(get_state))
         .route("/api/v1/setup/code", post(submit_code))
         .route("/api/v1/setup/checks", post(run_checks))
+        .route("/api/v1/setup/password-check", post(check_password))
         .route("/api/v1/setup/directory-test", post(test_directory))
         .route("/api/v1/setup/directory-look", post(probe_directory_join))
         .route("/api/v1/setup/apply", post(apply_answers))
@@ -268,6 +269,21 @@ async fn run_checks(
     authorise(&setup, &headers)?;
     let checks = setup.checker.run(&request.host, &request.mail_domain).await;
     Ok(Json(checks.iter().map(types::CheckResponse::from).collect::<Vec<_>>()).into_response())
+}
+
+/// Applies the rules for the first administrator's password, which a browser cannot all check.
+async fn check_password(
+    State(setup): SetupState,
+    headers: HeaderMap,
+    Json(request): Json<PasswordRequest>,
+) -> Result<StatusCode, SetupApiError> {
+    authorise(&setup, &headers)?;
+    match request.password.problem_for(&request.name, &request.mail_domain) {
+        None => Ok(StatusCode::NO_CONTENT),
+        Some(problem) => {
+            Err(SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", problem, ""))
+        }
+    }
 }
 
 async fn test_directory(

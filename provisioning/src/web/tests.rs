@@ -202,6 +202,20 @@ async fn invalid_answer_is_reported_and_creates_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn password_is_checked_before_the_last_step() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
+    for (cookie, password, status) in [
+        (cookie.as_str(), PASSWORD, StatusCode::NO_CONTENT),
+        (cookie.as_str(), "Password1234", StatusCode::UNPROCESSABLE_ENTITY),
+        ("", PASSWORD, StatusCode::UNAUTHORIZED),
+    ] {
+        let body = json!({"name": "admin", "mail_domain": "example.test", "password": password});
+        assert_eq!(node.post("/password-check", cookie, body).await.status(), status, "{password}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_browsers_cannot_both_set_the_node_up() {
     let node = TestNode::new().await;
     let _first = node.login().await;

@@ -17,6 +17,13 @@ pub(super) struct CodeRequest {
     pub(super) code: String,
 }
 
+#[derive(Debug, Deserialize)]
+pub(super) struct PasswordRequest {
+    pub(super) name: String,
+    pub(super) mail_domain: String,
+    pub(super) password: Password,
+}
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ChecksRequest {

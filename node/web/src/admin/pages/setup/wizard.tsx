@@ -18,6 +18,8 @@ interface Step {
   title: string;
   /** What is still missing before going on; empty if nothing. */
   missing: (answers: Answers) => string;
+  /** Asks the server before going on, and fails with its objection. */
+  check?: (answers: Answers) => Promise<unknown>;
   content: (props: StepProps) => ReactNode;
 }
 
@@ -31,11 +33,14 @@ const CHOICE: Step = { title: t("Setup type"), missing: () => "", content: (prop
 const ENCRYPTION: Step = { title: t("Disk encryption"), missing: missingEncryptionChoice, content: (props) => <EncryptionStep {...props} /> };
 const CHECKS: Step = { title: t("Checks"), missing: missing.checks, content: (props) => <ChecksStep {...props} /> };
 
+const checkPassword = ({ name, mail_domain, password }: Answers) =>
+  request("post", "/setup/password-check", { name: name.trim(), mail_domain: mail_domain.trim(), password });
+
 const NEW_DOMAIN: Step[] = [
   CHOICE,
   { title: t("Domain and host name"), missing: missing.names, content: (props) => <NamesStep {...props} /> },
   CHECKS,
-  { title: t("First administrator"), missing: missing.administrator, content: (props) => <AdministratorStep {...props} /> },
+  { title: t("First administrator"), missing: missing.administrator, check: checkPassword, content: (props) => <AdministratorStep {...props} /> },
   { title: t("Directory"), missing: missing.directory, content: (props) => <DirectoryStep {...props} /> },
   { title: t("Summary"), missing: () => "", content: (props) => <SummaryStep {...props} /> },
 ];
@@ -69,13 +74,11 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
   const [percent, setPercent] = useState(0);
   const { steps: chosen, action, send } = WAYS[answers.choice];
   const steps = state.can_encrypt ? [ENCRYPTION, ...chosen] : chosen;
-  const apply = useMutation({
-    mutationFn: (answers: Answers) => send(answers, setPercent),
-    onSuccess: onDone,
-    onError: (error) => {
-      if (error instanceof Problem && (error.status === 401 || error.status === 403)) onClosed();
-    },
-  });
+  const onError = (error: Error) => {
+    if (error instanceof Problem && (error.status === 401 || error.status === 403)) onClosed();
+  };
+  const apply = useMutation({ mutationFn: (answers: Answers) => send(answers, setPercent), onSuccess: onDone, onError });
+  const check = useMutation({ mutationFn: async (step: Step) => step.check?.(answers), onError });
   useEffect(() => heading.current?.focus(), [at]);
   const step = steps[at];
   if (!step) return null;
@@ -86,15 +89,18 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
     setComplaint(problem);
     if (problem) return;
     if (last) apply.mutate(answers);
+    else if (step.check) check.mutate(step, { onSuccess: () => setAt(at + 1) });
     else setAt(at + 1);
   };
   const back = () => {
     setComplaint("");
     apply.reset();
+    check.reset();
     setAt(at - 1);
   };
   const set = (next: Answers) => {
     setComplaint("");
+    check.reset();
     setAnswers(next);
   };
   return (
@@ -107,7 +113,7 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
         <Title order={1} size="h2" ref={heading} tabIndex={-1}>{step.title}</Title>
         {step.content({ answers, set, error: apply.error })}
         {complaint && <Text c="red" role="alert">{complaint}</Text>}
-        <ProblemAlert error={apply.error} />
+        <ProblemAlert error={apply.error ?? check.error} />
         {apply.isPending && answers.choice === "new_domain" && <Doing />}
         {apply.isPending && answers.choice === "restore" && <Restoring percent={percent} />}
         {last && apply.error instanceof Problem && apply.error.code === "directory" && (
@@ -118,7 +124,7 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
         )}
         <Group justify="space-between">
           <Button variant="default" onClick={back} disabled={at === 0 || apply.isPending}>{t("Back")}</Button>
-          <Button type="submit" loading={apply.isPending}>{last ? action : t("Continue")}</Button>
+          <Button type="submit" loading={apply.isPending || check.isPending}>{last ? action : t("Continue")}</Button>
         </Group>
       </Stack>
     </form>
