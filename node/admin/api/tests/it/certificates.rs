@@ -5,7 +5,11 @@ use std::{fs, process::Command};
 
 use axum::http::StatusCode;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_certificates::{KeyPair, SERVER_CERTIFICATE_SECRET};
+use posthouse_certificates::{
+    KeyPair, SERVER_CERTIFICATE_SECRET,
+    admin::{CertificateContext, findings},
+};
+use posthouse_directory::{Change, NodeInfo, SettingChange, key};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::{Value, json};
@@ -117,6 +121,34 @@ async fn pem_files_are_ordered_and_checked() {
     ca.assert_installed(&node);
     let audit = client.get("/api/v1/audit").await;
     assert!(audit.text().contains("for mail.example.test, issued by CN=issuing"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn names_that_an_uploaded_certificate_lacks_are_a_finding() {
+    let (node, ca) = (TestNode::start().await, Ca::new());
+    let context = CertificateContext {
+        directory: node.context.directory.clone(),
+        auth: node.context.auth.clone(),
+        tls: node.context.tls.clone(),
+        env: node.context.env.clone(),
+        host: node.context.host.clone(),
+    };
+    let is_reported = |name: &str| {
+        let mut messages = findings(&context).into_iter().map(|finding| finding.message);
+        messages.any(|text| text.contains("does not cover") && text.contains(name))
+    };
+    let value = Some(json!("imap.example.test").to_string());
+    node.change(Change::Set(SettingChange { name: key::TLS_NAMES.to_owned(), value })).await;
+    assert!(!is_reported("imap.example.test"), "the built-in CA certifies every name");
+
+    ca.create_leaf(EC_KEY);
+    let body = json!({"certificate": ca.concat(&["leaf.pem"]), "key": ca.concat(&["leaf.key"])});
+    let upload = node.command_line().send("PUT", "/api/v1/tls", Some(body)).await;
+    assert!(upload.status.is_success(), "{}", upload.text());
+    let host = "mail2.example.test".to_owned();
+    node.change(Change::PutNode(NodeInfo { host, ..context.directory.nodes()[0].clone() })).await;
+    let names = ["mail.example.test", "mail2.example.test", "imap.example.test"];
+    assert_eq!(names.map(is_reported), [false, true, true]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
