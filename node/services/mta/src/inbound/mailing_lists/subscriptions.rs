@@ -111,7 +111,8 @@ impl MailingLists {
                 let token =
                     self.store_request(list, trigger, action, DAY * MODERATION_DAYS).await?;
                 let values = [("address", address)];
-                let notice = Notice::new(Text::ListApprovalSubject, Text::ListAdmit, &values);
+                let notice =
+                    Notice::new(Text::ListApprovalSubject, Text::ListAdmit, &values).about(address);
                 self.notify_moderators(list, trigger, notice.confirming(&token)).await?;
                 if list.options.notify_pending {
                     let notice = Notice::new(Text::ListRequestSubject, Text::ListJoinPending, &[]);
