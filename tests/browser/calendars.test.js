@@ -91,6 +91,7 @@ scenario("a colleague sees a calendar on a telephone until it is no longer share
   await anna.page.goto(`${URL}/account`);
   await anna.page.getByRole("button", { name: "Outings" }).click();
   await anna.page.getByRole("button", { name: /^Stop sharing with/ }).click();
+  await anna.page.getByRole("dialog", { name: /^Stop sharing with/ }).getByRole("button", { name: "Stop" }).click();
   await anna.page.getByText("No one.").waitFor();
   await assertFits(anna.page);
   await shot(anna.page, "account-calendar-telephone");

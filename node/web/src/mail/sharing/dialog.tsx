@@ -6,6 +6,7 @@ import { keepPreviousData, useMutation, useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { t } from "../../shared/language";
+import { ConfirmButton } from "../../shared/parts/confirm-button";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { call, calls, from, type Got, type Queried } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
@@ -129,8 +130,8 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
                   <Group gap="xs">
                     <NativeSelect aria-label={t("Permission for {name}", { name: called })} value={level} data={levels.map((value) => ({ value, label: words()[value] }))}
                       onChange={(event) => change.mutate({ id, level: event.currentTarget.value as Level })} />
-                    <Button variant="default" aria-label={t("Remove {name}", { name: called })}
-                      onClick={() => change.mutate({ id, level: null })}>{t("Remove")}</Button>
+                    <ConfirmButton label={t("Remove")} aria-label={t("Remove {name}", { name: called })} question={t("Stop sharing with {name}", { name: called })}
+                      consequence={t("{name} loses the access that this share grants.", { name: called })} onConfirm={() => change.mutate({ id, level: null })} />
                   </Group>
                 </Group>
               </Paper>

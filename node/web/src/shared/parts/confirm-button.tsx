@@ -6,6 +6,8 @@ import { Confirm } from "./feedback";
 
 interface ConfirmButtonProps extends ButtonProps {
   label: string;
+  /** The heading of the question, if it is not the label. */
+  question?: string;
   /** What else the action affects. */
   consequence?: string;
   onConfirm: () => void;
@@ -13,7 +15,7 @@ interface ConfirmButtonProps extends ButtonProps {
 
 /** A button that asks first. Unlike `RemoveButton`, it leaves progress and errors to its owner. */
 export function ConfirmButton(props: ConfirmButtonProps): ReactElement {
-  const { label, consequence, onConfirm, ...button } = props;
+  const { label, question, consequence, onConfirm, ...button } = props;
   const [isAsking, setAsking] = useState(false);
   const proceed = (): void => {
     // The dialog can still be clicked while it fades out.
@@ -28,7 +30,7 @@ export function ConfirmButton(props: ConfirmButtonProps): ReactElement {
       </Button>
       <Confirm
         opened={isAsking}
-        title={label}
+        title={question ?? label}
         action={label}
         onConfirm={proceed}
         onClose={() => setAsking(false)}

@@ -3,6 +3,7 @@ import { type ReactNode, useState } from "react";
 
 import { request, type Schemas, staleSave } from "../../api/client";
 import { t } from "../../language";
+import { ConfirmButton } from "../confirm-button";
 import { ProblemAlert } from "../feedback";
 import { useSection } from "../form";
 import { type Home, useChange } from "./home";
@@ -64,8 +65,9 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
             {inherited && <Text size="xs" c="dimmed">{t("Inherited from the parent folder")}</Text>}
             <Select w={170} aria-label={t("Permission for {name}", { name: one.name })} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
               onChange={(value) => value && share.mutate({ who: one.id, access: value as Level })} />
-            <Button variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onClick={() => stop.mutate(one.id)}
-              aria-label={t("Stop sharing with {name}", { name: one.name })}>{t("Stop|sharing")}</Button>
+            <ConfirmButton variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onConfirm={() => stop.mutate(one.id)}
+              label={t("Stop|sharing")} aria-label={t("Stop sharing with {name}", { name: one.name })} question={t("Stop sharing with {name}", { name: one.name })}
+              consequence={t("{name} loses the access that this share grants.", { name: one.name })} />
           </Holder>
         ))}
       </Stack>
@@ -110,8 +112,12 @@ export function Deputies({ home, deputies, seePrivate, members }: { home: Home; 
               <Checkbox label={t("Can see private items")} checked={seePrivate.includes(one.id)} disabled={permit.isPending}
                 onChange={(e) => permit.mutate({ who: one.id, private_items: e.currentTarget.checked })} />
             )}
-            <Button variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onClick={() => dismiss.mutate(one.id)}
-              aria-label={members ? t("Remove member {name}", { name: one.name }) : t("Remove delegate {name}", { name: one.name })}>{t("Remove")}</Button>
+            <ConfirmButton variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onConfirm={() => dismiss.mutate(one.id)}
+              label={t("Remove")} question={t("Remove {name}?", { name: one.name })}
+              aria-label={members ? t("Remove member {name}", { name: one.name }) : t("Remove delegate {name}", { name: one.name })}
+              consequence={members
+                ? t("{name} can no longer open this mailbox or send from its address.", { name: one.name })
+                : t("{name} can no longer send on behalf of this address. Shared folders remain shared.", { name: one.name })} />
           </Holder>
         ))}
       </Stack>
