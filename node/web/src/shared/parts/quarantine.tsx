@@ -11,6 +11,7 @@ import { t } from "../language";
 import { Editor } from "./editor";
 import { Empty, Loaded, ProblemAlert } from "./feedback";
 import { type Choice, type Column, Listing } from "./listing";
+import { ReleasedNotice } from "./released-notice";
 import { RemoveButton } from "./remove";
 
 type Held = Schemas["HeldMessageView"];
@@ -64,7 +65,7 @@ export function HeldMessages({ selection, ...scope }: Scope & { selection?: Held
   return (
     <>
       <TextInput type="search" label={t("Sender, recipient, subject or reason")} maw={420} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} />
-      {released && <Alert color="green" variant="light" role="status" title={<bdi>{subjectOf(released)}</bdi>}>{t("The message was released and is being delivered.")}</Alert>}
+      {released && <ReleasedNotice subject={subjectOf(released)} sender={released.sender} isOwn={!scope.isAdmin} />}
       <Loaded query={list}>
         {({ items, total, incomplete }) => (
           <>
