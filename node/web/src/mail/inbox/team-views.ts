@@ -1,7 +1,7 @@
 // What the message list shows of a team inbox: its views, and the status of each conversation.
 import { t } from "../../shared/language";
 import { ownAccount } from "../jmap/client";
-import { type Account, type Email, folderOf, isSnoozedFolder } from "./data/account";
+import { type Account, type Email, folderOf, isActivityLog, isSnoozedFolder } from "./data/account";
 import type { Source } from "./data/listing";
 import type { TeamView } from "./place";
 import {
@@ -23,6 +23,12 @@ export function statusOf(account: Account, email: Email): TeamStatus {
   const isSettled = (one: Email): boolean =>
     SETTLED_ROLES.some((role) => role === account.folder(folderOf(one))?.role);
   return { assigneeId: assigneeOf(thread), isClosed: isClosed(thread, isSettled) };
+}
+
+/** An entry of the activity log is no conversation that anybody could work on. */
+export function isLogEntry(account: Account, email: Email): boolean {
+  const folder = account.folder(folderOf(email));
+  return !!folder && isActivityLog(folder);
 }
 
 export const memberName = (account: Account, id: string): string =>

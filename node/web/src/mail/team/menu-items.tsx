@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 
 import { t } from "../../shared/language";
 import type { Target } from "../inbox/actions";
-import { statusOf } from "../inbox/team-views";
+import { isLogEntry, statusOf } from "../inbox/team-views";
 import { ownAccount } from "../jmap/client";
 import { Icon } from "../shell/icon";
 import { assign, setClosed } from "./actions";
@@ -13,6 +13,7 @@ export function TeamItems({ target }: { target: Target | undefined }): ReactNode
   if (!target?.account.members) return null;
   const { account } = target;
   const emails = "emails" in target ? target.emails : undefined;
+  if (emails?.some((email) => isLogEntry(account, email))) return null;
   const isClosed = !!emails?.every((email) => statusOf(account, email).isClosed);
   return (
     <>

@@ -5,7 +5,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useEffect } from "react";
 
 import { locale, t } from "../../shared/language";
-import type { Account } from "../inbox/data/account";
+import { type Account, isActivityLog } from "../inbox/data/account";
 import { folderSource } from "../inbox/data/listing";
 import { caughtUp } from "../inbox/data/queue";
 import { addressOf, type Place, TEAM_VIEWS, type TeamView } from "../inbox/place";
@@ -36,7 +36,8 @@ async function countViews(account: Account, folder: string): Promise<number[]> {
 
 export default function TeamViews({ account, here }: { account: Account; here: Place }): ReactNode {
   const folder = account.folder(here.folder);
-  const hasViews = !!folder && !SETTLED_ROLES.some((role) => role === folder.role);
+  const hasViews =
+    !!folder && !isActivityLog(folder) && !SETTLED_ROLES.some((role) => role === folder.role);
   const { data: counts } = useQuery({
     queryKey: [KEY, account.id, folder?.id],
     queryFn: () => countViews(account, here.folder),

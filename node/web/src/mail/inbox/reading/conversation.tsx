@@ -15,6 +15,7 @@ import { print } from "./frame";
 import { Folded, Message } from "./message";
 import { Optional } from "./optional";
 import { replyTarget } from "./reply-target";
+import { isLogEntry } from "../team-views";
 import { useMarkRead } from "./use-mark-read";
 
 const TeamBar = lazy(() => import("../../team/bar").then(({ TeamBar }) => ({ default: TeamBar })));
@@ -54,7 +55,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
     setLastExpanded(undefined);
   };
 
-  const isTeam = isActive && !!account.members && emails.some(({ keywords }) => !keywords.$draft);
+  const isTeam = isActive && !!account.members && emails.some((one) => !one.keywords.$draft && !isLogEntry(account, one));
   const markRead = useMarkRead(account, isActive);
   const noted = useRef(new Set<string>());
   const toNote = isActive ? emails.filter((one) => isUnfolded(one) && !noted.current.has(one.id)) : [];
