@@ -10,6 +10,7 @@ import { createRoot } from "react-dom/client";
 
 import { Problem } from "../shared/api/client";
 import { contrast, nonce, themeOf } from "../shared/appearance";
+import { ignoreSecondClicks } from "../shared/double-click";
 import { ReloadingQueryClient } from "../shared/query-client";
 import { returnFromProvider } from "../shared/start";
 import { loadLanguage } from "./language";
@@ -31,6 +32,7 @@ const queries: QueryClient = new ReloadingQueryClient({
 });
 
 async function begin() {
+  ignoreSecondClicks();
   await returnFromProvider();
   await loadLanguage();
   // The pages call `t` at module level, so they are imported after the language has been chosen.

@@ -114,7 +114,7 @@ export function Pages(props: { total: number; size: number; page: number; onPage
           total={pages}
           value={props.page}
           onChange={props.onPage}
-          getControlProps={(control) => ({ "aria-label": `${control} page` })}
+          getControlProps={(control) => ({ "aria-label": `${control} page`, "data-repeats": true })}
           getItemProps={(page) => ({ "aria-label": `page ${page}` })}
         />
       )}
