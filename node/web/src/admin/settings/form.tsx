@@ -9,6 +9,7 @@ import { useUnsavedWarning } from "../../shared/parts/form";
 import { useRights } from "../../shared/session";
 import { SettingField } from "./field";
 import { type Draft, matches, rangeError, type Setting, toDraft, toValue } from "./setting";
+import { areReversed, THRESHOLDS } from "./thresholds";
 
 /** The input that has not been saved, with its error, by the name of the setting. */
 type Edits = Record<string, { draft: Draft; base?: Base; error?: string } | undefined>;
@@ -34,6 +35,11 @@ function useEdits(settings: Setting[]) {
     document.getElementById(errors[0][0])?.focus();
     return false;
   };
+  const orderError = ({ name }: Setting) => {
+    if (!THRESHOLDS.includes(name)) return undefined;
+    const [junk, rejection] = THRESHOLDS.map((key) => settings.find((one) => one.name === key)).map((one) => one && draftOf(one));
+    return areReversed(junk, rejection) ? t("The threshold for rejection must be higher than the threshold for Junk. Set a threshold to 0 to disable it.") : undefined;
+  };
   const store = async (setting: Setting) => {
     const { name } = setting;
     const draft = draftOf(setting);
@@ -46,7 +52,7 @@ function useEdits(settings: Setting[]) {
   const save = useMutation({
     mutationFn: async () => {
       const invalid = changed.flatMap((setting): [string, string][] => {
-        const error = rangeError(setting, draftOf(setting));
+        const error = rangeError(setting, draftOf(setting)) || orderError(setting);
         return error ? [[setting.name, error]] : [];
       });
       if (invalid.length > 0) return reject(invalid);
