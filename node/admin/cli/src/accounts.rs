@@ -3,6 +3,7 @@
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use posthouse_directory::name;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -231,7 +232,7 @@ fn is_equivalent((a, b): (&Value, &Value)) -> bool {
         (Value::Number(limit), Value::Null) | (Value::Null, Value::Number(limit)) => {
             limit.as_u64() == Some(0)
         }
-        (Value::String(a), Value::String(b)) => a.trim().to_lowercase() == b.trim().to_lowercase(),
+        (Value::String(a), Value::String(b)) => name::is_same(a, b),
         (Value::Array(a), Value::Array(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(is_equivalent)
         }

@@ -6,6 +6,7 @@ use posthouse_api_types::{
     AddressConflictList, AddressConflictView, AddressOwnerInput, AddressOwnerView, AliasConversion,
     AliasConversionInput, AliasConversionList,
 };
+use posthouse_directory::name;
 use serde_json::{Value, json};
 
 use super::{CliSession, output::TableColumn};
@@ -50,14 +51,14 @@ pub(super) async fn list(session: &CliSession) -> Result<()> {
 
 pub(super) async fn resolve(session: &CliSession, address: &str, wanted: &str) -> Result<()> {
     let list = session.get_as::<AddressConflictList>("address-conflicts").await?;
-    let conflict = list.items.iter().find(|one| one.address.eq_ignore_ascii_case(address));
+    let conflict = list.items.iter().find(|one| name::is_same(&one.address, address));
     let conflict = conflict.with_context(|| format!("{address} does not have several owners"))?;
     let visible = || conflict.owners.iter().filter_map(|one| Some((one.id?, one)));
     let named = visible().filter(|(id, one)| {
         let local = one.name.rsplit_once('@').map_or("", |(local, _)| local);
         let id = id.to_string();
         let names = [one.kind.as_str(), one.name.as_str(), local, id.as_str()];
-        names.iter().any(|name| name.eq_ignore_ascii_case(wanted))
+        names.iter().any(|name| name::is_same(name, wanted))
     });
     let [(owner, view)] = named.collect::<Vec<_>>()[..] else {
         let all: Vec<_> = visible().map(|(id, one)| format!("{} ({id})", label(one))).collect();

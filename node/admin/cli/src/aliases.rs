@@ -3,6 +3,7 @@
 use anyhow::{Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, UnresolvedTarget};
+use posthouse_directory::name;
 use serde_json::json;
 
 use super::{
@@ -92,7 +93,7 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
 /// Returns the name without its domain, and the domain from the name or from `--domain`.
 fn split_domain<'a>(name: &'a str, option: Option<&'a str>) -> Result<(&'a str, Option<&'a str>)> {
     let Some((local, host)) = name.rsplit_once('@') else { return Ok((name, option)) };
-    if let Some(other) = option.filter(|other| !other.eq_ignore_ascii_case(host)) {
+    if let Some(other) = option.filter(|other| !name::is_same(other, host)) {
         bail!("{name} is not in the domain {other}: omit --domain");
     }
     Ok((local, Some(host)))

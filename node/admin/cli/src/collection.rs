@@ -6,6 +6,7 @@ use posthouse_api_types::collection::{
     self as api, CollectionAccountInput, CollectionAccountView, CollectionResult, CollectionRun,
     CollectionSettings, CollectionTest, CollectionTestInput, SortingRule,
 };
+use posthouse_directory::name;
 use serde_json::json;
 
 use super::{
@@ -237,7 +238,7 @@ async fn find(session: &CliSession, name: &AccountName) -> Result<CollectionAcco
     found.retain(|CollectionAccountView { id, settings, .. }| {
         [&id.to_string(), &settings.user, &settings.host]
             .iter()
-            .any(|it| it.eq_ignore_ascii_case(&name.account))
+            .any(|it| name::is_same(it, &name.account))
     });
     match (found.pop(), found.len()) {
         (Some(account), 0) => Ok(account),

@@ -8,6 +8,7 @@ use posthouse_devices::api::{
     ActiveSyncAccessInput, DeviceAccessInput, DeviceAccessState, DeviceTraceInput, DeviceWipeInput,
     DeviceWipeKind, MobileDeviceList, MobileDeviceView, UserDevices,
 };
+use posthouse_directory::name;
 use posthouse_net::percent;
 use serde_json::json;
 
@@ -215,8 +216,7 @@ async fn find(session: &CliSession, wanted: &DeviceArguments) -> Result<MobileDe
     let Err(error) = own else { return own };
     let path = format!("devices?contains={}", percent::encode(user));
     let all = session.get_as::<MobileDeviceList>(&path).await?.body.items.into_iter();
-    let mut deleted =
-        all.filter(|view| view.user_deleted && view.user_name.eq_ignore_ascii_case(user));
+    let mut deleted = all.filter(|view| view.user_deleted && name::is_same(&view.user_name, user));
     deleted.find(is_wanted).ok_or(error)
 }
 

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use clap::Subcommand;
 use posthouse_api_types::{DomainInput, DomainView};
+use posthouse_directory::name;
 use serde_json::{Value, json};
 
 use super::{
@@ -130,7 +131,7 @@ async fn remove_alias(session: &CliSession, name: &str, alias: &str, force: bool
     let remove = |object: &mut Value| {
         let mut domain: DomainInput = serde_json::from_value(object.take())?;
         let count = domain.aliases.len();
-        domain.aliases.retain(|one| !one.eq_ignore_ascii_case(alias));
+        domain.aliases.retain(|one| !name::is_same(one, alias));
         ensure!(domain.aliases.len() < count, "{alias} is not an alias of {name}");
         *object = serde_json::to_value(DomainInput { force, ..domain })?;
         Ok(())

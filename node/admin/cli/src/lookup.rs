@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use posthouse_api_types::{AccountView, DomainView};
+use posthouse_directory::name;
 use posthouse_net::percent;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -15,7 +16,7 @@ struct AccountPage {
     items: Vec<AccountView>,
 }
 
-/// The names under which an account or a domain is found, in lower case.
+/// The names under which an account or a domain is found.
 #[derive(Default)]
 struct Candidate {
     id: Uuid,
@@ -28,25 +29,25 @@ impl From<&AccountView> for Candidate {
     fn from(account: &AccountView) -> Self {
         Self {
             id: account.id,
-            name: account.name.to_lowercase(),
-            domain: account.domain_name.to_lowercase(),
-            mail: account.mail.to_lowercase(),
+            name: account.name.clone(),
+            domain: account.domain_name.clone(),
+            mail: account.mail.clone(),
         }
     }
 }
 
 impl From<&DomainView> for Candidate {
     fn from(domain: &DomainView) -> Self {
-        Self { id: domain.id, name: domain.name.to_lowercase(), ..Self::default() }
+        Self { id: domain.id, name: domain.name.clone(), ..Self::default() }
     }
 }
 
 /// Returns the ids of the candidates that have this name or address.
-fn matching_ids(candidates: &[Candidate], name: &str) -> Vec<Uuid> {
-    let wanted = name.to_lowercase();
-    let has_address = |one: &&Candidate| wanted.contains('@') && one.mail == wanted;
+fn matching_ids(candidates: &[Candidate], wanted: &str) -> Vec<Uuid> {
+    let is_wanted = |text: &str| name::is_same(text, wanted);
+    let has_address = |one: &&Candidate| wanted.contains('@') && is_wanted(&one.mail);
     let has_name = |one: &&Candidate| {
-        one.name == wanted || one.mail == wanted || format!("{}@{}", one.name, one.domain) == wanted
+        is_wanted(&one.name) || is_wanted(&format!("{}@{}", one.name, one.domain))
     };
     // `anna@domain` can be both the login name of one account and an address of another. The
     // account that has the address takes precedence.
@@ -179,6 +180,8 @@ mod tests {
             (1, "anna", "a.test", "berg@a.test"),
             (2, "ben", "a.test", "anna@a.test"),
             (3, "anna", "b.test", "anna@b.test"),
+            (4, "ida", "xn--bcher-kva.test", "grüße@xn--bcher-kva.test"),
+            (5, "xn--bcher-kva.test", "", ""),
         ]
         .map(|(id, name, domain, mail)| Candidate {
             id: Uuid::from_u128(id),
@@ -192,5 +195,9 @@ mod tests {
         assert_eq!(ids("ben@a.test"), [2]);
         assert_eq!(ids("anna"), [1, 3]);
         assert!(ids("eva").is_empty());
+        for (spelling, id) in [("Ida@Bücher.test", 4), ("GRÜßE@bücher.test", 4), ("Bücher.test", 5)]
+        {
+            assert_eq!(ids(spelling), [id], "{spelling}");
+        }
     }
 }

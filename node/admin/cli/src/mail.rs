@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use posthouse_api_types::{
     Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, SpamTrainingInput,
 };
+use posthouse_directory::name;
 use posthouse_filter::{
     api::{ScriptText, UserRulesView},
     rules::SenderList,
@@ -232,7 +233,7 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
 /// Whether `typed` names the `stored` list entry. `@domain` and `*@domain` are stored as `domain`.
 fn is_same_entry(typed: &str, stored: &str) -> bool {
     let domain = typed.strip_prefix("*@").or_else(|| typed.strip_prefix('@'));
-    [Some(typed), domain].into_iter().flatten().any(|form| form.eq_ignore_ascii_case(stored))
+    [Some(typed), domain].into_iter().flatten().any(|form| name::is_same(form, stored))
 }
 
 /// Moves `senders` to the list that `action` selects, or removes them from both lists. Returns the

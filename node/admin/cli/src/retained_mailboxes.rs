@@ -6,6 +6,7 @@ use posthouse_api_types::{
     AccountInput, MailboxTransferView, RetainedMailboxPage, RetainedMailboxView,
     TransferTargetInput, UserInput, UserView,
 };
+use posthouse_directory::name;
 use posthouse_net::percent;
 use posthouse_retention::retained::{
     RetainedFolder, RetainedMessage, RetainedMessagePage, RetainedMessageSummary,
@@ -118,7 +119,7 @@ async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
     let page = session.get_as::<RetainedMailboxPage>(&path).await?.body;
     let mut all = page.items.into_iter().filter(|one| {
         let id = one.id.to_string();
-        [&id, &one.mail, &one.name].iter().any(|text| sanitized(text).eq_ignore_ascii_case(name))
+        [&id, &one.mail, &one.name].iter().any(|text| name::is_same(&sanitized(text), name))
     });
     match (all.next(), all.next()) {
         (Some(only), None) => Ok(only),

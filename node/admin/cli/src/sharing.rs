@@ -8,6 +8,7 @@ use posthouse_api_types::{
     DelegateInput, DomainView, MailFolderList, MailFolderName, PublicFoldersView, ShareInput,
     ShareView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
 };
+use posthouse_directory::name;
 use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
@@ -258,7 +259,7 @@ fn find_principal_id<'a>(
         let local = who.mail.split('@').next().unwrap_or_default();
         let id = who.id.to_string();
         let names = [who.mail.as_str(), local, &who.name, &id];
-        names.iter().any(|name| !name.is_empty() && name.to_lowercase() == wanted.to_lowercase())
+        names.iter().any(|name| !name.is_empty() && name::is_same(name, wanted))
     };
     match people.filter(is_match).collect::<Vec<_>>().as_slice() {
         [one] => Ok(one.id),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail};
 use posthouse_api_types::ErasurePreview;
 use posthouse_archive::api::{ArchiveRetention, ArchiveRules, ArchiveScope, ArchiveVolume};
+use posthouse_directory::name;
 use posthouse_store::Direction;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -64,7 +65,7 @@ async fn set_scope(
     domain: Option<String>,
     directions: BTreeSet<Direction>,
 ) -> Result<()> {
-    let domain = domain.map(|domain| domain.to_lowercase());
+    let domain = domain.as_deref().map(name::canonical);
     update(session, |rules| {
         rules.scopes.retain(|scope| scope.domain != domain);
         rules.scopes.push(ArchiveScope { domain, directions });
@@ -88,14 +89,16 @@ pub(super) async fn set_retention(
         (_, Err(error)) => bail!("invalid retention period: {error}, `forever` or `none`"),
     };
     let new = ArchiveRetention {
-        domain: domain.map(|domain| domain.to_lowercase()),
-        address: address.map(|address| address.to_lowercase()),
+        domain: domain.as_deref().map(name::canonical),
+        address: address.as_deref().map(name::canonical),
         direction: serde_json::from_value(json!(direction))?,
         days,
     };
     let mut rules = session.get_as::<ArchiveRules>(PATH).await?.body;
     let is_same = |old: &mut ArchiveRetention| {
-        old.domain == new.domain && old.address == new.address && old.direction == new.direction
+        old.domain == new.domain
+            && old.address.as_deref().map(name::canonical) == new.address
+            && old.direction == new.direction
     };
     let replaced: Vec<_> = rules.retention.extract_if(.., is_same).map(|old| old.days).collect();
     let may_shorten = match period {

@@ -3,6 +3,7 @@
 
 use anyhow::{Result, ensure};
 use posthouse_backup::restore::deleted_groups::{DeletedGroup, DeletedGroupList};
+use posthouse_directory::name;
 use serde_json::json;
 
 use super::granular_restore::unique;
@@ -29,7 +30,7 @@ pub(super) async fn restore(
     let list = session.get_as::<DeletedGroupList>(&format!("{point}/deleted-groups")).await?;
     let is_match = |group: &&DeletedGroup| {
         let local = group.name.split('@').next().unwrap_or_default();
-        [&group.name, local, &group.id.to_string()].iter().any(|it| it.eq_ignore_ascii_case(name))
+        [&group.name, local, &group.id.to_string()].iter().any(|it| name::is_same(it, name))
     };
     let id = unique(
         list.items.iter().filter(is_match).map(|group| group.id),

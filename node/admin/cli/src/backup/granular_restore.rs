@@ -12,6 +12,7 @@ use posthouse_backup::{
         },
     },
 };
+use posthouse_directory::name;
 use posthouse_net::percent;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -202,7 +203,7 @@ impl<'a> RestorePoint<'a> {
         let is_match = |mailbox: &&SavedMailboxView| {
             let address = sanitized(&mailbox.address);
             let local = address.split('@').next().unwrap_or_default();
-            address.eq_ignore_ascii_case(name) || local.eq_ignore_ascii_case(name)
+            name::is_same(&address, name) || name::is_same(local, name)
         };
         let none = format!(
             "restore point {} has no mailbox {name}: `posthouse backup browse` lists them",

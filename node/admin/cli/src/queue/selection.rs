@@ -5,6 +5,7 @@ use clap::Args;
 use posthouse_api_types::{
     QueueAction, QueueBatch, QueueBatchResult, QueueEntry, ScheduledMessageList,
 };
+use posthouse_directory::name;
 
 use super::QUEUE;
 use crate::CliSession;
@@ -26,13 +27,13 @@ pub struct QueueFilter {
 
 fn is_in(address: &str, domain: &str) -> bool {
     let domain = domain.trim_start_matches('@');
-    address.rsplit_once('@').is_some_and(|(_, host)| host.eq_ignore_ascii_case(domain))
+    address.rsplit_once('@').is_some_and(|(_, host)| name::is_same(host, domain))
 }
 
 impl QueueFilter {
     fn matches(&self, entry: &QueueEntry) -> bool {
         let is_from = |sender: &str| {
-            entry.sender.eq_ignore_ascii_case(sender.trim_matches(['<', '>']))
+            name::is_same(&entry.sender, sender.trim_matches(['<', '>']))
                 || is_in(&entry.sender, sender)
         };
         let is_for = |domain| entry.recipients.iter().any(|to| is_in(&to.address, domain));
