@@ -123,10 +123,24 @@ async fn correct_password_does_not_reset_totp_failures() {
     plain(&anna.auth, &format!("\0anna\0{}", app.as_str())).await.unwrap();
     anna.auth.unlock("anna").await;
     assert_eq!(anna.login(&anna.code(1)).await, Ok(()));
-    // A missing code is recorded as a failure but does not count towards the lockout.
+    // A missing code does not count towards the lockout. Only the last prompt was answered.
     let failures = anna.auth.failures(Some("anna"), 100);
     let code_required = failures.iter().filter(|one| one.reason == AuthError::SecondFactorWanted);
-    assert_eq!(code_required.count(), 10);
+    assert_eq!(code_required.count(), 9);
+}
+
+#[tokio::test]
+async fn setup_accepts_a_code_as_sign_in_does() {
+    let anna = TotpFixture::new().await;
+    for separator in [" ", "-", "\u{a0}"] {
+        anna.auth.remove_totp(test_actor(), anna.id()).await.unwrap();
+        anna.fake.ephemerals.lock().retain(|(space, _), _| space != "totp-used");
+        anna.auth.begin_totp(test_actor(), &anna.account, "anna").await.unwrap();
+        let mut code = anna.code(0);
+        code.insert_str(3, separator);
+        let confirmed = anna.auth.confirm_totp(test_actor(), anna.id(), &code).await.unwrap();
+        assert!(confirmed.is_some(), "{code:?}");
+    }
 }
 
 #[tokio::test]

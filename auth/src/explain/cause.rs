@@ -461,7 +461,8 @@ impl FailureCause {
             ),
             Self::SecondFactorWanted => (
                 "The password is correct, but no two-factor authentication code was sent.",
-                "No action is needed. The sign-in page prompts for the code next.",
+                "The sign-in was not completed. If the user did not start it, somebody else knows \
+                 the password, and it must be changed.",
             ),
             Self::SecondFactorWrong => (
                 "The two-factor authentication code is incorrect or has already been used.",

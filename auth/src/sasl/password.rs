@@ -145,6 +145,9 @@ async fn authenticate(
         return Ok(identity);
     }
     let result = inner.verify_second_factor(identity, code).await;
+    if result.is_ok() {
+        inner.failures.withdraw_prompt(&attempt.name, attempt.origin.address, inner.now());
+    }
     result.map_err(|reason| LoginFailure::new(reason, &attempt.name, Some(account)))
 }
 

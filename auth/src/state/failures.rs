@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use serde::Serialize;
 
-use crate::{AuthError, error::escaped, explain};
+use crate::{AuthError, error::escaped, explain, verify::one_time::LOGIN_STEP_TIMEOUT};
 
 /// The maximum number of failures that are retained.
 const MAX_RECORDS: usize = 1_000;
@@ -63,6 +63,21 @@ impl FailureLog {
         records.push_front(entry);
     }
 
+    /// Removes the record of the prompt that a correct second factor code has just answered. A
+    /// prompt that nobody answers stays, because it shows that somebody knows the password.
+    pub(crate) fn withdraw_prompt(&self, tried: &str, address: IpAddr, now: Timestamp) {
+        let wanted = self.hash(tried);
+        let mut records = self.records.lock();
+        let found = records.iter().position(|(record, tried)| {
+            (*tried, record.address) == (wanted, address)
+                && record.reason == AuthError::SecondFactorWanted
+                && now.since(record.at) < LOGIN_STEP_TIMEOUT
+        });
+        if let Some(at) = found {
+            records.remove(at);
+        }
+    }
+
     /// Replaces the error of this name's wrong-password failures once the actual cause is known.
     pub(crate) fn reclassify(&self, name: &str, reason: &AuthError) {
         let (name, explanation) = (escaped(name), explain::reason(reason));
@@ -110,6 +125,27 @@ mod tests {
             codes: Vec::new(),
             findings: Vec::new(),
             remedies: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn correct_code_withdraws_only_its_own_prompt() {
+        let (here, elsewhere) = (record(0).address, IpAddr::from([192, 0, 2, 2]));
+        let (soon, late) = (Timestamp(1_000), Timestamp(0).after(LOGIN_STEP_TIMEOUT));
+        for (reason, name, address, now, left) in [
+            (AuthError::SecondFactorWanted, "user0", here, soon, 1),
+            (AuthError::SecondFactorWanted, "user1", here, soon, 2),
+            (AuthError::SecondFactorWanted, "user0", elsewhere, soon, 2),
+            (AuthError::SecondFactorWanted, "user0", here, late, 2),
+            (AuthError::SecondFactorWrong, "user0", here, soon, 2),
+        ] {
+            let failures = FailureLog::default();
+            for _ in 0..2 {
+                failures.push(FailureRecord { reason: reason.clone(), ..record(0) }, "User0");
+            }
+            failures.withdraw_prompt(name, address, now);
+            let found = failures.newest(None, usize::MAX, |_| false).len();
+            assert_eq!(found, left, "{reason} {name} {address} {now:?}");
         }
     }
 

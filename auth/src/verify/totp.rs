@@ -85,6 +85,11 @@ fn code(secret: &[u8], step: u64) -> String {
     format!("{number:0DIGITS$}")
 }
 
+/// Authenticator apps show a code in groups, and users type it that way.
+fn without_separators(typed: &str) -> String {
+    typed.chars().filter(|c| !c.is_whitespace() && *c != '-').collect()
+}
+
 /// Returns the time step within the window for which `typed` is the valid code.
 fn matching_step(secret: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     let current = now.0 / 1_000 / STEP_SECS;
@@ -167,7 +172,7 @@ impl AuthContext {
         };
         let matched = self
             .totp_secret(account, &document)
-            .and_then(|secret| matching_step(&secret, typed.trim(), self.now()));
+            .and_then(|secret| matching_step(&secret, &without_separators(typed), self.now()));
         let Some(step) = matched else { return Ok(None) };
         let codes: Vec<_> = (0..RECOVERY_CODES).map(|_| recovery_code()).collect();
         let recovery = codes.iter().map(|code| self.recovery_hash(account, code)).collect();
@@ -227,7 +232,7 @@ impl AuthContext {
         typed: &str,
     ) -> bool {
         let Some(document) = self.totp(account) else { return false };
-        let typed: String = typed.chars().filter(|c| !c.is_whitespace() && *c != '-').collect();
+        let typed = without_separators(typed);
         if typed.len() == DIGITS {
             let Some(secret) = self.totp_secret(account, &document) else { return false };
             let Some(step) = matching_step(&secret, &typed, self.now()) else { return false };

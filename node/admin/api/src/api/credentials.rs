@@ -306,7 +306,7 @@ pub(super) async fn reauthenticate(
     let code = Some(input.code.as_str());
     let verified =
         context.auth.verify_web_login(&name, &input.password, code, &peer.origin()).await;
-    let identity = verified.map_err(|reason| session::login_error(&reason).field("password"))?;
+    let identity = verified.map_err(|reason| session::password_error(&reason, "password"))?;
     if identity.account.id == account.id { Ok(account) } else { Err(Problem::unauthenticated()) }
 }
 

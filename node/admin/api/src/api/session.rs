@@ -232,12 +232,18 @@ fn password_expired_error(
 fn password_change_error(failure: PasswordChangeError, (old, new): (&str, &str)) -> Problem {
     match failure {
         PasswordChangeError::Refused(AuthError::NewPassword(text)) => Problem::invalid(new, text),
-        PasswordChangeError::Refused(reason) => login_error(&reason).field(old),
+        PasswordChangeError::Refused(reason) => password_error(&reason, old),
         PasswordChangeError::Failed(error) => error.into(),
     }
 }
 
-/// Converts a failed login to an error. The client learns no more than
+/// Converts a failed check of the password in `field`. A wrong code is the fault of its own field.
+pub(super) fn password_error(reason: &AuthError, field: &str) -> Problem {
+    let problem = login_error(reason);
+    if *reason == AuthError::SecondFactorWrong { problem } else { problem.field(field) }
+}
+
+/// Converts a failed login to an error. A client without the correct password learns no more than
 /// [`AuthError::client_message`]; the authenticator records the full reason.
 pub(crate) fn login_error(reason: &AuthError) -> Problem {
     if reason.is_temporary() {
@@ -252,6 +258,15 @@ pub(crate) fn login_error(reason: &AuthError) -> Problem {
         let text = "a two-factor authentication code is required";
         return Problem::new(StatusCode::UNAUTHORIZED, "second_factor", text)
             .remedy("Enter the code from your authenticator app, or a recovery code.");
+    }
+    if *reason == AuthError::SecondFactorWrong {
+        let text = "the code is incorrect or has already been used";
+        return Problem::new(StatusCode::UNAUTHORIZED, "sign_on_failed", text)
+            .field("code")
+            .remedy(
+                "Each code works only once. Wait for the next code in your authenticator app, and \
+             enter it.",
+            );
     }
     let code = match reason {
         AuthError::NotAvailable(_) => "not_available",
@@ -500,6 +515,20 @@ pub(super) async fn replace_session(
             let text = format!("{done}, but the session in this browser could not be renewed");
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text);
             Err(problem.remedy("Sign in again."))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wrong_code_is_not_blamed_on_the_password() {
+        for (reason, field) in
+            [(AuthError::WrongPassword, "old"), (AuthError::SecondFactorWrong, "code")]
+        {
+            assert_eq!(password_error(&reason, "old").field.as_deref(), Some(field), "{reason}");
         }
     }
 }

@@ -71,7 +71,7 @@ function Form({ name, own }: { name: string; own: Own }) {
         <NewPasswordFields password={password} set={setPassword} name={name} rules={own.rules} inDirectory={own.in_directory} error={fieldError(change.error, "new")} />
         {asksForCode && (
           <TextInput label={t("Verification code or recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
-            autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
+            autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} error={fieldError(change.error, "code")} />
         )}
         <ProblemAlert error={change.error} />
         {change.isSuccess && <Alert color="green" variant="light" role="status" title={t("Your password has been changed")} />}

@@ -32,7 +32,8 @@ export function ProofFields(props: { proof: Proof; set: (proof: Proof) => void; 
         error={onlyCode ? undefined : fieldError(error, "password")} />
       {(props.withCode || onlyCode) && (
         <TextInput label={t("Verification code or recovery code")} required withAsterisk={false} value={proof.code}
-          onChange={(e) => set({ ...proof, code: e.currentTarget.value })} autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
+          onChange={(e) => set({ ...proof, code: e.currentTarget.value })} autoComplete="one-time-code" autoCapitalize="none" spellCheck={false}
+          error={fieldError(error, "code")} />
       )}
     </>
   );
