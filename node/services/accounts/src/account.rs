@@ -251,7 +251,7 @@ fn check_addresses_in_domain(
     let foreign = |address: &&String| {
         address
             .rsplit_once('@')
-            .is_some_and(|(_, domain)| !names.contains(&domain.to_lowercase().as_str()))
+            .is_some_and(|(_, domain)| !names.iter().any(|own| name::is_same(own, domain)))
     };
     match addresses.iter().find(foreign) {
         Some(address) => {
@@ -479,7 +479,7 @@ pub fn named(
     // A subaddress must not select the account of its base address for a deletion.
     let address = format!("{name}@{}", domain_name(directory, domain));
     let is_own = |account: &Arc<Account>| {
-        directory.addresses_of(account.id).iter().any(|own| own.eq_ignore_ascii_case(&address))
+        directory.addresses_of(account.id).iter().any(|own| name::is_same(own, &address))
     };
     found.extend(directory.accounts_by_address(&address).into_iter().filter(is_own));
     found.retain(|account| kinds.contains(&kind_name(&account.kind)));

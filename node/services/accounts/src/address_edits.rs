@@ -107,7 +107,7 @@ fn kept_primary(directory: &Directory, before: &Account, account: &Account) -> O
     let chosen = Some(chosen_primary(directory, before)).filter(|one| !one.is_empty())?;
     let full = qualified(directory, before.domain, &chosen);
     let is_chosen =
-        |one: &&String| qualified(directory, account.domain, one).eq_ignore_ascii_case(&full);
+        |one: &&String| name::is_same(&qualified(directory, account.domain, one), &full);
     let kept = account.addresses.iter().find(is_chosen)?;
     Some(match directory.hosted_address(&full, before.domain) {
         Some(old) if old.domain == before.domain && old.domain != account.domain => {
@@ -121,7 +121,7 @@ fn kept_primary(directory: &Directory, before: &Account, account: &Account) -> O
 /// Stores the primary address first. A user's own name is stored as such, to follow renames.
 fn put_first(directory: &Directory, account: &mut Account, primary: Option<String>) {
     let domain = account.domain;
-    let full = |address: &str| qualified(directory, domain, address).to_lowercase();
+    let full = |address: &str| name::canonical(&qualified(directory, domain, address));
     let is_user = account.user().is_some();
     let first = match primary.filter(|one| !one.is_empty()) {
         Some(chosen) if !is_user || full(&chosen) != full(&account.name) => chosen,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use posthouse_api_types::{AccountInput, PersonView, UserInput};
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, DomainId, Person, RetainedMailbox, Rights, User,
+    Account, AccountId, AccountKind, Change, DomainId, Person, RetainedMailbox, Rights, User, name,
 };
 use posthouse_documents::MailboxDocuments;
 use posthouse_retention::retained;
@@ -68,7 +68,7 @@ fn restore_addresses(
     };
     let mut omitted = Vec::new();
     for address in addresses {
-        if input.addresses.iter().any(|given| given.eq_ignore_ascii_case(address)) {
+        if input.addresses.iter().any(|given| name::is_same(given, address)) {
             continue;
         }
         match check_address(context, input, domain, address) {

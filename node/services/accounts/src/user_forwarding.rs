@@ -72,7 +72,7 @@ pub fn validate(
             ));
         }
         if directory.hosted_address(&to, user.domain).is_some() {
-            to = to.to_lowercase();
+            to = name::canonical(&to);
         }
         if directory.is_address_of(user.id, &to) {
             wanted.copy = true;

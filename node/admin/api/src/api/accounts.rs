@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_accounts::{account, address_edits};
 use posthouse_api_types::AccountView;
 use posthouse_directory::{
-    Account, AccountFilter, AccountKind, AccountOrigin, AccountState, DomainId,
+    Account, AccountFilter, AccountKind, AccountOrigin, AccountState, DomainId, name,
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -116,9 +116,10 @@ pub(super) fn list_with_usage(
     {
         return (Vec::new(), 0);
     }
+    let search: String = page.search.chars().take(validate::MAX_LINE_BYTES).collect();
     let listing = AccountFilter {
         domain: caller.domain_scope().or(wanted),
-        contains: page.search.chars().take(validate::MAX_LINE_BYTES).collect(),
+        contains: name::search_text(&search),
         kind: Some(kind),
         offset: page.offset,
         limit: page.limit.min(Page::MAX),

@@ -13,7 +13,7 @@ use posthouse_alerts::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::AlertView;
-use posthouse_directory::{Change, new_id};
+use posthouse_directory::{Change, name, new_id};
 use posthouse_health::findings::findings_of_cluster;
 use uuid::Uuid;
 
@@ -66,7 +66,8 @@ fn find_channel(context: &HttpContext, id: Uuid) -> Result<Channel, Problem> {
 }
 
 fn validate_addresses(input: &AlertChannelInput) -> Result<Vec<String>, Problem> {
-    let mut addresses = validate::lines("addresses", &input.addresses)?;
+    let typed = validate::lines("addresses", &input.addresses)?;
+    let mut addresses: Vec<_> = typed.iter().map(|one| name::with_a_labels(one)).collect();
     addresses.sort();
     addresses.dedup();
     let error = match addresses.iter().find(|address| !is_ascii_recipient(address)) {

@@ -17,7 +17,7 @@ use posthouse_archive::{
     api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView},
     format_time,
 };
-use posthouse_directory::{AccountId, AccountKind};
+use posthouse_directory::{AccountId, AccountKind, name};
 use posthouse_retention::expiry::ExpiryRunner;
 use posthouse_store::MailboxId;
 use serde::Deserialize;
@@ -132,9 +132,9 @@ fn describe_hold(hold: &Hold) -> String {
     format!("the mail of {owner_name}{} ({:?})", times.collect::<String>(), hold.reason)
 }
 
-/// Validates an address and returns it in lower case.
+/// Validates an address and returns it as envelopes have it, in lower case.
 fn address(text: &str) -> Result<String, Problem> {
-    let address = validate::line("address", text)?.to_lowercase();
+    let address = name::canonical(&validate::line("address", text)?);
     match address.rsplit_once('@') {
         Some((name, host)) if !name.is_empty() && !host.is_empty() => Ok(address),
         _ => Err(Problem::invalid("address", "enter a complete address, such as anna@example.com")),

@@ -7,7 +7,7 @@ use posthouse_accounts::domain_names;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DomainInput, DomainView};
 use posthouse_directory::{
-    AccountFilter, Change, Domain, DomainId, DomainLimits, LeaverPolicy, new_id,
+    AccountFilter, Change, Domain, DomainId, DomainLimits, LeaverPolicy, name, new_id,
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -57,6 +57,19 @@ fn validate_domain(input: &DomainInput, id: DomainId) -> Result<Domain, Problem>
     })
 }
 
+/// Refuses a new name of one label, to which no other server can send. A domain alias may be such a
+/// name, because local devices write to hosts like `localhost`.
+fn check_name_is_qualified(context: &HttpContext, domain: &Domain) -> Result<(), Problem> {
+    let Some(host) = name::domain(&domain.name) else { return Ok(()) };
+    let is_unchanged = |known: &Arc<Domain>| known.id == domain.id && known.name == host;
+    if name::qualified_domain(&host).is_some()
+        || context.directory.domains().iter().any(is_unchanged)
+    {
+        return Ok(());
+    }
+    Err(Problem::invalid("name", "enter a complete domain name, such as example.com"))
+}
+
 pub(super) fn find(
     context: &HttpContext,
     caller: &Caller,
@@ -95,6 +108,7 @@ async fn put(
     input: &DomainInput,
 ) -> Result<Json<DomainView>, Problem> {
     let domain = validate_domain(input, id)?;
+    check_name_is_qualified(context, &domain)?;
     let limits = limit_changes(context, &domain, input);
     let changes = Change::All([vec![Change::PutDomain(domain)], limits].concat());
     context.directory.change(caller.actor.clone(), changes).await?;

@@ -9,7 +9,7 @@ use posthouse_api_types::{
     SpamTrainingInput, TopAddresses,
 };
 use posthouse_control::nodes::{Answers, message_tracking::Reclassify};
-use posthouse_directory::Change;
+use posthouse_directory::{Change, name};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -95,7 +95,8 @@ async fn list_messages(
     Params(filter): Params<MessageFilter>,
 ) -> Result<Json<MessageList>, Problem> {
     let MessageFilter { text, what, junk, since, before, limit } = filter;
-    let (text, limit) = (validate::line("text", &text)?, limit.clamp(1, MAX_MESSAGES));
+    let text = name::search_text(&validate::line("text", &text)?);
+    let limit = limit.clamp(1, MAX_MESSAGES);
     let known = [
         "accepted",
         "refused",

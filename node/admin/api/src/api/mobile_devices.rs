@@ -12,7 +12,7 @@ use posthouse_devices::{
         DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
     },
 };
-use posthouse_directory::{AccountId, Rights, key};
+use posthouse_directory::{AccountId, Rights, key, name};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -153,7 +153,7 @@ async fn list_devices(
     caller: Caller,
     Params(filter): Params<Filter>,
 ) -> Json<MobileDeviceList> {
-    let text = filter.contains.unwrap_or_default().to_lowercase();
+    let text = name::search_text(&filter.contains.unwrap_or_default()).to_lowercase();
     let is_visible = |id| {
         let deleted = || context.devices.deleted_user(id).map(|user| user.domain);
         let domain = context.directory.account(id).map(|user| user.domain).or_else(deleted);

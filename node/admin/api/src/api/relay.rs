@@ -177,7 +177,7 @@ async fn test_relay(
         Some(id) => Some(domains::find(&context, &caller, id)?),
         None => None,
     };
-    let recipient = validate::line("recipient", &input.recipient)?;
+    let recipient = name::with_a_labels(&validate::line("recipient", &input.recipient)?);
     if !is_ascii_recipient(&recipient) {
         return Err(Problem::invalid(
             "recipient",

@@ -31,14 +31,9 @@ async fn resolve_address(
 ) -> Result<Json<ResolutionView>, Problem> {
     let address = validate::line("address", &query.address)?;
     if let Some(own) = caller.domain_scope() {
-        let domain = address.rsplit_once('@').map(|(_, domain)| domain.to_lowercase());
-        let is_own_domain = context.directory.domains().into_iter().any(|known| {
-            known.id == own
-                && domain
-                    .as_ref()
-                    .is_some_and(|name| known.name == *name || known.aliases.contains(name))
-        });
-        if !is_own_domain {
+        let host = address.rsplit_once('@').map(|(_, host)| host);
+        let domain = host.and_then(|host| context.directory.domain_by_name(host));
+        if domain.is_none_or(|domain| domain.id != own) {
             return Err(Problem::forbidden("you can look up addresses only in your own domain"));
         }
     }

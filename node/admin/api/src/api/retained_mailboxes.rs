@@ -16,7 +16,7 @@ use posthouse_api_types::{
     UserView,
 };
 use posthouse_archive::MailboxHolds;
-use posthouse_directory::{AccountId, Change, RetainedMailbox};
+use posthouse_directory::{AccountId, Change, RetainedMailbox, name};
 use posthouse_mta::ScheduledMail;
 use posthouse_retention::retained::{
     self, RetainedFolder, RetainedMailboxReader, RetainedMessage, RetainedMessagePage,
@@ -115,7 +115,7 @@ async fn list_retained_mailboxes(
     caller: Caller,
     Params(params): Params<ListParams>,
 ) -> Json<RetainedMailboxPage> {
-    let query = params.search.trim().to_lowercase();
+    let query = name::search_text(params.search.trim()).to_lowercase();
     let mut all = context.directory.retained_mailboxes();
     all.retain(|(id, retained)| {
         let own = [

@@ -152,6 +152,39 @@ async fn moved_account_keeps_its_addresses_and_its_primary_address_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn international_domain_is_accepted_as_typed() {
+    const STORED: &str = "ida@xn--bcher-kva.test";
+    let node = TestNode::start().await;
+    let domain = node.domain("bücher.test").await;
+    node.user("ida", Rights::None, domain).await;
+    node.user("clerk", Rights::OwnDomain, domain).await;
+    let mut clerk = node.login("clerk@bücher.test").await;
+    for (path, pointer) in [
+        ("users/ida@B%C3%BCcher.test", "/mail"),
+        ("users?search=ida@b%C3%BCcher.test", "/items/0/mail"),
+        ("resolve?address=ida@b%C3%BCcher.test", "/targets/0/address"),
+    ] {
+        let found = send(&mut clerk, "GET", path, Value::Null, 200).await;
+        assert_eq!(found.pointer(pointer), Some(&json!(STORED)), "{path}");
+    }
+    edit(&mut clerk, "users/ida", json!({"addresses": ["info@Bücher.test"]}), 200).await;
+    let hold = json!({"address": "Ida@Bücher.test", "reason": "Audit"});
+    let hold = send(&mut node.command_line(), "POST", "archive/holds", hold, 201).await;
+    assert_eq!(hold["address"], STORED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domain_cannot_be_given_a_name_of_one_label() {
+    let node = TestNode::start().await;
+    node.domain("legacy").await;
+    let mut admin = node.command_line();
+    let problem = send(&mut admin, "POST", "domains", json!({"name": "foo"}), 422).await;
+    assert_eq!(problem["field"], "name");
+    edit(&mut admin, "domains/example.test", json!({"name": "foo"}), 422).await;
+    edit(&mut admin, "domains/legacy", json!({"aliases": ["localhost"]}), 200).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn domain_name_in_use_is_removed_only_with_a_confirmation() {
     let node = TestNode::start().await;
     let anna = node.user("anna", Rights::None, node.domain).await;

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use posthouse_api_types::{LeaverPage, LeaverStatus, LeaverStepState, LeaverStepView, LeaverView};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, Departure, DepartureState, Directory, DomainId,
-    LeaverExemption, LeaverMail, LeaverStep, LeaverSteps, Presence, key,
+    LeaverExemption, LeaverMail, LeaverStep, LeaverSteps, Presence, key, name,
 };
 use uuid::Uuid;
 
@@ -181,7 +181,7 @@ fn removed_view(
 
 /// Lists the leavers that the caller can see, and whose name or address contains `search`.
 pub fn list(context: &AdminContext, search: &str, offset: usize) -> LeaverPage {
-    let (directory, search) = (&context.directory, search.trim().to_lowercase());
+    let (directory, search) = (&context.directory, name::search_text(search.trim()).to_lowercase());
     let view = |(id, departure): (AccountId, Departure)| match Leaver::load(directory, id) {
         Some(one) => context.caller.can_see(one.account.domain).then(|| one.view(directory)),
         None => removed_view(context, id, &departure),

@@ -1,7 +1,7 @@
 //! Browses and searches a restore point.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Directory};
+use posthouse_directory::{AccountId, Directory, name};
 use posthouse_store::Property;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -187,7 +187,7 @@ pub fn mailboxes(
     let mut domains: Vec<_> = domains.filter(|domain| !domain.is_empty()).collect();
     domains.sort_unstable();
     domains.dedup();
-    let matches = matcher(search);
+    let matches = matcher(&name::search_text(search));
     let mut all: Vec<_> = browsable_mailboxes(point)
         .filter(|one| {
             let current = directory.addresses_of(AccountId(one.id.0)).into_iter().next();

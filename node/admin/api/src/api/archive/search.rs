@@ -13,6 +13,7 @@ use posthouse_api_macros::operation;
 use posthouse_archive::{
     ArchiveSearcher, ArchivedMessageContent, SearchQuery, api::ArchiveSearchResults,
 };
+use posthouse_directory::name;
 use posthouse_store::Direction;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -69,8 +70,9 @@ impl From<ArchiveQuery> for SearchQuery {
     fn from(query: ArchiveQuery) -> Self {
         let ArchiveQuery { since, before, sender, recipient, person, subject, words, direction } =
             query;
-        let [sender, recipient, person, subject, words] =
-            [sender, recipient, person, subject, words].map(Option::unwrap_or_default);
+        let [sender, recipient, person] =
+            [sender, recipient, person].map(|text| name::search_text(&text.unwrap_or_default()));
+        let [subject, words] = [subject, words].map(Option::unwrap_or_default);
         Self { since, before, sender, recipient, person, subject, words, direction }
     }
 }
