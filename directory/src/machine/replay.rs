@@ -124,9 +124,12 @@ impl CommandContext<'_> {
     }
 
     pub(super) fn check_old_alias_name(&self, account: &Account) -> CommandResult<()> {
-        if matches!(account.kind, AccountKind::Alias(_))
-            && name::has_special_chars(&name::fold(&account.name))
-            && !self.has_rule(Rule::SpecialCharacters)?
+        if !matches!(account.kind, AccountKind::Alias(_)) {
+            return Ok(());
+        }
+        let folded = name::fold(account.name.trim());
+        if (name::has_special_chars(&folded) && !self.has_rule(Rule::SpecialCharacters)?)
+            || (!folded.is_ascii() && !self.supports(Feature::AddressOwners)?)
         {
             return Err(ChangeRefusedError::BadName(account.name.clone()).into());
         }

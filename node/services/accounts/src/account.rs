@@ -186,7 +186,7 @@ pub(crate) fn keep_details(before: &Account, account: &mut Account) {
 }
 
 /// Returns addresses in their stored form. The domain is appended to local parts that are not valid
-/// names, such as `anna+shop`.
+/// names, such as `anna+shop` or `jörg`.
 pub(crate) fn normalise_addresses(
     directory: &Directory,
     domain: DomainId,
@@ -195,7 +195,8 @@ pub(crate) fn normalise_addresses(
 ) -> Result<Vec<String>, AccountError> {
     let mut all = validate::lines(field, addresses)?;
     for address in &mut all {
-        if name::has_special_chars(address) && !address.contains('@') {
+        let needs_domain = name::has_special_chars(address) || !name::fold(address).is_ascii();
+        if needs_domain && !address.contains('@') {
             *address = format!("{address}@{}", domain_name(directory, domain));
         }
     }

@@ -174,6 +174,18 @@ async fn international_domain_is_accepted_as_typed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn aliases_and_addresses_can_have_international_local_parts() {
+    let node = TestNode::start().await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    edit(&mut admin, "users/anna", json!({"addresses": ["Jörg"]}), 200).await;
+    send(&mut admin, "POST", "aliases", json!({"name": "Grüße", "targets": ["jörg"]}), 201).await;
+    for address in ["jörg@example.test", "GRU\u{308}ßE@example.test"] {
+        assert!(reaches(&node, address, anna), "{address}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn domain_cannot_be_given_a_name_of_one_label() {
     let node = TestNode::start().await;
     node.domain("legacy").await;
