@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use posthouse_cluster::join::InviteCode;
+use posthouse_directory::name;
 use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 
@@ -293,7 +294,21 @@ impl Answers {
                 .map_err(|e| AnswersError::File(path.clone(), e))?;
             join.password = Password::new(text.as_str());
         }
-        Ok(answers)
+        Ok(answers.normalised())
+    }
+
+    /// Converts names to the form in which they are stored. Invalid ones stay invalid, for
+    /// [`Self::problems`] to report.
+    pub(crate) fn normalised(mut self) -> Self {
+        for text in [&mut self.host, &mut self.domain, &mut self.alert_address] {
+            *text = name::with_a_labels(text.trim());
+        }
+        let users = std::iter::once(&mut self.administrator).chain(&mut self.users);
+        let members = self.groups.iter_mut().flat_map(|group| &mut group.members);
+        for text in users.map(|user| &mut user.name).chain(members) {
+            *text = name::fold(text.trim());
+        }
+        self
     }
 
     /// Returns the names of the users and groups, by which a guessed charset can be checked.
@@ -387,8 +402,8 @@ impl Answers {
         for (position, group) in self.groups.iter().enumerate() {
             check(
                 &format!("groups[{position}].name"),
-                is_valid_name(&group.name),
-                INVALID_NAME_MESSAGE,
+                name::group_name(&group.name).is_some(),
+                "a name without @, ~, backslashes and double quotes is required",
             );
         }
         if let Some(directory) = &self.directory {
@@ -431,7 +446,7 @@ const MAX_SITE_LEN: usize = 64;
 const INVALID_HOST_MESSAGE: &str =
     "a fully qualified host name is required, such as mail.example.test";
 const INVALID_NAME_MESSAGE: &str =
-    "only lower-case letters, digits, dots, hyphens and underscores are allowed";
+    "only the letters a to z, digits, hyphens, underscores and dots between them are allowed";
 
 fn check_user(
     field: &str,
@@ -447,22 +462,14 @@ fn check_user(
     }
 }
 
-/// Returns whether `name` is a valid name for a local user or group.
+/// Returns whether `name` is a valid name for a local user, in its stored form.
 fn is_valid_name(name: &str) -> bool {
-    let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c);
-    !name.is_empty() && name.len() <= 64 && name.chars().all(allowed)
+    name::local(name).is_some_and(|stored| stored == name)
 }
 
-/// Returns whether `name` is a host or domain name with at least two labels (RFC 1123 §2.1).
+/// Returns whether `name` is a host or domain name with at least two A-labels (RFC 1123 §2.1).
 pub(crate) fn is_valid_host(name: &str) -> bool {
-    let label = |label: &str| {
-        !label.is_empty()
-            && label.len() <= 63
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-            && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
-    };
-    name.len() <= 253 && name.contains('.') && name.split('.').all(label)
+    name::qualified_domain(name).is_some_and(|stored| stored.eq_ignore_ascii_case(name))
 }
 
 /// Returns whether `text` has the form `host:port`. The host is a name, an IPv4 address, or an IPv6

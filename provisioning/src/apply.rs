@@ -289,7 +289,7 @@ impl<'a> DomainBuilder<'a> {
     }
 
     fn add(&mut self, account: Account) {
-        self.by_name.insert(account.name.clone(), account.id);
+        self.by_name.insert(posthouse_directory::name::fold(&account.name), account.id);
         self.changes.push(Change::PutAccount(Box::new(account)));
     }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use posthouse_datadir::TimeSync;
+use posthouse_directory::name;
 use posthouse_net::BindDiagnosis;
 use serde::Serialize;
 
@@ -71,7 +72,7 @@ impl PreflightChecker {
         });
         let mut checks = local.await.unwrap_or_default();
         if !host.is_empty() {
-            checks.push(check_dns(host, domain).await);
+            checks.push(check_dns(&name::canonical(host), &name::canonical(domain)).await);
         }
         checks
     }

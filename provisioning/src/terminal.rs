@@ -65,7 +65,7 @@ pub fn prompt_answers(
     let machine = HostnameSuggestion::new(machine);
     match choose_mode(console)? {
         SetupMode::NewDomain => prompt_new_domain(console, &machine, probe_directory),
-        SetupMode::Join => prompt_join(console, &machine),
+        SetupMode::Join => prompt_join(console, &machine).map(Answers::normalised),
     }
 }
 
@@ -94,6 +94,7 @@ fn prompt_new_domain(
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
     answers.alert_address = prompt_alert_address(console, &answers.domain)?;
+    answers = answers.normalised();
     answers.block_lists = prompt_block_lists(console)?;
     answers.directory = directory::prompt_directory(console, &answers, probe_directory)?;
     console.print_line("")?;

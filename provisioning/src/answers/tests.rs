@@ -21,6 +21,24 @@ fn joined_directory(join: DirectoryJoinAnswers) -> DirectoryAnswers {
 }
 
 #[test]
+fn names_are_accepted_as_typed() {
+    let text = "host = 'Mail.Müller.test'\ndomain = 'müller.test'\n\
+        alert_address = 'Ida@bücher.test'\nadministrator.name = 'Admin'\n\
+        groups = [{ name = 'Büro Süd', members = ['ADMIN'] }]";
+    let answers = Answers::from_toml(text).unwrap();
+    assert_eq!(answers.problems(), []);
+    for (found, expected) in [
+        (&answers.host, "mail.xn--mller-kva.test"),
+        (&answers.domain, "xn--mller-kva.test"),
+        (&answers.alert_address, "Ida@xn--bcher-kva.test"),
+        (&answers.administrator.name, "admin"),
+        (&answers.groups[0].members[0], "admin"),
+    ] {
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
 fn each_invalid_answer_is_reported_by_field() {
     type Mutation = fn(&mut Answers);
     let cases: &[(&str, Mutation)] = &[
@@ -31,7 +49,8 @@ fn each_invalid_answer_is_reported_by_field() {
         ("independent", |a| a.independent = Some(true)),
         ("site", |a| a.site = "x".repeat(65)),
         ("links", |a| a.links = vec!["10.1.0.2:4041".into()]),
-        ("administrator.name", |a| a.administrator.name = "Admin".into()),
+        ("administrator.name", |a| a.administrator.name = "admin.".into()),
+        ("administrator.name", |a| a.administrator.name = "jörg".into()),
         ("administrator.password", |a| a.administrator.password = Some(Password::new("short"))),
         ("administrator.password", |a| {
             a.administrator.password = Some(Password::new("1234567890"))

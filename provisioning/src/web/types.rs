@@ -148,11 +148,11 @@ impl DirectoryRequest {
     pub(super) fn into_preview_answers(self) -> (Answers, DirectoryAnswers) {
         let name = self.administrator.trim().to_owned();
         let answers = Answers {
-            domain: self.mail_domain.trim().to_ascii_lowercase(),
+            domain: self.mail_domain.clone(),
             administrator: UserAnswers { name, ..UserAnswers::default() },
             ..Answers::default()
         };
-        (answers, self.into_answers())
+        (answers.normalised(), self.into_answers())
     }
 
     pub(super) fn into_answers(self) -> DirectoryAnswers {
@@ -190,8 +190,7 @@ pub(super) struct ProbeRequest {
 impl ProbeRequest {
     pub(super) fn into_answers(self) -> Answers {
         let (answers, directory) = self.directory.into_preview_answers();
-        let host = self.host.trim().to_ascii_lowercase();
-        Answers { host, directory: Some(directory), ..answers }
+        Answers { host: self.host, directory: Some(directory), ..answers }.normalised()
     }
 }
 
@@ -256,11 +255,11 @@ pub(super) struct SetupRequest {
 impl SetupRequest {
     pub(super) fn into_answers(self) -> Answers {
         Answers {
-            host: self.host.trim().to_ascii_lowercase(),
-            domain: self.mail_domain.trim().to_ascii_lowercase(),
+            host: self.host,
+            domain: self.mail_domain,
             site: "main".to_owned(),
             block_lists: self.block_lists,
-            alert_address: self.alert_address.trim().to_owned(),
+            alert_address: self.alert_address,
             administrator: UserAnswers {
                 name: self.administrator.name,
                 display_name: self.administrator.display_name,
@@ -270,6 +269,7 @@ impl SetupRequest {
             directory: self.directory.map(DirectoryRequest::into_answers),
             ..Answers::default()
         }
+        .normalised()
     }
 }
 
@@ -290,12 +290,13 @@ impl JoinRequest {
     pub(super) fn into_answers(self) -> Answers {
         Answers {
             join: Some(self.code),
-            host: self.host.trim().to_ascii_lowercase(),
+            host: self.host,
             site: self.site.trim().to_owned(),
             independent: self.independent,
             links: self.links.iter().map(|link| link.trim().to_owned()).collect(),
             ..Answers::default()
         }
+        .normalised()
     }
 }
 

@@ -6,6 +6,7 @@ import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/di
 import type { Place } from "../../parts/place";
 import type { JoinProtection } from "../../parts/protection";
 import { passwordProblem } from "../../../shared/parts/password";
+import { isQualifiedName } from "./qualified-name";
 
 /** What a node can become. */
 export const CHOICES = ["new_domain", "join", "restore"] as const;
@@ -107,8 +108,6 @@ export function withHost(answers: Answers, host: string): Answers {
   return { ...answers, host, named: host.trim() !== "", checks: null };
 }
 
-const NAME = /^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z0-9-]{2,63}$/i;
-
 const LINK = /^(\[[0-9a-f:.]+\]|[a-z0-9.-]+):[1-9][0-9]{0,4}$/i;
 
 /** What is missing in each step, in words. */
@@ -121,13 +120,13 @@ export const missing = {
   join(answers: Answers): string {
     if (answers.code.trim() === "") return t("Enter the invite code.");
     if (answers.known?.code !== answers.code.trim()) return t("The invite code has not been verified. Check the message below the code.");
-    if (!NAME.test(answers.host.trim())) return t("The host name must be fully qualified, such as mail.example.com.");
+    if (!isQualifiedName(answers.host)) return t("The host name must be fully qualified, such as mail.example.com.");
     const wrong = lines(answers.links).find((link) => !LINK.test(link));
     return wrong ? t("“{address}” is not an address with a port, such as 10.1.0.2:4041.", { address: wrong }) : "";
   },
   names(answers: Answers): string {
-    if (!NAME.test(answers.mail_domain.trim())) return t("The mail domain must be a valid domain name, such as example.com.");
-    if (!NAME.test(answers.host.trim())) return t("The host name must be fully qualified, such as mail.example.com.");
+    if (!isQualifiedName(answers.mail_domain)) return t("The mail domain must be a valid domain name, such as example.com.");
+    if (!isQualifiedName(answers.host)) return t("The host name must be fully qualified, such as mail.example.com.");
     return "";
   },
   checks(answers: Answers): string {
