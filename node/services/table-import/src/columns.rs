@@ -50,7 +50,7 @@ const KNOWN_TITLES: &[(Column, &[&str])] = &[
     (Alias, &["alias", "mailnickname"]),
     (
         Setting(SettingColumn::Enabled),
-        &["enable", "enabled", "accountenabled", "active", "aktiv", "aktiviert"],
+        &["enable", "enabled", "accountenabled", "active", "aktiv", "aktiviert", "actif", "activé"],
     ),
     (
         Setting(SettingColumn::Disabled),
@@ -66,7 +66,10 @@ const KNOWN_TITLES: &[(Column, &[&str])] = &[
     ),
     (Setting(SettingColumn::Status), &["status", "accountstatus"]),
     (Setting(SettingColumn::Kind), &["recipienttypedetails"]),
-    (Setting(SettingColumn::Quota), &["quota", "mailboxquota", "disksizelimit", "kontingent"]),
+    (
+        Setting(SettingColumn::Quota),
+        &["quota", "mailboxquota", "disksizelimit", "prohibitsendreceivequota", "kontingent"],
+    ),
     (Setting(SettingColumn::ItemLimit), &["itemlimit"]),
     (
         Setting(SettingColumn::ForwardTo),

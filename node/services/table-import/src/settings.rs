@@ -8,7 +8,10 @@ use super::{columns::SettingColumn, member_columns::parse_flag};
 
 /// The prefixes of the size units. Each is 1024 times the one before.
 const UNIT_PREFIXES: [&str; 5] = ["", "k", "m", "g", "t"];
-const UNLIMITED: [&str; 4] = ["0", "unlimited", "none", "unbegrenzt"];
+const UNLIMITED: [&str; 5] = ["0", "unlimited", "none", "unbegrenzt", "illimité"];
+/// Yes and no, and the truth values of spreadsheets, in the further languages of the column titles.
+const YES: &str = "oui vrai sí si verdadero sì vero waar tak prawda ano pravda да истина";
+const NO: &str = "non faux falso nee onwaar nie fałsz ne nepravda нет ложь";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RowSettings {
@@ -68,11 +71,11 @@ impl RowSettings {
         let cell = cell.to_lowercase();
         match column {
             SettingColumn::Enabled => {
-                let is_enabled = parse_flag(&cell).or_else(|| is_active(&cell));
+                let is_enabled = flag(&cell).or_else(|| is_active(&cell));
                 self.is_disabled |= !is_enabled.ok_or(CellError::State)?;
             }
             SettingColumn::Disabled => {
-                self.is_disabled |= parse_flag(&cell).ok_or(CellError::State)?;
+                self.is_disabled |= flag(&cell).ok_or(CellError::State)?;
             }
             SettingColumn::Status => {
                 self.is_disabled |= !is_active(&cell).ok_or(CellError::Status)?
@@ -88,20 +91,26 @@ impl RowSettings {
                 self.forwarding.targets.extend(targets(&cell).ok_or(CellError::Targets)?);
             }
             SettingColumn::KeepCopy => {
-                self.forwarding.skips_mailbox = !parse_flag(&cell).ok_or(CellError::KeepCopy)?;
+                self.forwarding.skips_mailbox = !flag(&cell).ok_or(CellError::KeepCopy)?;
             }
         }
         Ok(())
     }
 }
 
+fn flag(word: &str) -> Option<bool> {
+    let is_among = |words: &str| words.split(' ').any(|known| known == word);
+    parse_flag(word)
+        .or_else(|| is_among(YES).then_some(true))
+        .or_else(|| is_among(NO).then_some(false))
+}
+
 fn is_active(word: &str) -> Option<bool> {
     match word {
-        "active" | "enabled" | "aktiv" | "aktiviert" => Some(true),
+        "active" | "enabled" | "aktiv" | "aktiviert" | "actif" | "activé" => Some(true),
         "suspended" | "archived" | "disabled" | "inactive" | "blocked" | "locked" | "closed"
-        | "terminated" | "expired" | "deleted" | "inaktiv" | "deaktiviert" | "gesperrt" => {
-            Some(false)
-        }
+        | "terminated" | "expired" | "deleted" | "inaktiv" | "deaktiviert" | "gesperrt"
+        | "inactif" | "désactivé" => Some(false),
         _ => None,
     }
 }
@@ -118,7 +127,7 @@ fn kind(word: &str) -> Option<RowKind> {
 }
 
 fn targets(cell: &str) -> Option<Vec<String>> {
-    if parse_flag(cell) == Some(false) {
+    if flag(cell) == Some(false) {
         return Some(Vec::new());
     }
     let words = cell.split(|c: char| c.is_whitespace() || [',', ';', '|'].contains(&c));
@@ -139,7 +148,8 @@ fn count(text: &str) -> Option<u64> {
 }
 
 fn unit_bytes(unit: &str) -> Option<u64> {
-    let prefix = ["bytes", "ib", "b"].iter().find_map(|end| unit.strip_suffix(end)).unwrap_or(unit);
+    let prefix =
+        ["bytes", "ib", "b", "o"].iter().find_map(|end| unit.strip_suffix(end)).unwrap_or(unit);
     let power = UNIT_PREFIXES.iter().position(|known| *known == prefix && !unit.is_empty())?;
     Some(1 << (10 * power))
 }
@@ -148,6 +158,11 @@ fn unit_bytes(unit: &str) -> Option<u64> {
 fn size(cell: &str, title: &str) -> Option<u64> {
     if UNLIMITED.contains(&cell) {
         return Some(0);
+    }
+    // Exchange prints the exact size after the rounded one: `1.5 GB (1,610,612,736 bytes)`.
+    let exact = cell.strip_suffix(" bytes)").and_then(|rest| rest.split_once('('));
+    if let Some((_, bytes)) = exact {
+        return count(bytes);
     }
     let (number, unit) = cell.split_at(cell.find(char::is_alphabetic).unwrap_or(cell.len()));
     let title = title.to_lowercase();
@@ -173,6 +188,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn states_are_read_in_the_languages_of_the_titles() {
+        for (cell, is_disabled) in
+            [("oui", false), ("VRAI", false), ("Sí", false), ("FAUX", true), ("Нет", true)]
+        {
+            let mut settings = RowSettings::default();
+            assert_eq!(settings.read(SettingColumn::Enabled, "Enabled", cell), Ok(()), "{cell}");
+            assert_eq!(settings.is_disabled, is_disabled, "{cell}");
+        }
+    }
+
+    #[test]
     fn sizes_need_a_unit_and_an_unambiguous_number() {
         for (title, cell, expected) in [
             ("DiskSizeLimit (kB)", "2048", Some(2 << 20)),
@@ -183,6 +209,8 @@ mod tests {
             ("Quota （MB）", "2", Some(2 << 20)),
             ("Quota [MB]", "2g", Some(2 << 30)),
             ("Quota", "1,5 gb", Some(3 << 29)),
+            ("Quota", "1,5 go", Some(3 << 29)),
+            ("Quota", "49.5 gb (53,150,220,288 bytes)", Some(53_150_220_288)),
             ("Quota", "unlimited", Some(0)),
             ("Quota", "2048", None),
             ("Quota", "1.500 gb", None),
