@@ -24,6 +24,7 @@ use crate::{
     AccountId, AccountKindView, AccountStateView, AccountView, DeliveryTarget, DomainId,
     Resolution, ResolveStep, SenderIdentity, SenderResolution, UnreadableDocument, audit,
     claim::{DomainLookup, ParsedAddress, parse_address},
+    former_address::is_placeholder,
     name,
 };
 
@@ -218,6 +219,20 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    /// Returns a stored target for the trace, with the former address in place of a placeholder.
+    fn format_target(&self, target: &str, home: DomainId) -> String {
+        if !is_placeholder(target) {
+            return target.to_owned();
+        }
+        let address = match target.contains('@') {
+            true => target.to_owned(),
+            false => self.format_address(home, target),
+        };
+        let former = self.index.deleted_recipient(&address);
+        let shown = former.map_or(address, |one| self.format_address(one.domain, &one.local));
+        format!("{shown} (deleted account)")
+    }
+
     fn format_address(&self, domain: DomainId, local: &str) -> String {
         let host = self.index.domain(domain).map_or("", |d| d.name.as_str());
         format!("{local}@{host}")
@@ -300,6 +315,7 @@ impl<'a> Resolver<'a> {
         }
         let matching = self.aliases_matching(&name);
         match matching.is_empty() {
+            true if is_placeholder(&address) => self.trace(&address, "deleted account".into()),
             true => self.trace(&address, "no account has this address".into()),
             false => self.expand_aliases(&address, name, matching),
         }
@@ -326,10 +342,9 @@ impl<'a> Resolver<'a> {
         for alias in aliases {
             let AccountKindView::Alias(info) = &alias.kind else { continue };
             self.resolution.via.insert(alias.id);
-            self.trace(
-                address,
-                format!("alias {} → {}", alias.name, audit::format_list(&info.targets)),
-            );
+            let shown: Vec<_> =
+                info.targets.iter().map(|one| self.format_target(one, alias.domain)).collect();
+            self.trace(address, format!("alias {} → {}", alias.name, audit::format_list(&shown)));
             for target in &info.targets {
                 if self.resolution.targets.len() >= MAX_TARGETS && self.resolution.limit.is_some() {
                     break;

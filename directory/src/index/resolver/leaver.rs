@@ -263,9 +263,9 @@ impl<'a> Resolver<'a> {
             ForwardTo::Address(_) => None,
         };
         let name = match (to, &other) {
-            (ForwardTo::Address(address), _) => address,
-            (_, Some(other)) => other.name,
-            (_, None) => "unknown account",
+            (ForwardTo::Address(address), _) => self.format_target(address, account.domain),
+            (_, Some(other)) => other.name.to_owned(),
+            (_, None) => "unknown account".to_owned(),
         };
         self.trace(account.name, format!("{reason} → {name}"));
         match (to, other) {

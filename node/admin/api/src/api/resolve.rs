@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_accounts::forwards;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{DeliveryTargetView, ResolutionStepView, ResolutionView};
+use posthouse_api_types::{
+    DeliveryTargetView, ResolutionStepView, ResolutionView, UnresolvedTarget,
+};
 use posthouse_directory::{AccountId, DeliveryTarget, Resolution, ResolveStep};
 use posthouse_retention::retained::FormerAddresses;
 use serde::Deserialize;
@@ -45,11 +47,19 @@ async fn resolve_address(
     let visited: std::collections::BTreeSet<_> =
         found.steps.iter().map(|step| step.address.clone()).collect();
     let dead = visited.into_iter().filter_map(|address| dead_target(&former, &caller, address));
+    // A deleted account whose address was reused is stored under a placeholder.
+    let shown = |address: String| {
+        let former = context.directory.deleted_recipient(&address);
+        former.map_or(address, |former| context.directory.full_address(&former))
+    };
     let forwards = forwards::reached_from(&context.admin(&caller), &found.targets).await;
     Ok(Json(ResolutionView {
         forwards: forwards.items,
         forwards_incomplete: forwards.incomplete,
-        removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
+        removed_users: dead
+            .filter(|dead| dead.kept_mailbox.is_some())
+            .map(|dead| UnresolvedTarget { address: shown(dead.address), ..dead })
+            .collect(),
         address,
         local_domain: found.local_domain,
         accepted,
@@ -57,7 +67,7 @@ async fn resolve_address(
         steps: found
             .steps
             .into_iter()
-            .map(|step| ResolutionStepView { address: step.address, found: step.found })
+            .map(|step| ResolutionStepView { address: shown(step.address), found: step.found })
             .collect(),
         limit: found.limit,
     }))

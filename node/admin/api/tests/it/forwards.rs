@@ -179,6 +179,11 @@ async fn deleted_recipient_is_listed_under_its_former_address() {
     send(&mut admin, "POST", "users", json!({"name": "ben"}), 201).await;
     assert_eq!(lines(&mut admin, "forwards", "items").await, expected);
 
+    let resolution = send(&mut admin, "GET", "resolve?address=anna", Value::Null, 200).await;
+    let steps = resolution["steps"].to_string();
+    assert!(steps.contains("ben@example.test (deleted account)"), "{steps}");
+    assert!(!steps.contains("deleted."), "{steps}");
+
     // Saving the form again must not pass the mail to the new owner of the address.
     let stored = format!("deleted.{}@example.test", ben.0.simple());
     let form = json!({"to": [&stored], "copy": true});
