@@ -18,9 +18,10 @@ pub(crate) fn effective_rights(context: &AdminContext, account: &Account) -> Rig
         AccountKind::User(_) => context.directory.rights(account.id),
         _ => return Rights::None,
     };
-    let proxies: Vec<_> = context.auth.proxies().into_iter().map(|(granted, _)| granted).collect();
     // Disabled groups count, because they can be enabled again.
-    let can_impersonate = context.directory.with_nested_members(&proxies).contains(&account.id);
+    let groups = context.directory.memberships(account.id);
+    let applies = |granted: &AccountId| *granted == account.id || groups.contains(granted);
+    let can_impersonate = context.auth.proxies().iter().any(|(granted, _)| applies(granted));
     let can_search_archive =
         posthouse_archive::SearchRight::for_account(&context.directory, account.id).is_some();
     if can_impersonate || can_search_archive { Rights::Full } else { rights }
