@@ -4,6 +4,7 @@ use posthouse_cluster::Timestamp;
 
 use crate::{
     AccountId, Directory, DocumentSpace, HostedAddress, former_address::is_placeholder, machine,
+    name,
 };
 
 impl Directory {
@@ -44,6 +45,22 @@ impl Directory {
     /// the address that the account had. That address may belong to another account by now.
     pub fn deleted_recipient(&self, address: &str) -> Option<HostedAddress> {
         self.read(|index| index.deleted_recipient(address))
+    }
+
+    /// Returns whether two addresses differ at most in spelling and in the name, past or present,
+    /// by which they refer to one domain.
+    pub fn is_or_was_same_address(&self, one: &str, other: &str) -> bool {
+        let (Some((local, host)), Some((other_local, other_host))) =
+            (one.rsplit_once('@'), other.rsplit_once('@'))
+        else {
+            return false;
+        };
+        let domains = |host: &str| {
+            let host = name::canonical(host);
+            self.read(|index| index.past_and_present_domains(&host))
+        };
+        let share_domain = || domains(host).iter().any(|id| domains(other_host).contains(id));
+        name::is_same(local, other_local) && (name::is_same(host, other_host) || share_domain())
     }
 
     /// Returns the accounts that have or had exactly this address, including removed ones.

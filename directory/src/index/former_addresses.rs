@@ -42,12 +42,17 @@ impl Index {
     pub(crate) fn past_and_present_owners(&self, address: &str) -> Vec<AccountId> {
         let mut owners = Vec::new();
         let Some((local, host)) = name::split(address) else { return owners };
-        let former = self.former_domain_name(&host).map(|name| name.domain);
-        for domain in self.domain_by_name(&host).into_iter().chain(former) {
+        for domain in self.past_and_present_domains(&host) {
             owners.extend(self.former_owners(domain, &local).iter().map(|owner| owner.account));
             owners.extend(self.recipients(domain, &local));
         }
         owners
+    }
+
+    /// Returns the domain that has a name, and the one that had it before.
+    pub(crate) fn past_and_present_domains(&self, host: &str) -> Vec<DomainId> {
+        let former = self.former_domain_name(host).map(|name| name.domain);
+        self.domain_by_name(host).into_iter().chain(former).collect()
     }
 
     /// See [`crate::Directory::deleted_recipient`].

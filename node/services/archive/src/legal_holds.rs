@@ -13,7 +13,8 @@ use uuid::Uuid;
 pub struct Hold {
     /// The account, under any of its addresses. The hold persists after the account is removed.
     pub account: Option<Uuid>,
-    /// The address, in lower case.
+    /// The address, in lower case. It is never rewritten, because archived mail keeps its addresses,
+    /// and instead matches under every name that its domain has or had.
     pub address: Option<String>,
     /// The inclusive start of the range, in milliseconds since the Unix epoch.
     pub since: Option<u64>,
@@ -40,10 +41,18 @@ impl Hold {
     }
 
     /// Returns whether the hold protects an archived message.
-    pub(crate) fn covers(&self, at: Timestamp, entry: &ArchiveEnvelope) -> bool {
+    pub(crate) fn covers(
+        &self,
+        directory: &Directory,
+        at: Timestamp,
+        entry: &ArchiveEnvelope,
+    ) -> bool {
         let is_subject = |(address, account): (&str, Option<Uuid>)| {
             (account.is_some() && account == self.account)
-                || self.address.as_ref().is_some_and(|own| *own == address.to_lowercase())
+                || self
+                    .address
+                    .as_ref()
+                    .is_some_and(|own| directory.is_or_was_same_address(own, address))
         };
         self.covers_time(at) && (self.is_global() || entry.participants().any(is_subject))
     }
@@ -78,7 +87,8 @@ impl MailboxHolds {
         let retained = directory.retained_mailbox(account);
         let had_address = |address: &String| match &retained {
             Ok(Some(retained)) => {
-                retained.addresses.contains(address) || retained.guess == *address
+                let mut own = retained.addresses.iter().chain([&retained.guess]);
+                own.any(|own| directory.is_or_was_same_address(own, address))
             }
             Ok(None) => false,
             // An unreadable record may list any address, so the hold is assumed to apply.

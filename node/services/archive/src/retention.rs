@@ -170,7 +170,7 @@ impl Archive {
                 record.at.after(retention) < status.adjust_for(now, retention)
             };
             if !rules.retention_days(&self.directory, envelope).is_some_and(is_expired)
-                || holds.iter().any(|(_, hold)| hold.covers(record.at, envelope))
+                || holds.iter().any(|(_, hold)| hold.covers(&self.directory, record.at, envelope))
             {
                 continue;
             }

@@ -1,6 +1,6 @@
 //! The rules for which mail is archived, and for how long.
 
-use posthouse_directory::{Change, Directory, Document, DocumentSpace};
+use posthouse_directory::{Change, Directory, Document, DocumentSpace, name};
 use posthouse_store::{ArchiveEnvelope, Direction};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -77,18 +77,21 @@ impl ArchivePolicy {
     /// longest matching rule applies. If any of the message's domains or directions has no rule,
     /// the message is kept, so one domain's short rule cannot erase another domain's mail.
     ///
-    /// A rule for an address also protects the mail that its owners have under other addresses. It
-    /// never erases that mail, because it may be meant for one address of an account only.
+    /// A rule for an address also protects the mail that its owners have under other addresses, and
+    /// its mail under other names of the domain. It never erases that mail, because it may be meant for
+    /// one address only.
     pub(crate) fn retention_days(
         &self,
         directory: &Directory,
         entry: &ArchiveEnvelope,
     ) -> Option<u32> {
-        let concerns =
-            |own: &String| entry.participants().any(|(one, _)| one.to_lowercase() == *own);
+        let concerns = |own: &String| entry.participants().any(|(one, _)| name::is_same(one, own));
         let concerns_owner = |address: &String| {
             let owners = directory.past_and_present_owners(address);
-            entry.participants().any(|(_, account)| owners.iter().any(|id| account == Some(id.0)))
+            entry.participants().any(|(one, account)| {
+                owners.iter().any(|id| account == Some(id.0))
+                    || directory.is_or_was_same_address(address, one)
+            })
         };
         let mut longest = None;
         for (domain, direction) in &entry.matched_scopes {

@@ -170,7 +170,7 @@ async fn place_hold(
     let mut people =
         people.filter(|one| matches!(one.kind, AccountKind::User(_) | AccountKind::Resource(_)));
     let account = people.next().map(|one| one.id).or_else(|| {
-        let is_match = |own: &String| Some(own.to_lowercase()) == address;
+        let is_match = |own: &String| address.as_ref().is_some_and(|one| name::is_same(one, own));
         let mut kept = directory.retained_mailboxes().into_iter();
         kept.find(|(_, kept)| kept.addresses.iter().any(is_match)).map(|(id, _)| id)
     });

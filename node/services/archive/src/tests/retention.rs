@@ -44,6 +44,35 @@ async fn longest_rule_applies_and_mail_without_a_rule_is_kept() {
 }
 
 #[tokio::test]
+async fn protection_of_an_address_follows_the_names_of_its_domain() {
+    let fixture = ArchiveFixture::enabled().await;
+    // The second change removes the domain alias that the rename has kept.
+    let mut domain = (*fixture.archive.directory.domain_by_name("one.test").unwrap()).clone();
+    domain.name = "new.test".into();
+    fixture.change(Change::PutDomain(domain.clone())).await;
+    fixture.change(Change::PutDomain(domain)).await;
+    for (from, subject) in [
+        ("held@new.test", "held"),
+        ("held@xn--bcher-kva.test", "spelling"),
+        ("kept@new.test", "kept"),
+        ("held@two.test", "other domain"),
+    ] {
+        fixture.receive_at(0, (from, BOB), &text(subject)).await;
+    }
+    for (id, address) in [(ONE, "held@one.test"), (TWO, "held@bücher.test")] {
+        let hold = Hold { address: Some(address.into()), ..Hold::default() };
+        fixture.change(Hold::set(id, Some(&hold))).await;
+    }
+    let kept = ArchiveRetentionRule { address: Some("kept@one.test".into()), ..days(1000) };
+    fixture.set_retention(vec![days(1), kept]).await;
+    assert_eq!(fixture.run_maintenance(100).await, 1);
+    let mut subjects = fixture.subjects().await;
+    subjects.sort();
+    assert_eq!(subjects, ["held", "kept", "spelling"]);
+    fixture.shutdown().await;
+}
+
+#[tokio::test]
 async fn hold_overrides_retention_and_chain_stays_intact() {
     let fixture = ArchiveFixture::enabled().await;
     for day in 0..12 {
