@@ -10020,6 +10020,8 @@ export interface components {
         DebugTopic: "smtp" | "clients" | "authentication" | "directories" | "cluster";
         /** @description A delegate to add or change. */
         DelegateAccessInput: {
+            /** @description Whether to refuse the request if the user or group is already a delegate. */
+            only_new?: boolean | null;
             /** @description The permissions, which replace the current ones. */
             permissions: components["schemas"]["DelegatePermissions"];
             /** @description The address, name or ID of a user or group. */
@@ -15390,6 +15392,8 @@ export interface components {
         };
         /** @description The retained mailbox of a removed user. */
         RetainedMailboxView: {
+            /** @description Whether the account was a shared mailbox, as which it is then restored. */
+            shared_mailbox?: boolean;
             /**
              * Format: int64
              * @description The total size of the items.
