@@ -258,7 +258,7 @@ fn prompt_field(
         let value = prompt_with_default(console, text, suggestion)?.to_ascii_lowercase();
         let mut probe = Answers::default();
         set(&mut probe, value.clone());
-        match probe.problems().into_iter().find(|problem| problem.field == name) {
+        match probe.normalised().problems().into_iter().find(|problem| problem.field == name) {
             Some(problem) => console.print_line(&format!("  {}", problem.message))?,
             None => return Ok(value),
         }
