@@ -7,13 +7,14 @@ use posthouse_directory::{
     DocumentKey, DocumentSpace, Domain, FormerDomainName, RuleDomain, RuleTemplate, key, name,
 };
 
-use crate::{AccountError, Conflict, account};
+use crate::{AccountError, AdminContext, Conflict, account, forwards::Scripts};
 
 /// The number of accounts that are named for each kind of use.
 const MAX_EXAMPLES: usize = 3;
 
 /// The documents that store addresses as text, each with the phrase that precedes its owner.
-const DOCUMENTS: [(DocumentSpace, &str); 8] = [
+/// Legal holds and archive rules are absent, because they keep matching after a removal.
+const DOCUMENTS: [(DocumentSpace, &str); 9] = [
     (DocumentSpace::Forwarding, "the forwarding of"),
     (DocumentSpace::LeaverPolicy, "the forward after offboarding of"),
     (DocumentSpace::MailingList, "the mailing list options of"),
@@ -22,13 +23,14 @@ const DOCUMENTS: [(DocumentSpace, &str); 8] = [
     (DocumentSpace::MailRules, "the mail flow rules of"),
     (DocumentSpace::AlertChannel, "an alert channel of"),
     (DocumentSpace::CollectionAccount, "a collection account of"),
+    (DocumentSpace::Journaling, "the journal address of"),
 ];
 /// The owner of what belongs to no account or domain.
 const CLUSTER: &str = "the cluster";
 
 /// Fails if the update removes a domain alias that is in use.
-pub fn check_update(
-    directory: &Directory,
+pub async fn check_update(
+    context: &AdminContext,
     before: &Domain,
     after: &Domain,
 ) -> Result<(), AccountError> {
@@ -38,17 +40,18 @@ pub fn check_update(
          to {}, and mail to the removed name is rejected.",
         after.name
     );
-    check(directory, before, before.aliases.iter().filter(|one| !kept.contains(one)), remedy)
+    let lost = before.aliases.iter().filter(|one| !kept.contains(one)).collect();
+    check(context, before, lost, remedy).await
 }
 
 /// Fails if other domains still refer to a domain. The directory itself refuses to remove one that
 /// has accounts.
-pub fn check_removal(directory: &Directory, domain: &Domain) -> Result<(), AccountError> {
-    if count(directory, domain, None) > 0 {
+pub async fn check_removal(context: &AdminContext, domain: &Domain) -> Result<(), AccountError> {
+    if count(&context.directory, domain, None) > 0 {
         return Ok(());
     }
     let remedy = "Change these addresses and rules, or confirm the removal (--force).";
-    check(directory, domain, names(domain), remedy.to_owned())
+    check(context, domain, names(domain).collect(), remedy.to_owned()).await
 }
 
 fn names(domain: &Domain) -> impl Iterator<Item = &String> {
@@ -60,17 +63,25 @@ fn count(directory: &Directory, domain: &Domain, kind: Option<&'static str>) -> 
     directory.list(&AccountFilter { domain, kind, limit: 1, ..AccountFilter::default() }).1
 }
 
-fn check<'a>(
-    directory: &Directory,
+async fn check(
+    context: &AdminContext,
     domain: &Domain,
-    hosts: impl Iterator<Item = &'a String>,
+    hosts: Vec<&String>,
     remedy: String,
 ) -> Result<(), AccountError> {
+    if hosts.is_empty() {
+        return Ok(());
+    }
+    let users: Vec<_> = context.directory.users().map(|user| user.id).collect();
+    let scripts = Scripts::of(context, &users).await;
     let describe = |host: &String| {
-        let uses = uses(directory, domain, host);
+        let uses = uses(&context.directory, &scripts, domain, host);
         (!uses.is_empty()).then(|| format!("{host} is still in use: {}", uses.join("; ")))
     };
-    let found: Vec<_> = hosts.filter_map(describe).collect();
+    let mut found: Vec<_> = hosts.into_iter().filter_map(describe).collect();
+    if scripts.incomplete {
+        found.push("the rules of some users were not checked: a store did not respond".to_owned());
+    }
     match found.is_empty() {
         true => Ok(()),
         false => Err(AccountError::conflict(Conflict::DomainNameInUse, found.join(". "), remedy)),
@@ -78,7 +89,7 @@ fn check<'a>(
 }
 
 /// Returns one phrase for each kind of use.
-fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
+fn uses(directory: &Directory, scripts: &Scripts, domain: &Domain, host: &str) -> Vec<String> {
     let mut users = BTreeMap::<&str, BTreeSet<String>>::new();
     for account in directory.list_all(&AccountFilter::default()) {
         for kind in uses_by(directory, &account, host) {
@@ -90,6 +101,11 @@ fn uses(directory: &Directory, domain: &Domain, host: &str) -> Vec<String> {
             if has_address_in(&text, host) {
                 users.entry(kind).or_default().insert(owner_name(directory, &key));
             }
+        }
+    }
+    for (owner, rules) in &scripts.by_owner {
+        if rules.stored().iter().any(|script| has_address_in(&script.text, host)) {
+            users.entry("the rules of").or_default().insert(owner_name(directory, &owner.encode()));
         }
     }
     if has_address_in(&directory.text(key::ATTACHMENTS_EXEMPT), host) {
@@ -205,15 +221,22 @@ mod tests {
             key: Uuid::nil().encode(),
             value: Some(r#"[{"name":"Copy","decision":"copy","address":"x@d.test"}]"#.to_owned()),
         };
+        let journal = Change::PutDocument {
+            space: DocumentSpace::Journaling,
+            key: Uuid::nil().encode(),
+            value: Some(r#"{"address":"x@e.test"}"#.to_owned()),
+        };
+        let scripts = Scripts::default();
         for (host, change, expected) in [
             ("a.test", Change::put(anna, &mail("x@a.test")), "offboarding of anna@example.test"),
             ("b.test", Change::put(domain.id, &policy), "offboarding of the domain example.test"),
             ("c.test", Change::put(ListMember::key(anna, "x@c.test"), &member), "list anna@"),
             ("d.test", rules, "the mail flow rules of the cluster"),
+            ("e.test", journal, "the journal address of the cluster"),
         ] {
-            assert!(uses(directory, &domain, host).is_empty(), "{host}");
+            assert!(uses(directory, &scripts, &domain, host).is_empty(), "{host}");
             node.change(change).await;
-            let found = uses(directory, &domain, host).join("; ");
+            let found = uses(directory, &scripts, &domain, host).join("; ");
             assert!(found.contains(expected), "{host}: {found}");
         }
     }

@@ -33,9 +33,9 @@ pub struct Forwards {
 }
 
 #[derive(Default)]
-struct Scripts {
-    by_owner: BTreeMap<AccountId, MailboxRules>,
-    incomplete: bool,
+pub(crate) struct Scripts {
+    pub(crate) by_owner: BTreeMap<AccountId, MailboxRules>,
+    pub(crate) incomplete: bool,
 }
 
 impl Scripts {
@@ -49,7 +49,7 @@ impl Scripts {
         scripts
     }
 
-    async fn of(context: &AdminContext, owners: &[AccountId]) -> Self {
+    pub(crate) async fn of(context: &AdminContext, owners: &[AccountId]) -> Self {
         let stores = context.stores.with_timeout(STORE_TIMEOUT);
         if owners.len() > MAX_SINGLE_READS {
             return Self::of_all(&context.directory, &stores).await;

@@ -161,7 +161,7 @@ async fn update_domain(
     }
     if !input.force {
         let after = validate_domain(&input, before.id)?;
-        domain_names::check_update(&context.directory, &before, &after)?;
+        domain_names::check_update(&context.admin(&caller), &before, &after).await?;
     }
     put(&context, &caller, before.id, &input).await
 }
@@ -177,7 +177,7 @@ async fn remove_domain(
 ) -> Result<StatusCode, Problem> {
     let domain = find(&context, &caller, id)?;
     if !removal.force {
-        domain_names::check_removal(&context.directory, &domain)?;
+        domain_names::check_removal(&context.admin(&caller), &domain).await?;
     }
     let mut changes = vec![Change::RemoveDomain(domain.id)];
     if context.directory.contains::<posthouse_directory::LeaverSteps>(domain.id) {

@@ -211,6 +211,13 @@ async fn domain_name_in_use_is_removed_only_with_a_confirmation() {
     edit(&mut admin, domain, json!({"aliases": [], "force": true}), 200).await;
     assert!(reaches(&node, "ab@example.test", anna));
 
+    edit(&mut admin, domain, json!({"aliases": ["ruled.test"]}), 200).await;
+    let rules =
+        json!({"rules": [{"actions": [{"do": "forward", "with": "postmaster@ruled.test"}]}]});
+    send(&mut admin, "PUT", "users/anna/rules", rules, 200).await;
+    let problem = edit(&mut admin, domain, json!({"aliases": []}), 409).await;
+    assert!(problem.to_string().contains("the rules of anna@"), "{problem}");
+
     let alias = json!({"name": "info", "targets": ["x@empty.test"]});
     send(&mut admin, "POST", "aliases", alias, 201).await;
     let problem = send(&mut admin, "DELETE", "domains/empty.test", Value::Null, 409).await;

@@ -455,7 +455,7 @@ async fn domain_that_a_rule_names_is_in_use() {
         (json!({"kind": "everyone", "addresses": ["{name}"]}), false),
     ] {
         company.set(json!([rule])).await;
-        let result = crate::domain_names::check_removal(directory, &other);
+        let result = crate::domain_names::check_removal(&company.admin, &other).await;
         assert_eq!(result.is_err(), is_used, "{rule}");
     }
 }
