@@ -138,6 +138,10 @@ async function completeWizard() {
   await page.getByLabel("Password", { exact: false }).first().fill("short");
   await next(page);
   await page.getByRole("alert").waitFor();
+  await page.getByRole("textbox", { name: "Password", exact: true }).fill("Password1234");
+  await page.getByRole("textbox", { name: "Confirm password" }).fill("Password1234");
+  await next(page);
+  await page.getByText("too easy to guess").waitFor();
   await page.getByRole("textbox", { name: "Password", exact: true }).fill(PASSWORD);
   await page.getByRole("textbox", { name: "Confirm password" }).fill("something else");
   await next(page);

@@ -6,6 +6,20 @@ import { importSource } from "./web-source.js";
 
 const { marksOf } = await importSource("mail/inbox/list/marks");
 const { effectivePermissions } = await importSource("shared/parts/sharing/delegate-permissions");
+const { isBlocked } = await importSource("shared/parts/blocked-sender");
+
+test("a released message is expected in Junk if only the block list covers its sender", () => {
+  const lists = { allow: ["ida@paper.test"], block: ["paper.test", "max@ink.test"] };
+  for (const [from, expected] of [
+    ["Max <MAX@ink.test>", true],
+    ["kim@news.paper.test", true],
+    ["kim@newspaper.test", false],
+    ["max@ink.test <kim@ink.test>", false],
+    ["ida@paper.test", false],
+  ]) {
+    assert.equal(isBlocked(from, lists), expected, from);
+  }
+});
 
 test("a conversation has the mark of its latest scheduling message", () => {
   for (const [methods, meeting] of [

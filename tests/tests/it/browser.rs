@@ -591,6 +591,11 @@ fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
 }
 
 #[test]
+fn shares_delegates_and_thresholds_are_guarded() -> Result<()> {
+    run_webmail_scenarios("sharing-guards.test.js")
+}
+
+#[test]
 fn webmail_does_what_the_user_meant_and_says_what_it_did() -> Result<()> {
     run_webmail_scenarios("webmail-intent.test.js")
 }
