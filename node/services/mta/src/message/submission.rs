@@ -110,17 +110,32 @@ fn copy_fields(
 }
 
 /// Returns a valid replacement for a malformed address list whose meaning is unambiguous. Other
-/// servers would misinterpret the original field or treat the message as spam.
+/// servers would misinterpret the original field or treat the message as spam. International
+/// domains become A-labels as in the envelope, because the next hop may not support SMTPUTF8.
 fn repair_address_list(value: &str) -> Option<String> {
-    if address_list(value).is_some_and(|list| list.iter().all(|text| Address::is_valid(text))) {
+    let is_ready = |text: &String| Address::is_valid(text) && ascii_domain(text).is_none();
+    if address_list(value).is_some_and(|list| list.iter().all(is_ready)) {
         return None;
     }
-    let list = parse_addresses(value, usize::MAX);
+    let mut list = parse_addresses(value, usize::MAX);
+    for one in &mut list {
+        if let (Some(local), Some(host)) = (&one.mailbox, &mut one.host)
+            && let Some(domain) = ascii_domain(&format!("{local}@{host}"))
+        {
+            *host = domain;
+        }
+    }
     let is_unambiguous = list.iter().all(|one| match (&one.mailbox, &one.host) {
         (Some(local), Some(host)) => Address::is_valid(&format!("{local}@{host}")),
         _ => true,
     });
     is_unambiguous.then(|| write_addresses(&list))
+}
+
+/// Returns the domain as A-labels if nothing else keeps the address from being ASCII.
+fn ascii_domain(text: &str) -> Option<String> {
+    let path = Address::parse(text).filter(|path| path.is_international)?;
+    (!path.address.needs_utf8()).then(|| path.address.domain().to_owned())
 }
 
 /// Builds the header of the completed message.

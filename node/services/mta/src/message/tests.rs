@@ -107,6 +107,25 @@ fn submitted_messages_are_completed_or_rejected() {
 }
 
 #[test]
+fn submitted_recipients_need_smtputf8_only_for_their_local_parts() {
+    for (value, expected) in [
+        ("info@bücher.test", "info@xn--bcher-kva.test"),
+        ("Shop <info@Bücher.test>, b@x.test", "Shop <info@xn--bcher-kva.test>, b@x.test"),
+        ("a@bücher.test; b@x.test", "a@xn--bcher-kva.test, b@x.test"),
+        ("jörg@bücher.test", "jörg@bücher.test"),
+        ("<Info@X.test>", "<Info@X.test>"),
+    ] {
+        for name in ["To", "Cc", "Reply-To"] {
+            let message = format!("{name}: {value}\r\n\r\n");
+            let done =
+                complete_submission(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT);
+            let text = String::from_utf8(done.unwrap().message).unwrap();
+            assert!(text.contains(&format!("{name}: {expected}\r\n")), "{text}");
+        }
+    }
+}
+
+#[test]
 fn trace_fields_are_prepended_and_return_path_is_stripped() {
     let trace = ReceivedField {
         helo: "client.test".into(),
