@@ -34,6 +34,7 @@ pub mod snooze;
 pub mod team;
 #[cfg(test)]
 mod tests;
+mod unsent_reply;
 mod view;
 mod writer;
 
@@ -52,5 +53,6 @@ pub use private_mail::hides_private_mail;
 pub use rule_authors::{MailboxRules, RuleAuthor};
 pub use scheduled::{ScheduledMessage, ScheduledMessages, SentCopy};
 pub use shared_store::shared_store;
+pub use unsent_reply::UnsentReply;
 pub use view::MailboxView;
 pub use writer::{CreatedFolder, Destination, FlagUpdate, MailboxWriter, NewFolder, Subscriptions};

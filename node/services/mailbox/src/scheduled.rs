@@ -6,8 +6,8 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_mime::Header;
 use posthouse_store::{
-    CallError, CallResult, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts,
-    MailboxClient, MailboxId, Query, Refusal, Stores, Submission, UidSet,
+    CallError, CallResult, FlagChange, Flags, Folder, FolderId, FolderUse, HeldSubmission, Item,
+    ItemParts, MailboxClient, MailboxId, Query, RecipientKind, Refusal, Stores, Submission, UidSet,
 };
 
 use crate::{MailboxError, MailboxView, error::require};
@@ -53,19 +53,66 @@ impl MailboxView {
         stores: &Stores,
     ) -> Result<ScheduledMessages, MailboxError> {
         require(self.may_manage_scheduled())?;
-        let is_listed = |submission: &Submission| {
-            let user = AccountId(submission.owner.0);
-            let author = directory.sends_for(user, &submission.sender).unwrap_or(user);
-            user != self.viewer && author == self.owner.id
+        let is_listed = |held: &HeldSubmission| {
+            AccountId(held.submission.owner.0) != self.viewer
+                && sending_mailbox(directory, held) == self.mailbox()
         };
         let listing = stores.scheduled_messages().await;
         let messages = listing
             .messages
             .into_iter()
-            .filter(|(_, held)| is_listed(&held.submission))
+            .filter(|(_, held)| is_listed(held))
             .map(|(store, held)| ScheduledMessage { store, submission: held.submission })
             .collect();
         Ok(ScheduledMessages { messages, is_complete: listing.is_complete })
+    }
+}
+
+/// Returns the mailbox from which a message is sent. If its author has lost the right to send from
+/// there, the submission still names the mailbox: as the destination of the Sent copy, or as the
+/// account of the draft.
+pub(crate) fn sending_mailbox(directory: &Directory, held: &HeldSubmission) -> MailboxId {
+    let Submission { owner, sender, note, .. } = &held.submission;
+    let current = directory.sends_for(AccountId(owner.0), sender).map(|id| MailboxId(id.0));
+    let of_copy = || {
+        held.recipients.iter().find_map(|recipient| match recipient.kind() {
+            RecipientKind::SentCopy(mailbox) => mailbox,
+            _ => None,
+        })
+    };
+    let of_draft = || {
+        let note: serde_json::Value = serde_json::from_str(note).ok()?;
+        note.get("account")?.as_str()?.strip_prefix('a')?.parse().ok().map(MailboxId)
+    };
+    current.or_else(of_copy).or_else(of_draft).unwrap_or(*owner)
+}
+
+/// Returns the mailbox of a held message's author, and the one from which the message is sent.
+pub(crate) async fn mailboxes_of(
+    directory: &Directory,
+    stores: &Stores,
+    (store, held): (GroupId, &Submission),
+) -> CallResult<Vec<MailboxId>> {
+    let page = stores.in_store(store).held_submissions(held.created.saturating_sub(1)).await?;
+    let whole = page.iter().find(|one| one.submission.id == held.id);
+    let sender = whole.map(|whole| sending_mailbox(directory, whole));
+    let mut all = vec![held.owner];
+    all.extend(sender.filter(|sender| *sender != held.owner));
+    all.retain(|mailbox| directory.account(AccountId(mailbox.0)).is_some());
+    Ok(all)
+}
+
+/// Returns the matching messages of a folder.
+pub(crate) async fn search(
+    client: MailboxClient<'_>,
+    folder: FolderId,
+    query: &Query,
+) -> CallResult<UidSet> {
+    loop {
+        match client.search(folder, query.clone()).await {
+            Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+            found => return Ok(found?.uids),
+        }
     }
 }
 
@@ -88,17 +135,11 @@ impl SentCopy {
         let header = Header::parse(&message);
         let id = header.all("Message-ID").next().map(|field| header.text(&field).trim().to_owned());
         let Some(id) = id.filter(|id| !id.is_empty()) else { return Ok(None) };
-        let sender = directory.sends_for(AccountId(held.owner.0), &held.sender);
-        for mailbox in [held.owner].into_iter().chain(sender.map(|id| MailboxId(id.0))) {
+        for mailbox in mailboxes_of(directory, stores, (store, held)).await? {
             let client = stores.mailbox(mailbox);
             let Some(folder) = folder_for(client, FolderUse::Sent).await? else { continue };
             let query = Query::Header("message-id".into(), id.clone());
-            let uids = loop {
-                match client.search(folder.id, query.clone()).await {
-                    Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
-                    found => break found?.uids,
-                }
-            };
+            let uids = search(client, folder.id, &query).await?;
             let items = client.items(folder.id, uids, ItemParts::default()).await?;
             for item in items.into_iter().rev().take(MAX_CANDIDATES) {
                 let content = client.body(item.body).await?;
@@ -139,7 +180,10 @@ fn is_copy(candidate: &[u8], held: &[u8], is_own: bool) -> bool {
     ["Message-ID", "Subject", "To"].into_iter().all(agrees) && (is_own || has_same_body)
 }
 
-async fn folder_for(client: MailboxClient<'_>, purpose: FolderUse) -> CallResult<Option<Folder>> {
+pub(crate) async fn folder_for(
+    client: MailboxClient<'_>,
+    purpose: FolderUse,
+) -> CallResult<Option<Folder>> {
     Ok(client.folders().await?.into_iter().find(|one| one.is_present() && one.purpose == purpose))
 }
 

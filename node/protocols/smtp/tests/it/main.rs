@@ -54,6 +54,7 @@ mod tls_policy;
 mod trust;
 mod two_stores;
 mod unpacking;
+mod unsent_replies;
 
 // The in-process cluster of the store's tests.
 #[path = "../../../../store/tests/it/common/cluster.rs"]

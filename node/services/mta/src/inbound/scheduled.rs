@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
-use posthouse_mailbox::SentCopy;
+use posthouse_mailbox::{SentCopy, UnsentReply};
 pub use posthouse_store::ScheduledListing;
 use posthouse_store::{
     CallError, CallResult, MailboxId, Refusal, Submission, SubmissionChange, UndoStatus,
@@ -45,6 +45,7 @@ impl ScheduledMail {
         stores.preserve_scheduled(store, held).await?;
         // An unavailable mailbox must not prevent the cancellation.
         let copy = SentCopy::find(&self.0.directory, &stores, (store, held)).await.ok().flatten();
+        let reply = UnsentReply::find(&self.0.directory, &stores, (store, held)).await;
         match stores.in_store(store).change_submission(SubmissionChange::Cancel(held.id)).await {
             Ok(_) => {}
             Err(CallError::Refused(Refusal::PreconditionFailed | Refusal::NotFound)) => {
@@ -54,6 +55,9 @@ impl ScheduledMail {
         }
         if let Some(copy) = copy {
             copy.return_to_drafts(&stores).await;
+        }
+        if let Some(reply) = reply {
+            reply.unmark_original(&self.0.directory, &stores).await;
         }
         let text = "scheduled message cancelled by an administrator";
         self.0.report_cancelled(held, text, UnsentReason::Cancelled).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, AccountState, Feature, SourceState};
 use posthouse_filter::rules::sending_lock::is_locked;
-use posthouse_mailbox::SentCopy;
+use posthouse_mailbox::{SentCopy, UnsentReply};
 use posthouse_store::{
     CallError, HeldSubmission, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient,
     Submission, SubmissionChange,
@@ -79,19 +79,24 @@ impl QueueContext {
                 Release::Cancel(_, notice) if !self.notify_unsent(&held, *notice).await => continue,
                 Release::Cancel(..) => SubmissionChange::Cancel(held.id),
             };
-            let copy = match release {
+            let (copy, reply) = match release {
                 Release::Cancel(..) => {
-                    SentCopy::find(&self.directory, &stores, (store.id(), &held))
-                        .await
-                        .ok()
-                        .flatten()
+                    let message = (store.id(), &held);
+                    let copy = SentCopy::find(&self.directory, &stores, message).await;
+                    (
+                        copy.ok().flatten(),
+                        UnsentReply::find(&self.directory, &stores, message).await,
+                    )
                 }
-                Release::Without(_) => None,
+                Release::Without(_) => (None, None),
             };
             match replica.change_submission(change).await {
                 Ok(_) => {
                     if let Some(copy) = copy {
                         copy.return_to_drafts(&stores).await;
+                    }
+                    if let Some(reply) = reply {
+                        reply.unmark_original(&self.directory, &stores).await;
                     }
                     self.record_release(&held, release, now);
                 }

@@ -1,0 +1,91 @@
+//! Tests that a scheduled reply that the server cancels leaves its original unanswered.
+
+use std::time::Duration;
+
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_directory::{AccountId, Delegate};
+use posthouse_mta::ScheduledMail;
+use posthouse_store::{Flags, FolderUse, Message, NewItem, Query, Submission, SubmissionService};
+use posthouse_testkit::eventually;
+
+use crate::{
+    submission_service::{from_now, submission},
+    support::TestServer,
+};
+
+const DAY: Duration = Duration::from_hours(24);
+
+fn reply(key: u128) -> String {
+    format!(
+        "From: ben@example.test\r\nMessage-ID: <reply{key}@example.test>\r\n\
+         In-Reply-To: <order@far.test>\r\n\r\nYes.\r\n"
+    )
+}
+
+fn delegation(site: &TestServer) -> Delegate {
+    let [owner, delegate] = ["ben", "anna"].map(|name| AccountId(site.mailbox(name).0));
+    Delegate { owner, delegate }
+}
+
+async fn store(site: &TestServer, purpose: FolderUse, text: String, system: u8) {
+    let client = site.stores.mailbox(site.mailbox("ben"));
+    let folders = client.folders().await.unwrap();
+    let folder = match folders.into_iter().find(|folder| folder.purpose == purpose) {
+        Some(folder) => folder,
+        None => client.create_folder("Sent", purpose).await.unwrap(),
+    };
+    let flags = Flags { system, keywords: Vec::new() };
+    let item = NewItem { message: Message(text.into()), flags, received: Timestamp(0) };
+    client.append(&folder.name, vec![item]).await.unwrap();
+}
+
+/// Returns a server on which Anna is the delegate of Ben, whose message is marked as answered.
+async fn with_answered_message() -> TestServer {
+    let site = TestServer::new().await;
+    for name in ["anna", "ben"] {
+        site.create_mailbox(AccountId(site.mailbox(name).0), None).await;
+    }
+    site.change(delegation(&site).set(true)).await;
+    let original = "Message-ID: <order@far.test>\r\n\r\nWell?\r\n".to_owned();
+    store(&site, FolderUse::Inbox, original, Flags::ANSWERED).await;
+    site
+}
+
+async fn schedule_reply(site: &TestServer, key: u128) -> Submission {
+    let mut request = submission(site, key, &["anna@example.test"], from_now(DAY));
+    request.from.address = "ben@example.test".into();
+    request.message = reply(key).into();
+    site.mta.submit(request).await.unwrap()
+}
+
+async fn is_answered(site: &TestServer) -> bool {
+    let client = site.stores.mailbox(site.mailbox("ben"));
+    let folders = client.folders().await.unwrap();
+    let inbox = folders.iter().find(|folder| folder.purpose == FolderUse::Inbox).unwrap();
+    !client.search(inbox.id, Query::System(Flags::ANSWERED)).await.unwrap().uids.0.is_empty()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reply_of_a_removed_delegate_leaves_the_original_unanswered() {
+    let site = with_answered_message().await;
+    schedule_reply(&site, 1).await;
+    site.change(delegation(&site).set(false)).await;
+    assert!(is_answered(&site).await);
+    site.advance_clock(2 * DAY);
+    eventually("the flag is removed", async || is_answered(&site).await, |is| !*is).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn original_of_a_cancelled_reply_stays_answered_only_with_another_reply() {
+    for (other, expected) in [("none", false), ("sent", true), ("scheduled", true)] {
+        let site = with_answered_message().await;
+        let held = schedule_reply(&site, 1).await;
+        match other {
+            "sent" => store(&site, FolderUse::Sent, reply(2), Flags::SEEN).await,
+            "scheduled" => drop(schedule_reply(&site, 2).await),
+            _ => {}
+        }
+        assert!(ScheduledMail::new(site.mta.clone()).cancel(GroupId(1), &held).await.unwrap());
+        assert_eq!(is_answered(&site).await, expected, "{other}");
+    }
+}
