@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, Scope, StdStream, ldap_escape};
 use posthouse_directory::{SourceKind, SourceSpec, SourceTls};
-use posthouse_net::egress;
+use posthouse_net::{egress, tls::Mismatch};
 use tokio::{net::TcpStream, time::timeout};
 
 pub(crate) use crate::result_codes::code;
@@ -136,6 +136,11 @@ pub async fn connect_tcp(controller: &Controller) -> Result<TcpStream, SourceErr
 /// rejected.
 fn tls_error(host: &str, error: LdapError) -> SourceError {
     let host = host.to_owned();
+    if let LdapError::Io { source } = &error
+        && let Some(mismatch) = Mismatch::of(source)
+    {
+        return SourceError::Tls { host, cause: mismatch.explain() };
+    }
     let found = match &error {
         LdapError::Rustls { source } => Some(source),
         LdapError::Io { source } => inner_tls_error(source),
@@ -164,14 +169,24 @@ fn inner_tls_error(error: &io::Error) -> Option<&rustls::Error> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
 
     use super::*;
     use crate::join::JoinTarget;
 
     async fn open(tls: SourceTls, ca: &str) -> Result<UnboundConnection, SourceError> {
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let port = server.local_addr().unwrap().port();
+        open_at(server.local_addr().unwrap().port(), tls, ca).await
+    }
+
+    async fn open_at(
+        port: u16,
+        tls: SourceTls,
+        ca: &str,
+    ) -> Result<UnboundConnection, SourceError> {
         let target =
             JoinTarget { domain: "ad.test".into(), controllers: Vec::new(), tls, ca: ca.into() };
         let controller = Controller { host: "127.0.0.1".into(), port };
@@ -182,6 +197,23 @@ mod tests {
     async fn invalid_ca_does_not_fall_back_to_system_roots() {
         let ca = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         assert_eq!(open(SourceTls::Ldaps, ca).await.err(), Some(SourceError::InvalidCa));
+    }
+
+    #[tokio::test]
+    async fn controller_without_a_common_cipher_suite_is_explained() {
+        // OpenSSL sends the alert `handshake_failure`, and Windows only closes the connection.
+        for answer in [&[21_u8, 3, 3, 0, 2, 2, 40][..], &[]] {
+            let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let port = server.local_addr().unwrap().port();
+            tokio::spawn(async move {
+                let mut stream = server.accept().await.unwrap().0;
+                stream.write_all(answer).await.unwrap();
+                stream.shutdown().await.unwrap();
+                let _ = stream.read_to_end(&mut Vec::new()).await;
+            });
+            let text = open_at(port, SourceTls::Ldaps, "").await.err().unwrap().explain();
+            assert!(text.contains("cipher suites") && text.contains(Mismatch::REMEDY), "{text}");
+        }
     }
 
     #[tokio::test]

@@ -244,7 +244,7 @@ pub(crate) async fn fetch_server_chain(
         let chain = std::mem::take(&mut *recorder.chain.lock());
         match (connected, chain.is_empty()) {
             (_, false) => Ok(chain),
-            (Err(error), true) => Err(error.to_string()),
+            (Err(error), true) => Err(posthouse_net::tls::explain_mismatch(error).to_string()),
             (Ok(_), true) => Err("the server presented no certificate".to_owned()),
         }
     };

@@ -71,7 +71,10 @@ where
                 Some(rustls::Error::InvalidMessage(_)) => {
                     "the server does not use TLS on this port"
                 }
-                _ => "the server's certificate is not trusted",
+                Some(rustls::Error::InvalidCertificate(_)) => {
+                    "the server's certificate is not trusted"
+                }
+                _ => "the TLS handshake failed",
             };
             anyhow!(error).context(reason)
         }

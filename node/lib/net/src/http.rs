@@ -19,7 +19,7 @@ use rustls_pki_types::{InvalidDnsNameError, ServerName};
 use tokio::time::error::Elapsed;
 use tokio_rustls::TlsConnector;
 
-use crate::{Stream, egress, http_proxy::HttpProxy};
+use crate::{Stream, egress, http_proxy::HttpProxy, tls::explain_mismatch};
 
 /// The reason why a request failed. The message is that of the cause, without context.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +67,7 @@ impl HttpEndpoint<'_> {
             Some(config) => {
                 let name = ServerName::try_from(self.server_name.to_owned())?;
                 let stream = TlsConnector::from(config).connect(name, stream).await;
-                Box::new(stream.map_err(HttpError::Tls)?)
+                Box::new(stream.map_err(explain_mismatch).map_err(HttpError::Tls)?)
             }
             None => stream,
         };

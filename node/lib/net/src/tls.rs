@@ -5,6 +5,8 @@
 //! would only turn encrypted deliveries into plaintext ones. Handshake signatures are still
 //! verified.
 
+mod mismatch;
+
 use std::{
     fmt,
     sync::{Arc, LazyLock},
@@ -25,7 +27,9 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 
-/// Returns the cryptography for all TLS connections and certificates.
+pub use mismatch::{Mismatch, explain_mismatch};
+
+/// Returns the cryptography for TLS connections and certificates.
 #[expect(deprecated, reason = "ring, which lacks post-quantum algorithms, is the only provider")]
 pub fn provider() -> CryptoProvider {
     ring::default_provider()

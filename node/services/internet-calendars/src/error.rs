@@ -21,7 +21,9 @@ pub enum FeedError {
     InternalAddress,
     #[error("The calendar's server cannot be reached. Check the URL, or try again later.")]
     Unreachable,
-    #[error("The calendar's server has no trusted certificate. Ask the publisher of the calendar.")]
+    #[error(
+        "The calendar's server has an untrusted certificate or old cipher suites. Ask its publisher."
+    )]
     Tls,
     #[error("The calendar's server took too long to respond. Try again later.")]
     Timeout,

@@ -112,7 +112,8 @@ impl SyslogConnection {
                 let connector = TlsConnector::from(client.map_err(anyhow::Error::msg)?);
                 let name = ServerName::try_from(server.host.clone())?;
                 let stream = egress::connect(address).await?;
-                Self::Stream(Box::new(connector.connect(name, stream).await?))
+                let stream = connector.connect(name, stream).await;
+                Self::Stream(Box::new(stream.map_err(tls::explain_mismatch)?))
             }
         })
     }

@@ -317,7 +317,7 @@ impl SmtpClient {
             .await?
             .map_err(io::Error::from)
             .flatten()
-            .map_err(|error| ClientError::Handshake(error.to_string()))?;
+            .map_err(|error| ClientError::Handshake(tls::explain_mismatch(error).to_string()))?;
         self.tls = Some(tls::describe(stream.get_ref().1));
         self.stream = Box::new(stream);
         self.log_transcript("=", &format!("TLS: {}", self.tls.as_deref().unwrap_or_default()));
