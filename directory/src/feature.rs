@@ -50,6 +50,8 @@ pub enum Feature {
     LedgerBackups,
     /// The separate NTLM channel binding setting for mail clients.
     NtlmMailBinding,
+    /// Migration sources that may use older ciphers.
+    OlderCiphers,
     /// A scheduled message is released for only some of its recipients.
     PartialRelease,
     /// [`crate::PersonDetails`], and the country code of the address book.

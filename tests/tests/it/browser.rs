@@ -694,6 +694,11 @@ fn web_ui_creates_backup_plan_and_restores_a_message() -> Result<()> {
 }
 
 #[test]
+fn web_ui_allows_older_ciphers_for_a_migration_source() -> Result<()> {
+    run_console_scenarios("older-ciphers.test.js")
+}
+
+#[test]
 fn web_ui_runs_a_migration() -> Result<()> {
     use posthouse_tests::wire::{Imap, Smtp};
     let (old, node) = (TestNode::start()?, TestNode::start()?);

@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
+use posthouse_remote_storage::net::OlderCiphers;
 use quick_xml::escape::escape;
 use zeroize::Zeroizing;
 
@@ -49,6 +50,8 @@ pub struct DavAccount {
     pub urls: Vec<String>,
     /// The SHA-256 fingerprint of a trusted certificate.
     pub fingerprint: Option<String>,
+    /// Whether the server may use older protocol versions and cipher suites.
+    pub older_ciphers: OlderCiphers,
     /// The name of the collections' owner on the source server.
     pub owner: String,
     /// The user name for authentication.
@@ -73,7 +76,9 @@ impl DavAccount {
         }
         let (owner, user, password) = Default::default();
         let (urls, fingerprint) = (urls.to_vec(), fingerprint.map(str::to_owned));
-        let account = Self { urls, fingerprint, owner, user, password, is_owner_login };
+        let older_ciphers = OlderCiphers::Never;
+        let account =
+            Self { urls, fingerprint, older_ciphers, owner, user, password, is_owner_login };
         DavSource::new(account).prepare().map_err(|error| error.to_string())
     }
 

@@ -92,7 +92,9 @@ enum FolderLayout {
 fn to_source_error(error: StorageError) -> SourceError {
     match error.kind {
         StorageErrorKind::Unavailable => SourceError::Transient(error.to_string()),
-        StorageErrorKind::Untrusted { .. } => SourceError::Permanent(error.to_string()),
+        StorageErrorKind::Untrusted { .. } | StorageErrorKind::Incompatible { .. } => {
+            SourceError::Permanent(error.to_string())
+        }
         _ => SourceError::FolderUnreadable(error.to_string()),
     }
 }

@@ -31,6 +31,8 @@ pub enum StorageErrorKind {
         /// The SHA-256 fingerprint of the presented certificate, as `AB:CD:…`.
         fingerprint: String,
     },
+    /// The server does not speak TLS in a way that is permitted for it.
+    Incompatible { remedy: &'static str },
     /// A file or response exceeds the caller's limit.
     TooLarge,
     /// A name or the location is invalid.
@@ -62,6 +64,7 @@ impl StorageErrorKind {
                 "If this fingerprint matches the server's certificate, enter it to trust the \
                  certificate"
             }
+            Self::Incompatible { remedy } => remedy,
             Self::TooLarge => "Check that this is the intended file or server",
             Self::Invalid => "Correct the value and try again",
             Self::OnStandby => OnStandby::REMEDY.trim_end_matches('.'),

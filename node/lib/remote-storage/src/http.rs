@@ -10,7 +10,10 @@ use parking_lot::Mutex;
 use posthouse_net::http::{self, HttpError};
 use tokio::time::timeout;
 
-use crate::{Result, StorageError, StorageErrorKind, guarded, net};
+use crate::{
+    Result, StorageError, StorageErrorKind, guarded,
+    net::{self, OlderCiphers},
+};
 
 /// The maximum time between two chunks of a response body.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -34,6 +37,7 @@ pub struct HttpClient {
     /// The value of the `Host` header.
     authority: HeaderValue,
     fingerprint: Option<String>,
+    older_ciphers: OlderCiphers,
     idle: Mutex<Vec<HttpConnection>>,
 }
 
@@ -61,8 +65,15 @@ impl HttpClient {
             secure,
             authority: authority.as_str().parse().map_err(|_| bad())?,
             fingerprint: net::parse_fingerprint(fingerprint)?,
+            older_ciphers: OlderCiphers::Never,
             idle: Mutex::default(),
         })
+    }
+
+    /// Sets whether the server, which is a migration source, may use older ciphers.
+    #[must_use]
+    pub fn with_older_ciphers(self, older_ciphers: OlderCiphers) -> Self {
+        Self { older_ciphers, ..self }
     }
 
     /// Sends a request, using only the path and query of its URI, and returns the response whatever
@@ -89,10 +100,9 @@ impl HttpClient {
         let mut stream = net::connect_http(&self.host, self.port).await?;
         let mut certificate = None;
         if self.secure {
-            let tls = net::start_tls(stream, &self.host, self.fingerprint.as_deref()).await?;
-            let chain = tls.get_ref().1.peer_certificates();
-            certificate = chain.and_then(<[_]>::first).map(|first| first.to_vec());
-            stream = Box::new(tls);
+            let pin = self.fingerprint.as_deref();
+            let tls = net::start_tls(stream, &self.host, pin, self.older_ciphers).await?;
+            (stream, certificate) = (tls.stream, tls.certificate);
         }
         let sender = http::handshake(stream).await.map_err(|error| self.storage_error(error, 0))?;
         Ok(DedicatedConnection { sender, certificate })

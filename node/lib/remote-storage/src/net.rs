@@ -1,36 +1,24 @@
 //! TCP and TLS connections to servers that an administrator has configured.
 
+mod handshake;
+mod older_ciphers;
+#[cfg(test)]
+mod tests;
+
 use std::{
     net::{IpAddr, SocketAddr},
-    sync::{Arc, LazyLock},
     time::Duration,
 };
 
-use parking_lot::Mutex;
-use posthouse_net::{
-    Stream, egress,
-    http_proxy::HttpProxy,
-    tls::{self, ServerCertificate},
-};
-use rustls::{
-    RootCertStore,
-    client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
-    server::ParsedCertificate,
-};
+use posthouse_net::{Stream, egress, http_proxy::HttpProxy};
 use rustls_pki_types::ServerName;
 use tokio::{net::TcpStream, time::timeout};
-use tokio_rustls::{TlsConnector, client::TlsStream};
 
+pub use self::handshake::{OlderCiphers, TlsConnection, start_tls};
 use crate::{Result, StorageErrorKind};
 
 /// The timeout for each of DNS resolution, connecting and a handshake.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
-
-static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-});
 
 fn strip_brackets(host: &str) -> &str {
     host.trim_matches(['[', ']'])
@@ -88,49 +76,6 @@ async fn connect_to(host: &str, port: u16, found: Vec<SocketAddr>) -> Result<Tcp
         .error(format!("Cannot connect to {host} on port {port}: {reason}")))
 }
 
-/// Starts TLS on a connection to `host`. With a fingerprint, only that certificate is trusted,
-/// regardless of its names and validity period. Otherwise the system's CAs are used.
-/// [`StorageErrorKind::Untrusted`] carries the fingerprint of a rejected certificate.
-pub async fn start_tls<S: Stream>(
-    stream: S,
-    host: &str,
-    fingerprint: Option<&str>,
-) -> Result<TlsStream<S>> {
-    let pinned = parse_fingerprint(fingerprint)?;
-    let is_pinned = pinned.is_some();
-    let rejected = Arc::new(Mutex::new(None));
-    let record = rejected.clone();
-    let config = tls::with_verifier(move |server| {
-        verify_certificate(&server, pinned.as_deref())
-            .inspect_err(|_| *record.lock() = Some(self::fingerprint(server.end_entity)))
-    });
-    let config = config.map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?;
-    let name = ServerName::try_from(strip_brackets(host).to_owned()).map_err(|_| {
-        StorageErrorKind::Invalid.error(format!("{host} is not a valid server name"))
-    })?;
-    let handshake = timeout(CONNECT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
-    let handshake = handshake.await.map_err(|_| {
-        StorageErrorKind::Unavailable.error(format!("The TLS handshake with {host} timed out"))
-    })?;
-    handshake.map_err(|error| match rejected.lock().take() {
-        Some(fingerprint) => {
-            let reason = match is_pinned {
-                true => "it does not match the configured fingerprint".to_owned(),
-                false => error.to_string(),
-            };
-            let what = format!(
-                "The certificate of {host} is not trusted ({reason}). Its SHA-256 fingerprint is \
-                 {fingerprint}"
-            );
-            StorageErrorKind::Untrusted { fingerprint }.error(what)
-        }
-        None if error.kind() == std::io::ErrorKind::InvalidData => StorageErrorKind::Failed
-            .error(format!("{host} does not support TLS 1.2 or 1.3 on this port: {error}")),
-        None => StorageErrorKind::Unavailable
-            .error(format!("The TLS handshake with {host} failed: {error}")),
-    })
-}
-
 /// Normalises a fingerprint to upper-case hexadecimal digits. An empty fingerprint yields `None`.
 pub fn parse_fingerprint(fingerprint: Option<&str>) -> Result<Option<String>> {
     let digits = fingerprint.unwrap_or_default().replace([':', ' '], "").to_ascii_uppercase();
@@ -146,24 +91,4 @@ pub fn parse_fingerprint(fingerprint: Option<&str>) -> Result<Option<String>> {
 pub fn fingerprint(certificate: &[u8]) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, certificate);
     hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
-}
-
-/// Verifies a certificate against the pinned fingerprint, or against the system's CAs if there is
-/// none.
-fn verify_certificate(
-    server: &ServerCertificate<'_>,
-    pinned: Option<&str>,
-) -> std::result::Result<(), rustls::Error> {
-    match pinned {
-        Some(pinned) if pinned == fingerprint(server.end_entity).replace(':', "") => Ok(()),
-        Some(_) => Err(rustls::CertificateError::ApplicationVerificationFailure.into()),
-        None => {
-            let parsed = ParsedCertificate::try_from(server.end_entity)?;
-            let (chain, algorithms) = (server.intermediates, server.algorithms.all);
-            verify_server_cert_signed_by_trust_anchor(
-                &parsed, &ROOTS, chain, server.now, algorithms,
-            )?;
-            verify_server_name(&parsed, server.server_name)
-        }
-    }
 }

@@ -10,7 +10,7 @@ use posthouse_import::{
     SourceItem,
 };
 use posthouse_net::{Stream, egress};
-use posthouse_remote_storage::net;
+use posthouse_remote_storage::net::{self, OlderCiphers};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     time::timeout,
@@ -49,8 +49,9 @@ async fn start_tls(
     stream: Box<dyn Stream>,
     settings: &CollectionSettings,
 ) -> Result<Box<dyn Stream>, SourceError> {
-    let stream = net::start_tls(stream, &settings.host, Some(&settings.fingerprint)).await;
-    Ok(Box::new(stream.map_err(|error| Permanent(error.to_string()))?))
+    let pin = Some(settings.fingerprint.as_str());
+    let tls = net::start_tls(stream, &settings.host, pin, OlderCiphers::Never).await;
+    Ok(tls.map_err(|error| Permanent(error.to_string()))?.stream)
 }
 
 impl Pop3Session {

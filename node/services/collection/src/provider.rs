@@ -4,6 +4,7 @@ use posthouse_import::{
     FetchResult, ImportSource, SourceError, SourceFlags, SourceFolder, SourceItem,
     imap::{ImapAccount, ImapSecurity, ImapSource, LoginMethod},
 };
+use posthouse_remote_storage::net::OlderCiphers;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
@@ -68,6 +69,7 @@ impl<'a> ProviderMailbox<'a> {
                     TlsMode::None => ImapSecurity::None,
                 },
                 fingerprint: Some(settings.fingerprint.clone()),
+                older_ciphers: OlderCiphers::Never,
                 login: settings.user.clone(),
                 method: LoginMethod::Password,
                 password,

@@ -1,6 +1,9 @@
 //! The location of a mailbox, with the credentials to read it.
 
-use posthouse_remote_storage::http::{HttpClient, Uri};
+use posthouse_remote_storage::{
+    http::{HttpClient, Uri},
+    net::OlderCiphers,
+};
 use zeroize::Zeroizing;
 
 const DEFAULT_PATH: &str = "/EWS/Exchange.asmx";
@@ -13,6 +16,8 @@ pub struct EwsAccount {
     pub url: String,
     /// The SHA-256 fingerprint of a trusted certificate.
     pub fingerprint: Option<String>,
+    /// Whether the server may use older protocol versions and cipher suites.
+    pub older_ciphers: OlderCiphers,
     /// An email address of the mailbox.
     pub mailbox: String,
     /// The account that signs in, as `DOMAIN\name`, `DOMAIN/name` or a user principal name.
@@ -28,13 +33,18 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(url: &str, fingerprint: Option<&str>) -> Result<Self, String> {
+    pub(crate) fn new(
+        url: &str,
+        fingerprint: Option<&str>,
+        older_ciphers: OlderCiphers,
+    ) -> Result<Self, String> {
         let uri = url.parse::<Uri>().ok().filter(|_| url.len() <= MAX_URL);
         let uri = uri.filter(|uri| uri.scheme_str() == Some("https"));
         let uri = uri.ok_or("the EWS URL must have the form https://host/EWS/Exchange.asmx")?;
         let path = uri.path_and_query().map(|path| path.as_str()).filter(|path| *path != "/");
+        let client = HttpClient::new(url, fingerprint).map_err(|error| error.message)?;
         Ok(Self {
-            client: HttpClient::new(url, fingerprint).map_err(|error| error.message)?,
+            client: client.with_older_ciphers(older_ciphers),
             host: uri.host().unwrap_or_default().to_owned(),
             path: path.unwrap_or(DEFAULT_PATH).to_owned(),
         })
@@ -44,7 +54,7 @@ impl Endpoint {
 impl EwsAccount {
     /// Validates the settings that do not depend on the mailbox.
     pub fn validate(url: &str, fingerprint: Option<&str>) -> Result<(), String> {
-        Endpoint::new(url, fingerprint).map(drop)
+        Endpoint::new(url, fingerprint, OlderCiphers::Never).map(drop)
     }
 
     /// Returns the user name as Windows spells it. Exchange's IMAP service uses a slash instead of

@@ -57,7 +57,8 @@ fn is_unauthorized(response: &Response<Bytes>) -> bool {
 
 impl Transport {
     pub(crate) fn new(account: EwsAccount) -> Result<Self, SourceError> {
-        let endpoint = Endpoint::new(&account.url, account.fingerprint.as_deref());
+        let pin = account.fingerprint.as_deref();
+        let endpoint = Endpoint::new(&account.url, pin, account.older_ciphers);
         let endpoint = endpoint.map_err(SourceError::Permanent)?;
         Ok(Self { endpoint, account, scheme: None, connection: None })
     }

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, Directory, DocumentSpace, UnreadableDocument,
+    AccountId, Actor, Change, ChangeError, Directory, DocumentSpace, Feature, UnreadableDocument,
 };
 use posthouse_import::{
     Listing,
@@ -21,6 +21,7 @@ use crate::{
     MigrationActivity, MigrationJob, MigrationPlan, MigrationReport, MigrationSettings,
     MigrationSource, MigrationStage, MigrationState, MigrationUser,
     ledger::LedgerStore,
+    older_ciphers,
     plan::{StoredPlan, StoredUser, key, stored_plan, stored_plans, stored_user, stored_users},
     progress::{RunRequest, StoredProgress},
     split_domain::with_routing_changes,
@@ -182,11 +183,14 @@ impl Migrations {
                 None => stored().unwrap_or_default(),
             });
         }
+        let mut changes =
+            older_ciphers::audit_changes(before.as_ref().map(|old| &old.settings), &settings);
         let first = self.stores.all().first().map_or(1, |store| store.0);
         let (state, store) =
             before.map_or((MigrationState::Prepared, first), |old| (old.state, old.store));
         let plan = StoredPlan { settings, state, passwords: sealed, store };
-        self.change(actor, vec![put_plan(id, &plan)]).await?;
+        changes.insert(0, put_plan(id, &plan));
+        self.change(actor, changes).await?;
         Ok(plan_view(id, plan))
     }
 
@@ -207,6 +211,10 @@ impl Migrations {
             ("origins", reason)
         } else if addresses.len() < settings.origins.len() {
             ("origins", "a source is listed twice".to_owned())
+        } else if settings.origins.iter().any(MigrationSource::allows_older_ciphers)
+            && !self.directory.supports(Feature::OlderCiphers)
+        {
+            ("origins", "older ciphers can be allowed once all nodes are updated".to_owned())
         } else if !(1..=32).contains(&settings.at_once) {
             ("at_once", "the number of concurrent users must be between 1 and 32".to_owned())
         } else if !(1..=10_080).contains(&settings.every_minutes) {

@@ -4,7 +4,7 @@ use posthouse_import::{
     ImportSource, SourceError,
     imap::{self, ImapAccount, ImapSource, LoginMethod},
 };
-use posthouse_remote_storage::net;
+use posthouse_remote_storage::net::{self, OlderCiphers};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
@@ -72,6 +72,7 @@ pub(crate) struct ImapSettings<'a> {
     pub port: u16,
     pub security: Security,
     pub fingerprint: Option<&'a str>,
+    pub older_ciphers: OlderCiphers,
     pub login_method: &'a MigrationLogin,
 }
 
@@ -138,6 +139,7 @@ impl ImapSettings<'_> {
             port: self.port,
             security,
             fingerprint: self.fingerprint.map(str::to_owned),
+            older_ciphers: self.older_ciphers,
             login,
             method,
             password: Zeroizing::new(password.to_owned()),

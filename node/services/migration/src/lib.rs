@@ -21,6 +21,7 @@ mod import_target;
 mod ledger;
 mod mail;
 mod objects;
+mod older_ciphers;
 mod permissions;
 mod plan;
 mod progress;

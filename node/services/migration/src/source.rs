@@ -6,7 +6,7 @@ use posthouse_import::{
     dav::{DavAccount, DavSource},
     files::FileSource,
 };
-use posthouse_remote_storage::StorageLocation;
+use posthouse_remote_storage::{StorageLocation, net::OlderCiphers};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
@@ -32,6 +32,10 @@ pub enum MigrationSource {
         /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
         #[serde(default)]
         fingerprint: Option<String>,
+        /// Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+        /// Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        allow_older_ciphers: bool,
         /// How to sign in to the mailboxes.
         #[serde(default)]
         #[serde(rename = "sign_on")]
@@ -45,6 +49,10 @@ pub enum MigrationSource {
         /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
         #[serde(default)]
         fingerprint: Option<String>,
+        /// Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+        /// Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        allow_older_ciphers: bool,
         /// The account that signs in on behalf of all users. The URLs must then contain a
         /// placeholder for the user. If this is not set, each user's own password is used.
         #[serde(default)]
@@ -64,6 +72,10 @@ pub enum MigrationSource {
         /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
         #[serde(default)]
         fingerprint: Option<String>,
+        /// Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+        /// Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        allow_older_ciphers: bool,
         /// The service account, as `DOMAIN\name` or a user principal name. It impersonates each
         /// user if it may, and otherwise needs full access to the mailboxes. If this is not set,
         /// each user's own password is used.
@@ -91,6 +103,15 @@ impl MigrationSource {
     /// Returns whether the source is an Exchange server, which also has rooms and public folders.
     pub fn is_ews(&self) -> bool {
         matches!(self, Self::Ews { .. })
+    }
+
+    pub(crate) fn allows_older_ciphers(&self) -> bool {
+        match self {
+            Self::Imap { allow_older_ciphers, .. }
+            | Self::Dav { allow_older_ciphers, .. }
+            | Self::Ews { allow_older_ciphers, .. } => *allow_older_ciphers,
+            Self::Files { .. } => false,
+        }
     }
 
     /// Returns whether the source is the IMAP service of Kerio Connect.
@@ -145,12 +166,14 @@ impl MigrationSource {
     }
 
     pub(crate) fn validate(&self) -> Result<(), String> {
+        let older_ciphers = OlderCiphers::of_source(self.allows_older_ciphers());
         match self {
-            Self::Imap { host, port, security, fingerprint, login_method } => {
+            Self::Imap { host, port, security, fingerprint, login_method, .. } => {
                 let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
-                ImapSettings { host, port, security, fingerprint, login_method }.validate()
+                ImapSettings { host, port, security, fingerprint, older_ciphers, login_method }
+                    .validate()
             }
-            Self::Dav { urls, fingerprint, administrator } => {
+            Self::Dav { urls, fingerprint, administrator, .. } => {
                 let is_owner_login = administrator.is_none();
                 DavAccount::validate(urls, fingerprint.as_deref(), is_owner_login)
             }
@@ -169,16 +192,19 @@ impl MigrationSource {
         &self,
         credentials: &SourceCredentials<'_>,
     ) -> Result<Box<dyn ImportSource>, SourceError> {
+        let older_ciphers = OlderCiphers::of_source(self.allows_older_ciphers());
         match self {
-            Self::Imap { host, port, security, fingerprint, login_method } => {
+            Self::Imap { host, port, security, fingerprint, login_method, .. } => {
                 let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
-                ImapSettings { host, port, security, fingerprint, login_method }.open(credentials)
+                ImapSettings { host, port, security, fingerprint, older_ciphers, login_method }
+                    .open(credentials)
             }
-            Self::Dav { urls, fingerprint, administrator } => {
+            Self::Dav { urls, fingerprint, administrator, .. } => {
                 let (user, password) = account_of(administrator.as_deref(), credentials)?;
                 Ok(Box::new(DavSource::new(DavAccount {
                     urls: urls.clone(),
                     fingerprint: fingerprint.clone(),
+                    older_ciphers,
                     owner: credentials.login.to_owned(),
                     user,
                     password,
@@ -195,11 +221,12 @@ impl MigrationSource {
                 let files = files.with_other_users(credentials.all_logins.to_vec());
                 Ok(Box::new(files.with_kerio_route(credentials.kerio_route.clone())))
             }
-            Self::Ews { url, fingerprint, administrator } => {
+            Self::Ews { url, fingerprint, administrator, .. } => {
                 let (user, password) = account_of(administrator.as_deref(), credentials)?;
                 Ok(Box::new(EwsSource::new(EwsAccount {
                     url: url.clone(),
                     fingerprint: fingerprint.clone(),
+                    older_ciphers,
                     mailbox: credentials.login.to_owned(),
                     user,
                     password,

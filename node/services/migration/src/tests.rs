@@ -10,6 +10,7 @@ mod mail;
 mod object_files;
 mod objects;
 mod occurrences;
+mod older_ciphers;
 mod permissions;
 mod pst_files;
 mod refusals;

@@ -25,6 +25,10 @@ pub struct MigrationSources {
     /// the fingerprint.
     #[arg(long)]
     fingerprint: Option<String>,
+    /// Allow the servers to use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as Windows
+    /// Server 2012 R2 and older require. Certificates are verified as usual.
+    #[arg(long)]
+    allow_older_ciphers: bool,
     /// An administrator who may act as any user (Dovecot, Zimbra, Cyrus).
     #[arg(long, value_name = "NAME")]
     administrator: Option<String>,
@@ -97,14 +101,17 @@ impl MigrationSources {
 
     /// Returns the sources and their passwords. Prompts for the passwords.
     pub(super) fn read(&self) -> Result<SourcesWithPasswords> {
-        if self.fingerprint.is_some()
-            && self.imap.is_none()
-            && self.dav.is_empty()
-            && self.ews.is_none()
-        {
-            bail!(
-                "--fingerprint requires a server: also specify --imap, --dav or --ews with their options"
-            );
+        let has_server = self.imap.is_some() || !self.dav.is_empty() || self.ews.is_some();
+        let allow_older_ciphers = self.allow_older_ciphers;
+        for (option, is_given) in [
+            ("--fingerprint", self.fingerprint.is_some()),
+            ("--allow-older-ciphers", allow_older_ciphers),
+        ] {
+            if is_given && !has_server {
+                bail!(
+                    "{option} requires a server: also specify --imap, --dav or --ews with their options"
+                );
+            }
         }
         let password_of = |user: Option<&str>| {
             user.map(|user| password(user, self.password_stdin).map(Zeroizing::new)).transpose()
@@ -123,6 +130,7 @@ impl MigrationSources {
                 port,
                 security,
                 fingerprint,
+                allow_older_ciphers,
                 login_method,
             });
         }
@@ -131,6 +139,7 @@ impl MigrationSources {
             all.origins.push(MigrationSource::Dav {
                 urls: self.dav.clone(),
                 fingerprint: self.fingerprint.clone(),
+                allow_older_ciphers,
                 administrator: self.dav_administrator.clone(),
             });
         }
@@ -143,6 +152,7 @@ impl MigrationSources {
             all.origins.push(MigrationSource::Ews {
                 url: url.clone(),
                 fingerprint: self.fingerprint.clone(),
+                allow_older_ciphers,
                 administrator: self.ews_administrator.clone().or_else(|| self.exchange.clone()),
             });
         }

@@ -58,6 +58,7 @@ impl DavClient {
     pub(super) fn new(origin: String, account: &DavAccount) -> Result<Self, SourceError> {
         let client =
             HttpClient::new(&origin, account.fingerprint.as_deref()).map_err(to_source_error)?;
+        let client = client.with_older_ciphers(account.older_ciphers);
         let pair = Zeroizing::new(format!("{}:{}", account.user, *account.password));
         let value = Zeroizing::new(format!("Basic {}", STANDARD.encode(&*pair)));
         let mut authorization = header::HeaderValue::from_str(&value).map_err(|_| {

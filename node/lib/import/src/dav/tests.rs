@@ -59,6 +59,7 @@ fn dav(url: String, is_owner_login: bool) -> DavSource {
     DavSource::new(DavAccount {
         urls: vec![url],
         fingerprint: None,
+        older_ciphers: OlderCiphers::Never,
         owner,
         user,
         password,

@@ -61,13 +61,11 @@ impl ImapConnection {
     }
 
     async fn connect_and_login(account: &ImapAccount) -> Result<Self, SourceError> {
-        let (host, pin) = (account.host.as_str(), account.fingerprint.as_deref());
+        let host = account.host.as_str();
         let mut connection =
             Self::new(Box::new(net::connect(host, account.port).await.map_err(to_source_error)?));
         if account.security == ImapSecurity::Tls {
-            connection = Self::new(Box::new(
-                net::start_tls(connection.stream, host, pin).await.map_err(to_source_error)?,
-            ));
+            connection = connection.start_tls(account).await?;
         }
         // PREAUTH is rejected, because it would leave the owner of the mailbox unknown.
         let greeting = match connection.read_response().await? {
@@ -86,11 +84,7 @@ impl ImapConnection {
                     format!("{host} does not support STARTTLS, so no password was sent: try TLS");
                 return Err(SourceError::Permanent(reason));
             }
-            // The connection state is created again, which discards everything that was received
-            // before TLS.
-            connection = Self::new(Box::new(
-                net::start_tls(connection.stream, host, pin).await.map_err(to_source_error)?,
-            ));
+            connection = connection.start_tls(account).await?;
         }
         connection.greeting = greeting;
         connection.load_capabilities().await?;
@@ -121,6 +115,13 @@ impl ImapConnection {
         }
         connection.load_capabilities().await?;
         Ok(connection)
+    }
+
+    /// Creates the connection state again, which discards everything that was received before TLS.
+    async fn start_tls(self, account: &ImapAccount) -> Result<Self, SourceError> {
+        let pin = account.fingerprint.as_deref();
+        let tls = net::start_tls(self.stream, &account.host, pin, account.older_ciphers).await;
+        Ok(Self::new(tls.map_err(to_source_error)?.stream))
     }
 
     fn new(stream: Box<dyn Stream>) -> Self {

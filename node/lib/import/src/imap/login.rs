@@ -1,5 +1,6 @@
 //! Builds the commands that log in to a user's mailbox. This module performs no I/O.
 
+use posthouse_remote_storage::net::OlderCiphers;
 use zeroize::Zeroizing;
 
 use super::codec::{ImapCommand, StatusResponse};
@@ -13,6 +14,8 @@ pub struct ImapAccount {
     pub security: ImapSecurity,
     /// The SHA-256 fingerprint of the only trusted certificate, which replaces the system's CAs.
     pub fingerprint: Option<String>,
+    /// Whether the server may use older protocol versions and cipher suites.
+    pub older_ciphers: OlderCiphers,
     /// The user name on the source server.
     pub login: String,
     pub method: LoginMethod,

@@ -1,6 +1,7 @@
 //! Tests against scripted servers that reproduce the known quirks of real ones.
 
 use bytes::BytesMut;
+use posthouse_remote_storage::net::OlderCiphers;
 use proptest::prelude::*;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
@@ -58,6 +59,7 @@ fn account(port: u16, method: LoginMethod) -> ImapAccount {
         port,
         security: ImapSecurity::None,
         fingerprint: None,
+        older_ciphers: OlderCiphers::Never,
         login,
         method,
         password,

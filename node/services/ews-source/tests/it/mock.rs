@@ -19,7 +19,7 @@ use posthouse_auth::ServerTls;
 use posthouse_ews_source::{EwsAccount, EwsSource};
 use posthouse_ews_types::xml::{Element, ElementExt};
 use posthouse_import::{FetchResult, ImportSource, SourceFolder};
-use posthouse_remote_storage::net::fingerprint;
+use posthouse_remote_storage::net::{OlderCiphers, fingerprint};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
@@ -501,6 +501,7 @@ impl Exchange {
         let account = EwsAccount {
             url: format!("https://{}", listener.local_addr().unwrap()),
             fingerprint: Some(fingerprint(generated.cert.der())),
+            older_ciphers: OlderCiphers::NotAllowed,
             mailbox: MAILBOX.to_owned(),
             user: "EXAMPLE/migration".to_owned(),
             password: PASSWORD.to_owned().into(),

@@ -204,6 +204,7 @@ impl EwsServer {
         let source = MigrationSource::Ews {
             url: self.url.clone(),
             fingerprint: Some(self.fingerprint.clone()),
+            allow_older_ciphers: false,
             administrator: administrator.map(str::to_owned),
         };
         source.validate().unwrap();

@@ -1,6 +1,7 @@
 //! Tests that migrate from simulated Exchange, Gmail, Zimbra and Dovecot servers.
 
 use posthouse_import::imap::{ImapAccount, ImapSecurity, ImapSource, LoginMethod};
+use posthouse_remote_storage::net::OlderCiphers;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
@@ -80,6 +81,7 @@ pub(super) async fn server(
         port,
         security: ImapSecurity::None,
         fingerprint: None,
+        older_ciphers: OlderCiphers::NotAllowed,
         login: "anna".into(),
         method: LoginMethod::Password,
         password: "canary-1".to_owned().into(),

@@ -104,6 +104,7 @@ impl Route {
             port: self.port,
             security: Security::None,
             fingerprint: None,
+            allow_older_ciphers: false,
             login_method,
         };
         let files = MigrationSource::Files { place: StorageLocation::folder(self.store()) };

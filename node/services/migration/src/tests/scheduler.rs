@@ -3,6 +3,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, DocumentSpace, Domain, DomainId, Rights, User,
 };
+use posthouse_remote_storage::net::OlderCiphers;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
@@ -84,7 +85,14 @@ pub(super) async fn create_anna(site: &TestNode) -> Uuid {
 
 fn origin(host: &str, port: u16) -> MigrationSource {
     let (security, login_method) = (Security::None, MigrationLogin::Own);
-    MigrationSource::Imap { host: host.into(), port, security, fingerprint: None, login_method }
+    MigrationSource::Imap {
+        host: host.into(),
+        port,
+        security,
+        fingerprint: None,
+        allow_older_ciphers: false,
+        login_method,
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -269,6 +277,7 @@ fn administrator_login_uses_each_servers_syntax() {
             port: 993,
             security: Security::Tls,
             fingerprint: None,
+            older_ciphers: OlderCiphers::NotAllowed,
             login_method: &login_method,
         };
         server.account(&credentials).map(|account| account.login).ok()

@@ -13205,6 +13205,7 @@ export interface components {
         };
         /** @description A migration source: a server or a set of files. */
         MigrationSource: {
+            allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
             /** @description The host name or IP address. */
@@ -13226,6 +13227,7 @@ export interface components {
              *     placeholder for the user. If this is not set, each user's own password is used.
              */
             administrator?: string | null;
+            allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
             /** @enum {string} */
@@ -13247,6 +13249,7 @@ export interface components {
              *     each user's own password is used.
              */
             administrator?: string | null;
+            allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
             /** @enum {string} */

@@ -10,6 +10,7 @@ import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError } from "../../../shared/parts/feedback";
 import { NEW_PLACE, PlaceFields } from "../../parts/place";
+import { OlderCiphers } from "./older-ciphers";
 import { type By, OTHER, type Preset, PRESETS, SIGN_ON } from "./presets";
 
 export type Plan = Schemas["MigrationPlan"];
@@ -79,7 +80,7 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
   const addEws = (): void => {
     const server = first?.origin.kind === "imap" ? first.origin : undefined;
     const administrator = server?.sign_on?.by === "exchange" ? server.sign_on.name : null;
-    const added = row({ kind: "ews", url: `https://${server?.host ?? ""}/EWS/Exchange.asmx`, fingerprint: server?.fingerprint, administrator });
+    const added = row({ kind: "ews", url: `https://${server?.host ?? ""}/EWS/Exchange.asmx`, fingerprint: server?.fingerprint, allow_older_ciphers: server?.allow_older_ciphers, administrator });
     setRows([...rows, { ...added, password: administrator ? (first?.password ?? "") : "" }]);
   };
   const choose = (label: string) => {
@@ -139,8 +140,11 @@ function Secret({ label, row, set }: { label: string; row: Row; set: (part: Part
 
 function Fingerprint({ origin, set }: Fields<"imap" | "dav" | "ews">) {
   return (
-    <TextInput {...PLAIN} label={t("Certificate fingerprint")} description={t("SHA-256. Required only if the certificate was not issued by a trusted CA. The connection test shows the fingerprint.")} value={origin.fingerprint ?? ""}
-      onChange={(e) => set({ origin: { ...origin, fingerprint: e.currentTarget.value.trim() || null } })} />
+    <>
+      <TextInput {...PLAIN} label={t("Certificate fingerprint")} description={t("SHA-256. Required only if the certificate was not issued by a trusted CA. The connection test shows the fingerprint.")} value={origin.fingerprint ?? ""}
+        onChange={(e) => set({ origin: { ...origin, fingerprint: e.currentTarget.value.trim() || null } })} />
+      <OlderCiphers isAllowed={origin.allow_older_ciphers ?? false} onChange={(allow_older_ciphers) => set({ origin: { ...origin, allow_older_ciphers } })} />
+    </>
   );
 }
 
