@@ -11,7 +11,8 @@ Object.defineProperty(globalThis, "navigator", {
 globalThis.BroadcastChannel = class extends EventTarget {};
 const { mayStoreDrafts } = await importSource("mail/compose/draft-location");
 const { idsOfNonDrafts } = await importSource("mail/compose/other-replies");
-const { hasHiddenReply, hasNewReply } = await importSource("mail/compose/second-reply");
+const { afterOwnReply, hasHiddenReply, hasNewReply, isAhead } = await importSource("mail/compose/second-reply");
+const { distinctLabel } = await importSource("mail/compose/sender-label");
 const { hasPendingReplyByColleague } = await importSource("mail/compose/pending-replies");
 const { orStoredAfter } = await importSource("mail/offline/stalled");
 
@@ -121,4 +122,37 @@ test("stored data replaces only a response that is late", async (t) => {
     orStoredAfter(100, Promise.reject(new Error("refused")), async () => "stored"),
     /refused/,
   );
+});
+
+const queuedReply = (messageId, queuedAt, threadId = "t1") => ({
+  messageId,
+  sending: queuedAt && { queuedAt },
+  source: { keyword: "$answered" },
+  repliesTo: { accountId: "a", emailId: `${threadId}-original`, threadId, knownIds: [] },
+});
+
+test("a reply waits only for earlier ones in its conversation", () => {
+  const second = queuedReply("second", 2);
+  for (const [other, expected] of [
+    [queuedReply("first", 1), true],
+    [second, false],
+    [queuedReply("third", 3), false],
+    [queuedReply("taken back", undefined), false],
+    [queuedReply("unrelated", 1, "t2"), false],
+  ]) assert.equal(isAhead(other, second), expected, other.messageId);
+});
+
+test("the user's own reply does not stop the next one, but a colleague's does", () => {
+  const { repliesTo, source } = afterOwnReply(queuedReply("second", 2), queuedReply("first", 1));
+  const original = { id: "t1-original", messageId: ["m"], mailboxIds: {}, keywords: { $answered: true } };
+  for (const [messageId, expected] of [["first", false], ["colleague's", true]]) {
+    const reply = { id: "r", messageId: [messageId], inReplyTo: ["m"], mailboxIds: { sent: true }, keywords: {} };
+    assert.equal(hasNewReply({ emails: [original, reply], sentFolderId: "sent" }, repliesTo, !!source), expected, messageId);
+  }
+  assert.equal(afterOwnReply(queuedReply("second", 2), queuedReply("unrelated", 1, "t2")), undefined);
+});
+
+test("senders with the same name and address get distinct labels", () => {
+  const senders = [["A", "-- \nAnna\nSales"], ["A", "-- \nAnna\nSupport"], ["A", ""], ["B", "Bob"]].map(([label, signature]) => ({ label, signature }));
+  assert.deepEqual(senders.map((one) => distinctLabel(one, senders)), ["A (Sales)", "A (Support)", "A (3)", "B"]);
 });

@@ -11,12 +11,13 @@ import { queries } from "../queries";
 import { distinct, written } from "./addresses";
 import { type Draft, following, type Ids, type Piece, randomId, REPLY_PREFIXES } from "./draft";
 import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
-import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
+import { bodyHtml, charsetOf, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
 import { blank } from "./new-draft";
 import type { Address, Wish } from "./open";
-import { findOriginal } from "./original";
+import { linksToOriginal } from "./original";
 import { idsOfNonDrafts, loadThread } from "./other-replies";
 import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
+import { PROPERTIES } from "./source-properties";
 import { withContentIds } from "./stored-images";
 import { quoteFromView } from "./stored-quote";
 import { identities, type Identity } from "./writers";
@@ -40,9 +41,6 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   "header:Disposition-Notification-To:asText": string | null;
 }
 
-const PROPERTIES = ("blobId threadId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
-  "isPrivate mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
-
 /** A draft, and the bytes of its pieces that had to be fetched. */
 export type Begun = [Draft, Map<string, Blob>];
 
@@ -53,7 +51,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], ...values };
   const isReply = wish.kind === "reply" || wish.kind === "all";
   const response = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && !isEdited ? asKept(wish, error) : Promise.reject(error)));
-  const got = !isEdited ? orStoredAfter(WRITING_TIMEOUT, response, async () => ((await storedView(wish)) ? asKept(wish, undefined) : undefined)) : response;
+  const got = !isEdited ? orStoredAfter(WRITING_TIMEOUT, response, async () => ((await storedView(wish)) ? asKept(wish, undefined) : undefined)) : isDraft ? orStoredDraft(wish, response) : response;
   const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
   if (source.isTruncated && wish.kind === "forward") {
@@ -82,19 +80,17 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
     const shown = account.threadIds(source.threadId)?.flatMap((id) => account.toldEmail(id) ?? []) ?? (await loadThread(accountId, source.threadId)).emails;
     draft.repliesTo = { accountId, emailId: wish.emailId, threadId: source.threadId, knownIds: idsOfNonDrafts(shown) };
   }
-  if (isDraft) await linkToOriginal(draft, source.receivedAt);
+  if (isDraft) Object.assign(draft, state ? await linksToOriginal(draft, source.receivedAt) : { unlinkedSince: source.receivedAt });
   return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward, !state)];
 }
 
-async function linkToOriginal(draft: Draft, savedAt: string): Promise<void> {
-  const original = await findOriginal(draft);
-  if (!original) return;
-  const { accountId, id: emailId, threadId } = original;
-  const keyword = draft.inReplyTo ? "$answered" : "$forwarded";
-  if (!original.keywords[keyword]) draft.source = { accountId, emailId, keyword };
-  if (!draft.inReplyTo) return;
-  const earlier = (await loadThread(accountId, threadId)).emails.filter(({ receivedAt }) => receivedAt < savedAt);
-  draft.repliesTo = { accountId, emailId, threadId, knownIds: idsOfNonDrafts(earlier) };
+function orStoredDraft({ accountId, emailId }: { accountId: string; emailId: string }, response: Promise<Got<Source>>): Promise<Got<Source>> {
+  const stored = async () => {
+    const source = await (await import("../offline/stored-drafts")).storedDraft<Source>(accountId, emailId);
+    return source && { accountId, state: "", list: [source], notFound: [] };
+  };
+  const orStored = async (error: unknown) => (isPassing(error) && (await stored().catch(() => undefined))) || Promise.reject(error);
+  return orStoredAfter(WRITING_TIMEOUT, response.catch(orStored), stored);
 }
 
 function asAttachment({ blobId, size, subject }: Source): MessageBody {
@@ -170,10 +166,11 @@ function answer(kind: string, source: Source, identity: Identity, own: Identity[
 async function takePieces(draft: Draft, source: MessageBody, accountId: string, withFiles: boolean, isOffline: boolean): Promise<Map<string, Blob>> {
   const bytes = new Map<string, Blob>();
   const parts = [...source.attachments, ...source.htmlBody.filter(({ type }) => !type.startsWith("text/"))];
-  const take = async ({ blobId, name, type, size, cid }: Part): Promise<Piece[]> => {
+  const take = async (part: Part): Promise<Piece[]> => {
+    const { blobId, name, type, size, cid } = part;
     const isNamed = !!cid && !draft.isPlain && draft.body.includes(`data-cid="${cid}"`);
     if (!isNamed && !withFiles) return [];
-    const piece = { key: randomId(), name: name ?? (type === "message/rfc822" ? `${t("Message")}.eml` : type === "text/calendar" ? "invite.ics" : t("attachment")), type, size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
+    const piece = { key: randomId(), name: name ?? (type === "message/rfc822" ? `${t("Message")}.eml` : type === "text/calendar" ? "invite.ics" : t("attachment")), type, charset: charsetOf(part), size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
     if ((isNamed && !isOffline) || !piece.blobId) {
       const fetched = await (await ask(downloadAddress(accountId, blobId, piece.name, type))).blob();
       // browsers know a picture by its bytes

@@ -11,7 +11,7 @@ export const REPLY_PREFIXES = /^((re?|aw|antw|odp)\s?:\s*)+/i;
 export const FIELDS: Field[] = ["to", "cc", "bcc"];
 
 /** An attached file, or with `cid` a picture of the text. Its bytes are in the browser, at the node, or both. */
-export interface Piece { key: string; name: string; type: string; size: number; cid?: string; blobId?: string }
+export interface Piece { key: string; name: string; type: string; charset?: string; size: number; cid?: string; blobId?: string }
 
 export type Importance = "high" | "low";
 
@@ -50,6 +50,8 @@ export interface Draft extends Content {
   /** The message that is answered, if that was begun without the node: its ids are asked for with the first save. */
   answers?: { accountId: string; emailId: string };
   repliesTo?: RepliedMessage;
+  /** When a draft that was opened offline had been saved. Its original is looked up before it is sent. */
+  unlinkedSince?: string;
   /** Why sending was stopped because of another reply. The user must confirm it. */
   colleagueWarning?: string;
   /** Counts changes. */
@@ -66,7 +68,7 @@ export interface Draft extends Content {
   /** The editor is closed, and the node does not know all yet. */
   end?: "closed" | "discarded";
   /** "Send" was pressed. Once it is `submitted` it may have gone, and nothing is changed until that is known. */
-  sending?: { at?: string; submitted?: boolean };
+  sending?: { at?: string; submitted?: boolean; queuedAt?: number };
 }
 
 export const randomId = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
@@ -96,7 +98,7 @@ export function emailOf(draft: Draft, folder: string) {
   const part = (partId: string) => [{ partId, type: `text/${partId}` }];
   const text = { plain: { value: draft.isPlain ? draft.body : textOf(draft.body) } };
   const attachments = usedPieces(draft).filter(({ blobId }) => blobId)
-    .map(({ blobId, name, type, cid }) => ({ blobId, name, type, cid, disposition: cid ? "inline" : "attachment" }));
+    .map(({ blobId, name, type, charset, cid }) => ({ blobId, name, type, charset, cid, disposition: cid ? "inline" : "attachment" }));
   return {
     mailboxIds: { [folder]: true },
     keywords: { $draft: true, $seen: true },

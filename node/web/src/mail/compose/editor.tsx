@@ -1,7 +1,7 @@
 // The window in which a message is written.
 import { Menu } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type KeyboardEvent, lazy, Suspense, useEffect, useId, useRef, useState, useSyncExternalStore } from "react";
+import { type KeyboardEvent, lazy, Suspense, useEffect, useId, useMemo, useRef, useState, useSyncExternalStore } from "react";
 import type Squire from "squire-rte";
 
 import { Problem } from "../../shared/api/client";
@@ -27,6 +27,7 @@ import { Recipients } from "./recipients";
 import { choose, insertPicture } from "./rich";
 import { carryOn, send } from "./send-loader";
 import { usualTimes } from "./send-times";
+import { distinctLabel } from "./sender-label";
 import type { TemplateContent } from "./templates";
 import { Lines } from "./toolbar";
 import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
@@ -95,6 +96,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const all = useQuery(IDENTITIES).data ?? [];
   // a draft that was opened from somebody else's mailbox goes in their name
   const writers = draft.firstId && session?.accounts[draft.accountId]?.isPersonal === false ? all.filter(({ id }) => id === draft.identityId) : all;
+  const senders = useMemo(() => all.map((one) => ({ label: written(one), signature: signatureText(one) })), [all]);
   const [hasRecipients] = useState(draft.to.length > 0);
   const [opened, setOpened] = useState<Field[]>(["to"]);
   const [isLarge, setLarge] = useState(false);
@@ -232,7 +234,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
                 if (draft.isPlain) setRound(round + 1);
               }}>
                 {!writers.some(({ id }) => id === draft.identityId) && <option value={draft.identityId} disabled>{written(draft.from)}</option>}
-                {writers.map((one) => <option key={one.id} value={one.id}>{written(one)}</option>)}
+                {writers.map((one) => <option key={one.id} value={one.id}>{distinctLabel(senders[all.indexOf(one)], senders)}</option>)}
               </select>
             </div>
           )}

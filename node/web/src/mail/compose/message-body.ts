@@ -3,7 +3,10 @@ import { randomId } from "./draft";
 import { escaped, htmlOf, isPicture, linesOf } from "./html";
 import { messageContent } from "./import-html";
 
-export interface Part { partId: string; blobId: string; name: string | null; type: string; size: number; cid: string | null }
+export interface Part { partId: string; blobId: string; name: string | null; type: string; charset?: string | null; size: number; cid: string | null }
+
+/** The server reports US-ASCII for a text without a charset, and refuses a name that is no token. */
+export const charsetOf = ({ charset }: Part): string | undefined => (charset && /^(?!us-ascii$)[\w.+-]+$/i.test(charset) ? charset : undefined);
 
 export interface MessageBody { attachments: Part[]; textBody: Part[]; htmlBody: Part[]; bodyValues?: Record<string, { value: string }> }
 

@@ -2,6 +2,7 @@
 import { calls, from, type Got, type Queried } from "../jmap/client";
 import type { Draft } from "./draft";
 import { accountOfIdentity, ignoreRefusal } from "./draft-location";
+import { idsOfNonDrafts, loadThread } from "./other-replies";
 
 export interface Original {
   accountId: string;
@@ -26,7 +27,9 @@ async function findInAccount(accountId: string, messageId: string): Promise<Orig
 }
 
 /** A reply has In-Reply-To, whereas a forward has only References. */
-export async function findOriginal(draft: Draft): Promise<Original | undefined> {
+export async function findOriginal(
+  draft: Pick<Draft, "accountId" | "identityId" | "inReplyTo" | "references">,
+): Promise<Original | undefined> {
   const messageId = draft.inReplyTo?.[0] ?? draft.references?.at(-1);
   if (!messageId) return undefined;
   // A draft for another mailbox is in the user's own if the user cannot write there.
@@ -36,4 +39,20 @@ export async function findOriginal(draft: Draft): Promise<Original | undefined> 
     if (original) return original;
   }
   return undefined;
+}
+
+/** Returns the message to mark when a reopened draft is sent, and the replies that it knows of. */
+export async function linksToOriginal(
+  draft: Draft,
+  savedAt: string,
+): Promise<Pick<Draft, "source" | "repliesTo">> {
+  const original = await findOriginal(draft);
+  if (!original) return {};
+  const { accountId, id: emailId, threadId } = original;
+  const keyword = draft.inReplyTo ? "$answered" : "$forwarded";
+  const source = original.keywords[keyword] ? undefined : { accountId, emailId, keyword };
+  if (!draft.inReplyTo) return { source };
+  const { emails } = await loadThread(accountId, threadId);
+  const knownIds = idsOfNonDrafts(emails.filter(({ receivedAt }) => receivedAt < savedAt));
+  return { source, repliesTo: { accountId, emailId, threadId, knownIds } };
 }

@@ -8,6 +8,8 @@ export interface RepliedMessage extends Known {
   accountId: string;
   emailId: string;
   threadId: string;
+  /** The Message-IDs of the replies that the author has sent since this one was begun. */
+  ownReplies?: string[];
 }
 
 export interface ThreadEmail {

@@ -1,4 +1,5 @@
 // Decides whether a reply would be the second one. It is loaded only for sending.
+import type { Draft } from "./draft";
 import type { RepliedMessage, ThreadEmail, ThreadState } from "./other-replies";
 
 /** Returns the message if it is marked as answered, and the author has not been warned of that. */
@@ -28,7 +29,7 @@ export function hasHiddenReply(thread: ThreadState, replied: RepliedMessage): bo
  */
 export function hasNewReply(
   { emails, sentFolderId }: ThreadState,
-  { emailId, knownIds }: RepliedMessage,
+  { emailId, knownIds, ownReplies = [] }: RepliedMessage,
   wasUnanswered: boolean,
 ): boolean {
   const original = emails.find(({ id }) => id === emailId);
@@ -38,5 +39,27 @@ export function hasNewReply(
     !!sentFolderId &&
     mailboxIds[sentFolderId] &&
     !!inReplyTo?.some((id) => original.messageId?.includes(id));
-  return emails.some((email) => isSentReply(email) && !knownIds.includes(email.id));
+  const isKnown = ({ id, messageId }: ThreadEmail): boolean =>
+    knownIds.includes(id) || !!messageId?.some((one) => ownReplies.includes(one));
+  return emails.some((email) => isSentReply(email) && !isKnown(email));
+}
+
+type Reply = Pick<Draft, "messageId" | "repliesTo" | "sending" | "source">;
+
+/** Returns whether `other` belongs to the same conversation and must be sent first. */
+export function isAhead(other: Reply, { repliesTo, sending }: Reply): boolean {
+  if (!repliesTo || !sending?.queuedAt || !other.sending?.queuedAt) return false;
+  const { accountId, threadId } = other.repliesTo ?? {};
+  const isRelated = accountId === repliesTo.accountId && threadId === repliesTo.threadId;
+  return isRelated && other.sending.queuedAt < sending.queuedAt;
+}
+
+/** Returns the change by which a draft knows of a reply that its own author has just sent. */
+export function afterOwnReply({ repliesTo }: Reply, sent: Reply): Partial<Reply> | undefined {
+  const { accountId, emailId } = sent.repliesTo ?? {};
+  if (!repliesTo || repliesTo.accountId !== accountId || repliesTo.emailId !== emailId)
+    return undefined;
+  const ownReplies = [...(repliesTo.ownReplies ?? []), sent.messageId];
+  // Without `source`, undoing this reply leaves the mark of the first.
+  return { repliesTo: { ...repliesTo, ownReplies, knowsAnswered: true }, source: undefined };
 }

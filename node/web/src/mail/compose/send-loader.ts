@@ -11,7 +11,7 @@ setTimeout(() => import("./sending").catch(() => undefined), PRELOAD_DELAY);
 export function send(writing: Writing, at?: Date): void {
   writing.tell(null);
   void writing.note({
-    sending: { at: at?.toISOString().replace(/\.\d+/, "") },
+    sending: { at: at?.toISOString().replace(/\.\d+/, ""), queuedAt: Date.now() },
     isSuperseded: false,
     colleagueWarning: undefined,
     version: writing.draft.version + 1,

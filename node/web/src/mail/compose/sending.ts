@@ -13,12 +13,13 @@ import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
+import { linksToOriginal } from "./original";
 import { idsOfNonDrafts, loadThread, type RepliedMessage, type ThreadState } from "./other-replies";
 import { addToOutbox, removeFromOutbox } from "./outbox";
 import { hasPendingReplyByColleague } from "./pending-replies";
-import { answeredOriginal, hasHiddenReply, hasNewReply } from "./second-reply";
+import { afterOwnReply, answeredOriginal, hasHiddenReply, hasNewReply, isAhead } from "./second-reply";
 import { identities } from "./writers";
-import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
+import { foldersOf, mayWorkLater, patience, pause, revision, Writing, writings } from "./writing";
 
 /** It is held for so many seconds longer than "Undo" is shown: a late click still works. */
 const SLACK = 5;
@@ -110,9 +111,38 @@ async function stopIfAnswered(writing: Writing): Promise<void> {
   returnDraft(writing);
 }
 
+/** Replies in one conversation leave in the order in which the user sent them. */
+function waitForEarlierReplies(writing: Writing): Promise<void> {
+  return new Promise((resolve) => {
+    const check = () => {
+      if ([...writings.values()].some(({ draft }) => isAhead(draft, writing.draft))) return;
+      unsubscribe();
+      resolve();
+    };
+    const unsubscribe = revision.subscribe(check);
+    check();
+  });
+}
+
+/** The user's own reply is no reason to stop the next one. */
+async function tellOtherReplies(sent: Writing): Promise<void> {
+  for (const other of [...writings.values()]) {
+    const change = other !== sent && afterOwnReply(other.draft, sent.draft);
+    if (change) await other.note(change);
+  }
+}
+
+async function prepare(writing: Writing): Promise<void> {
+  await writing.save();
+  const { unlinkedSince } = writing.draft;
+  if (unlinkedSince) await writing.note({ ...(await linksToOriginal(writing.draft, unlinkedSince)), unlinkedSince: undefined });
+  await waitForEarlierReplies(writing);
+  await stopIfAnswered(writing);
+}
+
 async function submit(writing: Writing): Promise<Submission | undefined> {
   const { sending } = writing.draft;
-  if (!sending?.submitted) await writing.save().then(() => stopIfAnswered(writing));
+  if (!sending?.submitted) await prepare(writing);
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
   // Saving may have moved the draft to another mailbox.
@@ -163,6 +193,7 @@ async function submitWithRetries(writing: Writing): Promise<boolean> {
     try {
       const submission = await submit(writing);
       if (!submission) break;
+      await tellOtherReplies(writing);
       await writing.leave();
       tellOf(submission, writing);
       return true;

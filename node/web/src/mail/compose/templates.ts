@@ -4,7 +4,7 @@ import { upload } from "../jmap/upload";
 import { type Draft, emailOf, type Piece, randomId, usedPieces } from "./draft";
 import { downloadPiece } from "./draft-location";
 import { cleaned, htmlOf, loadSanitiser, restored, sourceOf, textOf } from "./html";
-import { bodyHtml, type MessageBody, type Part } from "./message-body";
+import { bodyHtml, charsetOf, type MessageBody, type Part } from "./message-body";
 import type { Writing } from "./writing";
 
 const FOLDER_NAME = "Templates";
@@ -71,9 +71,11 @@ export async function loadTemplate(accountId: string, id: string, isPlain: boole
   const fragment = cleaned(bodyHtml(body));
   const files: File[] = [];
   const parts = [...body.attachments, ...body.htmlBody.filter(({ type }) => !type.startsWith("text/"))];
-  for (const { blobId, name, type, cid } of new Map<string, Part>(parts.map((part) => [part.blobId, part])).values()) {
+  for (const part of new Map<string, Part>(parts.map((part) => [part.blobId, part])).values()) {
+    const { blobId, name, type, cid } = part;
+    const charset = charsetOf(part);
     const fileName = name ?? type.replace("/", ".");
-    const file = new File([await (await ask(downloadAddress(accountId, blobId, fileName, type))).blob()], fileName, { type });
+    const file = new File([await (await ask(downloadAddress(accountId, blobId, fileName, type))).blob()], fileName, { type: charset ? `${type};charset=${charset}` : type });
     const images = isPlain ? [] : [...fragment.querySelectorAll("img")].filter((image) => image.dataset.cid === cid);
     if (images.length === 0) files.push(file);
     for (const image of images) {

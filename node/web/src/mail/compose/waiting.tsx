@@ -5,36 +5,20 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
 import { longTime } from "../inbox/words";
-import { calls, from, type Got, type Queried } from "../jmap/client";
-import { useNews } from "../jmap/news";
 import { accountsWith, jmapSession } from "../jmap/session";
 import { complain } from "../notices";
-import { queries } from "../queries";
-import { reopenCancelled, ScheduledByOthers } from "../settings/scheduled-by-others";
-import { cancel, type Submission } from "./sending";
+import { ScheduledByOthers } from "../settings/scheduled-by-others";
+import { cancelScheduled, loadPending, type Pending } from "./scheduled";
 
-type Waiting = Submission & { accountId: string; subject: string; envelope: { rcptTo: { email: string }[] } };
-
-async function allWaiting(): Promise<Waiting[]> {
-  const all: Waiting[] = [];
-  for (const accountId of accountsWith(await jmapSession(), "submission")) {
-    const [, { list }] = await calls<[Queried, Got<Waiting>]>([
-      ["EmailSubmission/query", { accountId, filter: { undoStatus: "pending" } }],
-      ["EmailSubmission/get", { accountId, "#ids": from(0, "EmailSubmission/query", "/ids"), properties: ["emailId", "sendAt", "subject", "envelope"] }],
-    ]);
-    all.push(...list.map((one) => ({ ...one, accountId })));
-  }
+async function allWaiting(): Promise<Pending[]> {
+  const all: Pending[] = [];
+  for (const accountId of accountsWith(await jmapSession(), "submission")) all.push(...(await loadPending(accountId)));
   return all.sort((one, other) => one.sendAt.localeCompare(other.sendAt));
 }
 
 export default function WaitingPage() {
   const { data: all, error } = useQuery({ queryKey: ["waiting"], queryFn: allWaiting, staleTime: 0 });
-  useNews(["EmailSubmission"], () => void queries.invalidateQueries({ queryKey: ["waiting"] }));
-  const callBack = useMutation({
-    mutationFn: (one: Waiting) => cancel(one.accountId, one),
-    onSuccess: (_, { accountId, emailId }) => reopenCancelled(accountId, emailId),
-    onError: complain,
-  });
+  const callBack = useMutation({ mutationFn: cancelScheduled, onError: complain });
   return (
     <Page title={t("Scheduled messages")} about={t("The server sends these messages on schedule, even when this computer is off. Deleting one from Sent does not cancel it.")}>
       {error && <Alert color="red">{error.message}</Alert>}

@@ -5,6 +5,7 @@ import { t } from "../../shared/language";
 import { call, calls, from, type Got, isPassing, ownAccount, type Queried, set, type SetAnswer, whole } from "../jmap/client";
 import { upload } from "../jmap/upload";
 import { beforeSignOff, forgetting } from "../shell/sign-off";
+import { signal } from "../shell/signal";
 import { type Content, type Draft, emailOf, following, type Ids, type Piece, randomId, usedPieces } from "./draft";
 import { chooseDraftAccount, downloadPiece, hasLostAccess, ignoreRefusal } from "./draft-location";
 import { forgetDraft, keepBytes, keepDraft } from "./keep";
@@ -23,6 +24,9 @@ export const pause = (round: number) => new Promise<void>((resolve) => {
 });
 
 export const writings = new Map<string, Writing>();
+/** Advances whenever one of `writings` comes, changes or goes. */
+export const revision = signal(0);
+const revise = () => revision.set(revision.get() + 1);
 
 beforeSignOff.add({
   finish: () => Promise.allSettled([...writings.values()].map((writing) => writing.save())),
@@ -60,6 +64,7 @@ export class Writing {
 
   constructor(public draft: Draft, readonly bytes: Map<string, Blob>, private readonly release?: () => void) {
     writings.set(draft.id, this);
+    revise();
   }
 
   get isSaved() {
@@ -75,6 +80,7 @@ export class Writing {
     this.trouble = trouble;
     this.shown += 1;
     this.listeners.forEach((listener) => listener());
+    revise();
   }
 
   /** Changes what the node need not be told. */
@@ -103,7 +109,8 @@ export class Writing {
   /** Takes a file, or a picture for the text. `quietly`: it came with the signature, and nobody has written anything yet. */
   add(bytes: Blob, name: string, isPicture = false, quietly = false): Piece {
     const key = randomId();
-    const piece = { key, name, type: bytes.type || "application/octet-stream", size: bytes.size, cid: isPicture ? `${key}@picture` : undefined };
+    const [type, charset] = bytes.type.split(";charset=");
+    const piece = { key, name, type: type || "application/octet-stream", charset, size: bytes.size, cid: isPicture ? `${key}@picture` : undefined };
     const pieces = [...this.draft.pieces, piece];
     this.bytes.set(key, bytes);
     if (this.isKept) void keepBytes(this.draft.id, key, bytes);
@@ -302,6 +309,7 @@ export class Writing {
     this.isOver = true;
     clearTimeout(this.timer);
     writings.delete(this.draft.id);
+    revise();
     await forgetDraft(this.draft.id);
     this.release?.();
   }

@@ -5,6 +5,7 @@ import { reachable, signedOff } from "../shell/state";
 import { pruneAttachments } from "./attachments";
 import { exclusively } from "./record-store";
 import { mayKeep } from "./shelf";
+import { syncDrafts } from "./stored-drafts";
 import { viewedMonths } from "./stored-events";
 import { syncInvitations } from "./sync-invitations";
 import { syncRecords } from "./sync-records";
@@ -31,4 +32,4 @@ async function whileConnected(work: () => Promise<void>): Promise<void> {
 export const sync = (): Promise<void> => whileConnected(() => syncRecords().then(pruneAttachments));
 /** Updates what depends on the stored messages. */
 export const syncMessages = (): Promise<void> =>
-  whileConnected(() => pruneAttachments().then(syncInvitations));
+  whileConnected(() => pruneAttachments().then(syncInvitations).then(syncDrafts));
