@@ -32,6 +32,9 @@ function planSnooze(emails: Known[]): [string[], Back] {
   return [emails.map(({ id }) => id), [...groups.values()]];
 }
 
+/** A scheduled message is filed in Sent, and deleting it does not stop it. */
+export const mayHoldScheduled = (folder: Folder | undefined): boolean => folder?.role === "sent" || folder?.role === "trash";
+
 /** Those that the edit changes, and the edits that take it back. */
 function plan(emails: Known[], edit: Edit): [string[], Back] {
   if ("snoozed" in edit) return planSnooze(emails);
@@ -94,6 +97,10 @@ export async function apply(target: Target, edit: Edit, told?: (n: number) => st
     if (ids.length === 0) return Promise.resolve(true);
     back.push(...inverse);
     count += ids.length;
+    const isDeleted = "destroy" in edit || ("folder" in edit && account.folder(edit.folder)?.role === "trash");
+    if (isDeleted && emails.some(({ mailboxIds }) => Object.keys(mailboxIds).some((id) => mayHoldScheduled(account.folder(id))))) {
+      import("../compose/scheduled").then(({ warnIfScheduled }) => warnIfScheduled(account.id, ids)).catch(() => undefined);
+    }
     return change(account, ids, edit, "destroy" in edit ? Object.fromEntries(emails.map(({ id, mailboxIds }) => [id, mailboxIds])) : undefined);
   };
   const sent = "emails" in target ? Promise.all(portions(target.emails).map(step)) : (await inTurn(target, step), undefined);

@@ -30,6 +30,7 @@ import { folderName, roleName } from "./words";
 
 const Dialogs = lazy(() => import("./dialogs/dialogs"));
 const Returned = lazy(() => import("./list/returned"));
+const LocalDrafts = lazy(() => import("../compose/local-drafts"));
 const TeamViews = lazy(() => import("../team/views"));
 const SearchScope = lazy(loadScope);
 /** How often a list is asked for while the node is still reading older mail. */
@@ -99,6 +100,7 @@ export default function InboxPage() {
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
         {folder?.role === "inbox" && account.folders?.some(isSnoozedFolder) && <Optional><Returned account={account} inbox={folder.id} here={here} /></Optional>}
+        {(folder?.role ?? listing.source.folder) === "drafts" && <Optional><LocalDrafts /></Optional>}
         <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey}
           commandsFor={(row) => commandsOf(here, listing, choice, opened, row)} isWide={!isPhone && pane !== "right"} />
         <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>

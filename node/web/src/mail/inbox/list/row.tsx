@@ -1,12 +1,14 @@
-import { memo, type ReactNode } from "react";
+import { lazy, memo, type ReactNode } from "react";
 
 import { plural, t } from "../../../shared/language";
 import type { Address } from "../../compose/open";
 import type { Label } from "../../preferences";
 import { Icon, Tool } from "../../shell/icon";
+import { mayHoldScheduled } from "../actions";
 import { accountOf, type Email, folderOf, isUnread } from "../data/account";
 import type { Listing, Row } from "../data/listing";
 import { labelsOn } from "../labels";
+import { Optional } from "../reading/optional";
 import { shownOf } from "../reading/shown";
 import { teamMark } from "../team-views";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
@@ -14,6 +16,8 @@ import { describeMarks, MarkIcons } from "./mark-icons";
 import { marksOf } from "./marks";
 import { useIsPrivate } from "./private-mark";
 import { isOrganisation } from "./organisation";
+
+const ScheduledMark = lazy(() => import("../../compose/scheduled-mark"));
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
 export interface Snippet { subject: string | null; preview: string | null }
@@ -47,6 +51,7 @@ export function factsOf({ source }: Listing, { account, mailbox, email, emails }
     preview: plain(email.preview),
     received: email.receivedAt,
     snoozedUntil: email.snoozed?.until,
+    mayBeScheduled: mayHoldScheduled(folder),
     count: shown.length,
     isUnread: emails.some(isUnread),
     isStarred: emails.some(({ keywords }) => keywords.$flagged),
@@ -119,6 +124,7 @@ export const RowView = memo(function RowView(props: Props) {
           <span className="mail-row-gap" />
           {labels.map((label) => <bdi key={label.keyword} className="mail-chip mail-label" style={{ color: label.colour }}><span>{label.name}</span></bdi>)}
           {snoozed && <span className="mail-chip" style={{ maxInlineSize: "none" }}>{snoozed}</span>}
+          {props.mayBeScheduled && <Optional><ScheduledMark accountId={props.accountId!} emailIds={props.emailIds!} /></Optional>}
           {props.hasAttachment && <Icon name="clip" size={15} />}
           {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
         </div>

@@ -11,9 +11,10 @@ import { Icon, Tool } from "../../shell/icon";
 import { reachable } from "../../shell/state";
 import { createTaskFromMessage } from "../../tasks/open";
 import { Author } from "../../team/author";
-import { destroy, file, markRead, toggleStar } from "../actions";
+import { Delegate } from "../../team/delegate";
+import { destroy, file, markRead, mayHoldScheduled, toggleStar } from "../actions";
 import { ask } from "../asking";
-import { type Account, type Email, folderOf } from "../data/account";
+import { type Account, accountOf, type Email, folderOf } from "../data/account";
 import { place } from "../place";
 import { openInWindow } from "../window/open";
 import { MarkIcons } from "../list/mark-icons";
@@ -32,6 +33,7 @@ import { SenderMenu } from "./sender-menu";
 
 const Invitation = lazy(() => import("../../calendar/invitation"));
 const OneClickUnsubscribe = lazy(() => import("./one-click-unsubscribe"));
+const ScheduledMark = lazy(() => import("../../compose/scheduled-mark"));
 const ReceiptRequest = lazy(() => import("./receipt-request"));
 
 /** A message of a conversation that is not being read. */
@@ -39,15 +41,18 @@ export function Folded({ accountId, email, unfold }: { accountId: string; email:
   const from = email.from?.[0];
   // An inline editor hides the drafts that it saves. In another mailbox, one that was there before may be a colleague's.
   const [isEarlierDraft] = useState(() => accountId !== ownAccount() && !document.querySelector(".mail-conversation .compose"));
+  const account = accountOf(accountId);
+  const folder = account.folder(folderOf(email));
   const names = [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 10).map((one) => (isMe(one) ? t("me|recipient") : nameOf(one))).join("; ");
   return (
     <button type="button" className="mail-folded" data-draft={(email.keywords.$draft && !isEarlierDraft) || undefined} aria-expanded={false} onClick={unfold}>
       <Avatar name={from?.name ?? ""} address={from?.email ?? ""} />
       <span>
         <span className="mail-folded-names"><bdi>{nameOf(from)}</bdi>{email.keywords.$draft && <span className="mail-row-draft">{t("Draft")}</span>}{names && <bdi>{t("To: {names}", { names })}</bdi>}</span>
-        <Author accountId={accountId} email={email} />
+        {folder?.role === "sent" && !account.members ? <Delegate accountId={accountId} email={email} /> : <Author accountId={accountId} email={email} />}
         <bdi>{plain(email.preview)}</bdi>
       </span>
+      {mayHoldScheduled(folder) && <Optional><ScheduledMark accountId={accountId} emailIds={email.id} /></Optional>}
       <MarkIcons {...marksOf([email])} />
       {email.hasAttachment && <span role="img" aria-label={t("has attachment")}><Icon name="clip" size={18} /></span>}
       <time dateTime={email.receivedAt}>{shortTime(email.receivedAt)}</time>
@@ -141,6 +146,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         </div>
       </header>
       {email.keywords.$draft && <Note icon="drafts"><p>{t("This is a draft.")}</p><button type="button" onClick={write("draft")}>{t("Continue writing")}</button></Note>}
+      {mayHoldScheduled(folder) && <Optional><ScheduledMark accountId={account.id} emailIds={email.id} isOpen /></Optional>}
       {details && <Warnings trust={details.trust} address={sender} />}
       {details && folder?.role === "junk" && <WhyJunk rating={details.rating} />}
       {details && !remote && !(isTrusted && !isActive) && (
