@@ -601,6 +601,11 @@ fn webmail_does_what_the_user_meant_and_says_what_it_did() -> Result<()> {
 }
 
 #[test]
+fn webmail_shows_and_keeps_mail_that_has_not_left_yet() -> Result<()> {
+    run_webmail_scenarios("webmail-unsent.test.js")
+}
+
+#[test]
 fn webmail_list_has_menus_filters_labels_and_search_operators() -> Result<()> {
     run_webmail_scenarios("webmail-list.test.js")
 }
