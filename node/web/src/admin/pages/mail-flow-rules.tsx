@@ -1,4 +1,4 @@
-import { ActionIcon, Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title, VisuallyHidden } from "@mantine/core";
+import { Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title, VisuallyHidden } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -11,6 +11,7 @@ import { Conditions, inWords, NEW_CONDITION } from "../../shared/parts/condition
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
+import { focusMoveButton, MoveButtons, moved } from "../../shared/parts/move-buttons";
 import { Page } from "../../shared/parts/page";
 import { MAIL_SCOPES } from "../parts/mail-scopes";
 import { ScriptForm } from "../parts/script";
@@ -95,7 +96,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
                       { title: t("Last used"), cell: ({ rule }) => lastUse(rule) },
                       ...(readOnly || all.length < 2 ? [] : [{
                         title: t("Order"),
-                        cell: ({ at }: { at: number }) => <MoveButtons rules={all} at={at} onMove={(by) => move.isPending || move.mutate({ rules: all, at, by })} />,
+                        cell: ({ at }: { at: number }) => <MoveButtons name={all[at].name ?? ""} count={all.length} at={at} onMove={(by) => move.isPending || move.mutate({ rules: all, at, by })} />,
                       }]),
                     ]} />
                 )}
@@ -115,34 +116,16 @@ function Rules({ readOnly }: { readOnly: boolean }) {
   );
 }
 
-const moveButtonId = (at: number, by: number) => `move-rule-${at}-${by < 0 ? "up" : "down"}`;
-
 /** Moves a rule by one position and saves the order. The result is the announcement for screen readers. */
 function useMove() {
   const queries = useQueryClient();
   return useMutation({
     mutationFn: async ({ rules, at, by }: { rules: Rule[]; at: number; by: number }) => {
-      const next = [...rules];
-      [next[at], next[at + by]] = [rules[at + by], rules[at]];
-      queries.setQueryData(["mail-rules"], await api("put", "/mail-rules", { body: { rules: next }, base: new Base({ rules }) }));
-      // The focus follows the rule, so that the same key moves it further.
-      document.getElementById(moveButtonId(at + by, by))?.focus();
+      queries.setQueryData(["mail-rules"], await api("put", "/mail-rules", { body: { rules: moved(rules, at, by) }, base: new Base({ rules }) }));
+      focusMoveButton(at + by, by);
       return t("{name} is now rule {position} of {count}.", { name: rules[at].name ?? "", position: at + by + 1, count: rules.length });
     },
   });
-}
-
-function MoveButtons({ rules, at, onMove }: { rules: Rule[]; at: number; onMove: (by: number) => void }) {
-  const name = rules[at].name ?? "";
-  const button = (by: number, arrow: string, label: string) => {
-    // A button that is `disabled` would lose the focus when the rule reaches either end.
-    const isAtEnd = !rules[at + by];
-    return (
-      <ActionIcon id={moveButtonId(at, by)} variant="default" aria-label={label} title={label} aria-disabled={isAtEnd} data-disabled={isAtEnd || undefined}
-        onClick={() => isAtEnd || onMove(by)}>{arrow}</ActionIcon>
-    );
-  };
-  return <Group gap={4} wrap="nowrap">{button(-1, "↑", t("Move {name} up", { name }))}{button(1, "↓", t("Move {name} down", { name }))}</Group>;
 }
 
 function conditionsOf(rule: Rule): string {

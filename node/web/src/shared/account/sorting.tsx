@@ -1,4 +1,4 @@
-import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select, Stack, Switch, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select, Stack, Switch, Text, Textarea, TextInput, Title, VisuallyHidden } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ComponentType, type ReactElement, type ReactNode, useState } from "react";
 
@@ -13,6 +13,7 @@ import { Editor } from "../parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../parts/feedback";
 import { useDraft, useSection, useUnsavedWarning } from "../parts/form";
 import { Listing } from "../parts/listing";
+import { focusMoveButton, MoveButtons, moved } from "../parts/move-buttons";
 import { Page } from "../parts/page";
 import { noProof, type Proof, ProofFields } from "../parts/proof";
 import { Senders } from "../parts/senders";
@@ -146,6 +147,15 @@ export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; bu
     await props.save(next, confirmation, rules);
     setOpened(null);
   };
+  const nameAt = (at: number) => rules[at].name || t("(no name)");
+  const move = useMutation({
+    mutationFn: async ({ at, by }: { at: number; by: number }) => {
+      // The error is shown below the list, and not in the next editor.
+      await props.save(moved(rules, at, by), undefined, rules).finally(props.reset);
+      focusMoveButton(at + by, by);
+      return t("{name} is now rule {position} of {count}.", { name: nameAt(at), position: at + by + 1, count: rules.length });
+    },
+  });
   return (
     <Paper withBorder p="md">
       <Stack>
@@ -159,8 +169,14 @@ export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; bu
               { title: t("Rule"), cell: ({ rule }) => rule.name || t("(no name)") },
               { title: t("If"), cell: ({ rule }) => inWords(rule.conditions ?? [], rule.any ?? false) },
               { title: t("Then"), cell: ({ rule }) => (rule.disabled ? <Badge variant="light" color="gray">{t("off")}</Badge> : (rule.actions ?? []).map(doing).join("; ")) },
+              ...(rules.length < 2 ? [] : [{
+                title: t("Order"),
+                cell: ({ at }: { at: number }) => <MoveButtons name={nameAt(at)} at={at} count={rules.length} onMove={(by) => move.isPending || move.mutate({ at, by })} />,
+              }]),
             ]} />
         )}
+        <ProblemAlert error={move.error} />
+        <VisuallyHidden aria-live="polite">{move.data}</VisuallyHidden>
         {opened !== null && (
           <RuleEditor key={opened} home={props.home} sender={sender} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule, confirmation) => void put(opened, rule, confirmation).catch(() => undefined)} />
         )}
