@@ -3,10 +3,12 @@ import { signal } from "../shell/signal";
 import type { Target } from "./actions";
 import type { Account, Email, Folder } from "./data/account";
 
+export type FolderQuestion = "rename" | "move folder" | "arrange" | "remove" | "empty" | "share" | "post";
+
 export type Question =
   | { kind: "new folder"; account: Account; parent?: Folder }
-  | { kind: "rename" | "move folder" | "remove" | "empty" | "share"; account: Account; folder: Folder }
-  | { kind: "move"; target: Target; choose: (folder: Folder, account: Account) => void }
+  | { kind: FolderQuestion; account: Account; folder: Folder }
+  | { kind: "move" | "copy"; target: Target; choose: (folder: Folder, account: Account) => void }
   | { kind: "labels"; target: Target }
   | { kind: "snooze"; target: Target; leave: (run: () => unknown) => void }
   | { kind: "unsubscribe"; host: string; run: () => Promise<void> }

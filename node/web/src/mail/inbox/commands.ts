@@ -106,6 +106,9 @@ function commandsIn(place: Place, listing: Listing, choice: Choice, opened: Emai
     trash: filing("trash"),
     remove: filing("trash") ?? forGood,
     move: may("mayRemoveItems") ? () => ask({ kind: "move", target: target!, choose: (folder, to) => moveTo(target!, folder, to) }) : undefined,
+    copy: target && (() => ask({ kind: "copy", target, choose: (folder, to) => void import("./copy").then(({ copy }) => copy(target, to, folder), complain) })),
+    restore: isIn("trash") && may("mayRemoveItems") && account.folder("inbox")?.myRights.mayAddItems
+      ? () => leaving(target!, () => import("./restore").then(({ restore }) => restore(target!), complain)) : undefined,
     snooze: may("mayRemoveItems") && account.folder("inbox")?.myRights.mayAddItems && !isIn("drafts") ? () => ask({ kind: "snooze", target: target!, leave: (run) => leaving(target!, run) }) : undefined,
     read: marking(true),
     unread: marking(false),

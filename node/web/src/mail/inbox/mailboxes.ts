@@ -2,7 +2,7 @@
 import { start } from "../../shared/start";
 import { type JmapSession, useJmapSession } from "../jmap/session";
 import { preferences } from "../preferences";
-import { type Account, accountOf } from "./data/account";
+import { type Account, accountOf, type Folder, isSnoozedFolder } from "./data/account";
 import type { MarkReadPolicy } from "./pending-reads";
 import { place } from "./place";
 
@@ -33,4 +33,10 @@ export function mailboxName(account: Account, session: JmapSession | undefined):
 
 export function markReadPolicy(account: Account): MarkReadPolicy {
   return preferences()[account === accountOf() ? "markRead" : "markReadInOthers"];
+}
+
+/** Returns whether the folder is a public or shared one into which the user may write a post. */
+export function mayPost(account: Account, folder: Folder): boolean {
+  const isOrdinary = !folder.role && !isSnoozedFolder(folder);
+  return account !== accountOf() && isOrdinary && !!folder.myRights.mayAddItems;
 }

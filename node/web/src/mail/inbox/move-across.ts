@@ -1,8 +1,8 @@
 // Moves messages to another mailbox. This needs a connection, so it is loaded on demand.
-import { plural } from "../../shared/language";
-import { calls, type Got, set, type SetAnswer, whole } from "../jmap/client";
+import { calls, type Got, type SetAnswer, whole } from "../jmap/client";
 import { notify } from "../notices";
-import { destinationName, inTurn, movedTo, type Target } from "./actions";
+import { inTurn, movedTo, type Target } from "./actions";
+import { reportCopies } from "./copy";
 import { type Account, type Folder, portions } from "./data/account";
 import { catchUp } from "./data/queue";
 
@@ -29,11 +29,6 @@ function carry(
   ]);
 }
 
-const copiedTo = (folder: Folder, account: Account, n: number): string =>
-  plural(n, "{n} message copied to {folder}", "{n} messages copied to {folder}", {
-    folder: destinationName(folder, account),
-  });
-
 export async function moveAcross(target: Target, to: Account, folder: Folder): Promise<void> {
   const back: Move[] = [];
   const copies: string[] = [];
@@ -58,13 +53,8 @@ export async function moveAcross(target: Target, to: Account, folder: Folder): P
     for (const some of portions(back)) whole((await carry(to.id, target.account.id, some))[0]);
     await settle();
   };
-  const removeCopies = async () => {
-    for (const destroy of portions(copies)) await set("Email", { accountId: to.id, destroy });
-    await settle();
-  };
   const mayUndo = folder.myRights.mayRemoveItems;
   if (back.length > 0)
     notify({ text: movedTo(folder, to)(back.length), undo: mayUndo ? moveBack : undefined });
-  if (copies.length > 0)
-    notify({ text: copiedTo(folder, to, copies.length), undo: mayUndo ? removeCopies : undefined });
+  reportCopies(copies, to, folder);
 }

@@ -4,6 +4,7 @@ import { start } from "../../shared/start";
 import type { Address } from "../compose/open";
 import { preferences, timeZone } from "../preferences";
 import { type Account, type Email, type Folder, isActivityLog, isSnoozedFolder, type Role, ROLES } from "./data/account";
+import { orderOf } from "./folders/order";
 import type { QuickFilter, SortOrder } from "./place";
 
 export function roleName(role: Role): string {
@@ -31,7 +32,7 @@ export function treeOf(account: Account): Branch[] {
   const rank = ({ role }: Folder) => (role && ROLES.includes(role) ? ROLES.indexOf(role) : ROLES.length);
   const { compare } = new Intl.Collator(locale, { numeric: true });
   const children = new Map<string | null, Folder[]>();
-  for (const folder of [...(account.folders ?? [])].sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name))) {
+  for (const folder of [...(account.folders ?? [])].sort((a, b) => rank(a) - rank(b) || orderOf(a) - orderOf(b) || compare(a.name, b.name))) {
     (children.get(folder.parentId) ?? children.set(folder.parentId, []).get(folder.parentId)!).push(folder);
   }
   const below = (above: string[], prefix: string): Branch[] => (children.get(above.at(-1) ?? null) ?? []).flatMap((folder) => {

@@ -1,5 +1,5 @@
-import { Menu } from "@mantine/core";
-import type { ReactNode } from "react";
+import { Menu, type MenuProps } from "@mantine/core";
+import { type ReactNode, useLayoutEffect } from "react";
 
 import { useFocusBack } from "./focus";
 import { popup } from "./state";
@@ -23,4 +23,27 @@ function Popup({ at, label, children }: { at: Point; label: string; children: Re
 /** Opens a menu at a point of the window, in place of any other such menu. */
 export function showPopup(at: Point, label: string, items: ReactNode): void {
   popup.set(<Popup key={++count} at={at} label={label}>{items}</Popup>);
+}
+
+function ButtonMenu({ button, children, ...menu }: MenuProps & { button: HTMLElement }) {
+  useFocusBack();
+  useLayoutEffect(() => {
+    button.ariaExpanded = "true";
+    return () => void (button.ariaExpanded = "false");
+  }, [button]);
+  // The target covers the button, so that a second click closes the menu.
+  const { left, top, width, height } = button.getBoundingClientRect();
+  return (
+    <Menu opened onClose={() => popup.set(null)} position="bottom-start" shadow="md" returnFocus={false} withInitialFocusPlaceholder={false} transitionProps={{ duration: 0 }} {...menu}>
+      <Menu.Target><span aria-hidden style={{ position: "fixed", zIndex: 300, left, top, width, height }} /></Menu.Target>
+      <Menu.Dropdown aria-labelledby={button.id}>{children}</Menu.Dropdown>
+    </Menu>
+  );
+}
+
+/** Opens a menu below a button that is drawn before the code of menus is loaded. */
+export function showMenuOf(button: HTMLElement, items: ReactNode, options?: MenuProps): void {
+  count++;
+  button.id ||= `menu-button-${count}`;
+  popup.set(<ButtonMenu key={count} button={button} {...options}>{items}</ButtonMenu>);
 }

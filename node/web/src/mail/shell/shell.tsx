@@ -1,4 +1,3 @@
-import { Menu } from "@mantine/core";
 import { Outlet, useLocation } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useState } from "react";
 
@@ -7,9 +6,9 @@ import { plural, t } from "../../shared/language";
 import { start } from "../../shared/start";
 import { Editors } from "../compose/host";
 import { compose } from "../compose/open";
+import { openMenu } from "../inbox/list/open-menu";
 import { onSign } from "../jmap/client";
 import { undo } from "../notices";
-import { prefer, usePreferences } from "../preferences";
 import { queries } from "../queries";
 import { history, linkTo } from "./address";
 import { Avatar } from "./avatar";
@@ -17,7 +16,6 @@ import { focusContent } from "./focus";
 import { Icon, type IconName } from "./icon";
 import { useKeys } from "./keys";
 import { Notices } from "./notices";
-import { signOff } from "./sign-off";
 import { announcement, headRoom, popup, reachable, reminderBar, signedOff, unread } from "./state";
 
 const SignOn = lazy(() => import("../sign-on"));
@@ -48,25 +46,10 @@ function Areas() {
 }
 
 function Person({ showKeys }: { showKeys: () => void }) {
-  const { display_name: name, mail, rights } = start.session!;
-  const { scheme } = usePreferences();
-  const isDark = scheme === "auto" ? matchMedia("(prefers-color-scheme: dark)").matches : scheme === "dark";
+  const { display_name: name, mail } = start.session!;
   return (
-    <Menu position="bottom-end" width={260} shadow="md" withInitialFocusPlaceholder={false}>
-      <Menu.Target>
-        <button type="button" className="shell-person" aria-label={t("Account menu for {name}", { name: name || mail })}><Avatar name={name} address={mail} /></button>
-      </Menu.Target>
-      <Menu.Dropdown>
-        <Menu.Label><b dir="auto">{name}</b><br />{mail}</Menu.Label>
-        <Menu.Item component="a" {...linkTo("/settings/account")}>{t("Your account")}</Menu.Item>
-        <Menu.Item onClick={() => void prefer({ scheme: isDark ? "light" : "dark" })}>{isDark ? t("Light theme") : t("Dark theme")}</Menu.Item>
-        <Menu.Item onClick={showKeys}>{t("Keyboard shortcuts")}</Menu.Item>
-        {rights !== "none" && <Menu.Item component="a" href="/admin">{t("Admin console")}</Menu.Item>}
-        {appearance().links?.map(({ label, url }) => <Menu.Item key={label + url} component="a" href={url} target="_blank" rel="noreferrer">{label}</Menu.Item>)}
-        <Menu.Divider />
-        <Menu.Item onClick={() => void signOff()}>{t("Sign out")}</Menu.Item>
-      </Menu.Dropdown>
-    </Menu>
+    <button type="button" className="shell-person" aria-label={t("Account menu for {name}", { name: name || mail })} aria-haspopup="menu"
+      onClick={({ currentTarget }) => openMenu(({ showAccountMenu }) => showAccountMenu(currentTarget, showKeys))}><Avatar name={name} address={mail} /></button>
   );
 }
 

@@ -18,11 +18,12 @@ export interface Folder {
   name: string;
   parentId: string | null;
   role: Role | null;
+  sortOrder?: number;
   totalEmails: number;
   unreadEmails: number;
   myRights: Rights;
 }
-export const FOLDER = ["name", "parentId", "role", "totalEmails", "unreadEmails", "myRights"];
+export const FOLDER = ["name", "parentId", "role", "sortOrder", "totalEmails", "unreadEmails", "myRights"];
 
 /** What a list needs of a message; the node has it without reading the message. */
 export interface Email extends MarkedEmail {

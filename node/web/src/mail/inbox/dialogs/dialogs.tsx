@@ -11,10 +11,12 @@ import { Recoverable } from "../../recoverable";
 import type { Question } from "../asking";
 import type { Account, Email } from "../data/account";
 import { plain } from "../words";
+import { Arrange } from "./arrange";
 import { Dialog, Form } from "./dialog";
 import { Empty, MoveFolder, Name, Pick, Remove, Share } from "./folders";
 import { ChooseLabels, DeleteLabel, EditLabel } from "./labels";
 
+const Post = lazy(() => import("./post"));
 const SearchForm = lazy(() => import("./search"));
 const Snooze = lazy(() => import("./snooze"));
 
@@ -45,10 +47,12 @@ export default function Dialogs({ question }: { question: Question }) {
   switch (question.kind) {
     case "new folder": case "rename": return <Name {...question} />;
     case "move folder": return <MoveFolder {...question} />;
+    case "arrange": return <Arrange {...question} />;
+    case "post": return <Post {...question} />;
     case "remove": return <Remove {...question} />;
     case "empty": return <Empty {...question} />;
     case "share": return <Share {...question} />;
-    case "move": return <Pick first={question.target.account} choose={question.choose} />;
+    case "move": case "copy": return <Pick title={question.kind === "copy" ? t("Copy to…") : t("Move to…")} first={question.target.account} choose={question.choose} />;
     case "labels": return <ChooseLabels {...question} />;
     case "snooze": return <Snooze {...question} />;
     case "edit label": return <EditLabel {...question} />;

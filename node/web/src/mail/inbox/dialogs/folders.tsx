@@ -14,8 +14,10 @@ import { destroy } from "../actions";
 import { type Account, accounts, type Folder, type Rights } from "../data/account";
 import { loadFolders } from "../data/headers";
 import { folderListing } from "../data/listing";
+import { createFolder } from "../folders/create";
 import { go, place } from "../place";
 import { folderName, treeOf } from "../words";
+import { CreateDestination } from "./create-destination";
 import { close, Dialog, Form } from "./dialog";
 import { InheritedShares } from "./inherited-shares";
 
@@ -29,7 +31,7 @@ async function store(account: Account, change: Record<string, unknown>) {
 /** Makes a folder, or renames `folder`. */
 export function Name({ account, folder, parent }: { account: Account; folder?: Folder; parent?: Folder }) {
   const [name, setName] = useState(folder?.name ?? "");
-  const run = () => store(account, folder ? { update: { [folder.id]: { name: name.trim() } } } : { create: { made: { name: name.trim(), parentId: parent?.id ?? null, isSubscribed: true } } });
+  const run = () => (folder ? store(account, { update: { [folder.id]: { name: name.trim() } } }) : createFolder(account, name.trim(), parent));
   const title = folder ? t("Rename “{name}”", { name: folder.name }) : parent ? t("New folder in “{name}”", { name: folderName(parent) }) : t("New folder");
   return (
     <Form title={title} action={t("Save")} run={run}>
@@ -101,7 +103,7 @@ export function Share({ account, folder }: Props) {
 }
 
 /** Where messages go: some letters of the name, and Enter. */
-export function Pick({ first, choose }: { first: Account; choose: (folder: Folder, account: Account) => void }) {
+export function Pick({ title, first, choose }: { title: string; first: Account; choose: (folder: Folder, account: Account) => void }) {
   const [text, setText] = useState("");
   const session = useJmapSession();
   const combobox = useCombobox({ opened: true });
@@ -114,7 +116,7 @@ export function Pick({ first, choose }: { first: Account; choose: (folder: Folde
     choose(offered[Number(at)].folder, offered[Number(at)].account);
   };
   return (
-    <Dialog title={t("Move to…")}>
+    <Dialog title={title}>
       <Combobox store={combobox} onOptionSubmit={take}>
         <Combobox.EventsTarget withExpandedAttribute>
           <TextInput label={t("Folder")} data-autofocus value={text} onChange={(event) => setText(event.currentTarget.value)}
@@ -125,6 +127,7 @@ export function Pick({ first, choose }: { first: Account; choose: (folder: Folde
         </Combobox.Options>
         {offered.length === 0 && <Text size="sm" c="dimmed">{t("No results.")}</Text>}
       </Combobox>
+      <CreateDestination account={first} text={text} onCreated={(folder) => { close(); choose(folder, first); }} />
     </Dialog>
   );
 }

@@ -1,51 +1,23 @@
-import { Menu } from "@mantine/core";
 import { type DragEvent, memo, useEffect, useRef, useState } from "react";
 
 import { locale, plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { accountsWith, ownAccount, useJmapSession } from "../../jmap/session";
-import { editPreference, type Label, usePreferences } from "../../preferences";
+import { type Label, usePreferences } from "../../preferences";
 import { linkTo } from "../../shell/address";
-import { focusContent } from "../../shell/focus";
 import { Icon, Tool } from "../../shell/icon";
-import { markRead, setLabel, star } from "../actions";
+import { setLabel, star } from "../actions";
 import { ask, dragged } from "../asking";
 import { type Account, accountOf, type Folder, isSnoozedFolder, ROLES } from "../data/account";
 import { loadFolders, loadName } from "../data/headers";
-import { folderListing } from "../data/listing";
 import { labelsIn } from "../labels";
+import { openMenu } from "../list/open-menu";
 import { STARRED } from "../listings";
 import { mailboxName } from "../mailboxes";
 import { addressOf, type Place } from "../place";
 import { folderName, treeOf } from "../words";
-import { isFavourite, resolveFavourites, toggleFavourite } from "./favourites";
+import { isFavourite, resolveFavourites } from "./favourites";
 import { Section } from "./section";
-
-function FolderItems({ account, folder, isInFavourites }: { account: Account; folder: Folder; isInFavourites: boolean }) {
-  const { favouriteFolders } = usePreferences();
-  const favourite = { accountId: account.id, folderId: folder.id };
-  const toggle = () => {
-    const was = isFavourite(favouriteFolders, favourite);
-    void editPreference("favouriteFolders", (all) => (isFavourite(all, favourite) === was ? toggleFavourite(all, favourite) : all));
-    // The menu's button disappears with the favourite.
-    if (isInFavourites) focusContent();
-  };
-  const { myRights: may, role } = folder;
-  const item = (kind: "rename" | "move folder" | "remove" | "empty" | "share", label: string) => <Menu.Item onClick={() => ask({ kind, account, folder })}>{label}</Menu.Item>;
-  const readAll = () => void markRead({ account, listing: folderListing(account, folder.id, false), except: new Set() }, true);
-  return (
-    <>
-      <Menu.Item disabled={!may.maySetSeen || folder.unreadEmails === 0} onClick={readAll}>{t("Mark all as read")}</Menu.Item>
-      <Menu.Item onClick={toggle}>{isFavourite(favouriteFolders, favourite) ? t("Remove from favourites") : t("Add to favourites")}</Menu.Item>
-      {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New subfolder…")}</Menu.Item>}
-      {may.mayRename && !role && !isSnoozedFolder(folder) && item("rename", t("Rename…"))}
-      {may.mayRename && !role && !isSnoozedFolder(folder) && item("move folder", t("Move to…"))}
-      {may.mayShare && item("share", t("Share…"))}
-      {may.mayRemoveItems && (role === "trash" || role === "junk") && item("empty", t("Empty…"))}
-      {may.mayDelete && !role && item("remove", t("Delete folder…"))}
-    </>
-  );
-}
 
 interface LeafProps {
   account: Account;
@@ -91,10 +63,8 @@ const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fol
       {isFolded !== undefined && (
         <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold?.(`${account.id} ${folder.id}`)} />
       )}
-      <Menu position="bottom-start" shadow="md" withInitialFocusPlaceholder={false}>
-        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("More actions for {name}", { name: label })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
-        <Menu.Dropdown><FolderItems account={account} folder={folder} isInFavourites={!!mailbox} /></Menu.Dropdown>
-      </Menu>
+      <Tool icon="more" className="mail-folder-more" label={t("More actions for {name}", { name: label })} tabIndex={isShown ? 0 : -1} aria-haspopup="menu"
+        onClick={({ currentTarget }) => openMenu(({ showFolderMenu }) => showFolderMenu(currentTarget, { account, folder, isInFavourites: !!mailbox }))} />
     </li>
   );
 }, same);

@@ -1,4 +1,4 @@
-// The menus of the message list. They are loaded when one is first opened.
+// The menus of the message list, and the other menus of the first screen. They are loaded after it.
 import { Menu } from "@mantine/core";
 
 import { t } from "../../../shared/language";
@@ -16,6 +16,8 @@ import { go, type Place, QUICK_FILTERS, SORT_ORDERS } from "../place";
 import { openInWindow } from "../window/open";
 import { viewName } from "../words";
 
+export { showAccountMenu } from "../../shell/account-menu";
+export { showFolderMenu } from "../folders/menu";
 export { openRowInWindow } from "../window/open";
 
 function Item({ icon, label, run }: { icon: IconName; label: string; run: (() => unknown) | undefined }) {
@@ -52,9 +54,11 @@ export function showActions(at: Point, commands: Commands, message?: { account: 
       <Item icon="star" label={commands.isStarred ? t("Remove star") : t("Add star")} run={commands.star} />
       <Item icon="label" label={t("Labels…")} run={commands.label} />
       <Menu.Divider />
+      {commands.restore && <Item icon="inbox" label={t("Restore")} run={commands.restore} />}
       <Item icon="archive" label={t("Archive")} run={commands.archive} />
       <Item icon="clock" label={t("Snooze…")} run={commands.snooze} />
       <Item icon="move" label={t("Move to…")} run={commands.move} />
+      <Item icon="folder" label={t("Copy to…")} run={commands.copy} />
       <Item icon={commands.isJunk ? "inbox" : "junk"} label={commands.isJunk ? t("Not junk") : t("Report as junk")} run={commands.junk} />
       <Item icon="trash" label={t("Delete")} run={commands.remove} />
     </>

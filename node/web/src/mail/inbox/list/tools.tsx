@@ -7,7 +7,7 @@ import { Icon, Tool } from "../../shell/icon";
 import { ask } from "../asking";
 import type { Commands } from "../commands";
 import type { Listing } from "../data/listing";
-import { useMailboxName } from "../mailboxes";
+import { mayPost, useMailboxName } from "../mailboxes";
 import { go, type Place } from "../place";
 import { replyTarget } from "../reading/reply-target";
 import { viewName } from "../words";
@@ -41,11 +41,13 @@ export function Tools({ commands, isOpen, isReadOnOpen }: { commands: Commands; 
   return (
     <div className="mail-tools" ref={fitCaptions}>
       {isOpen && <ReplyTools />}
-      <Tool icon="archive" label={t("Archive")} caption={t("Archive")} keys="e" {...button(commands.archive)} />
+      {commands.restore
+        ? <Tool icon="inbox" label={t("Restore")} caption={t("Restore")} onClick={commands.restore} />
+        : <Tool icon="archive" label={t("Archive")} caption={t("Archive")} keys="e" {...button(commands.archive)} />}
       <Tool icon="trash" label={t("Delete")} caption={t("Delete")} keys="#" {...button(commands.remove)} />
       {commands.isJunk
-        ? <Tool icon="inbox" label={t("Not junk")} caption={t("Not junk")} keys="!" {...button(commands.junk)} />
-        : <Tool icon="junk" label={t("Report as junk")} caption={t("Junk")} keys="!" {...button(commands.junk)} />}
+        ? <Tool icon="inbox" className="mail-junk-tool" label={t("Not junk")} caption={t("Not junk")} keys="!" {...button(commands.junk)} />
+        : <Tool icon="junk" className="mail-junk-tool" label={t("Report as junk")} caption={t("Junk")} keys="!" {...button(commands.junk)} />}
       <Tool icon="move" label={t("Move to…")} caption={t("Move")} keys="v" {...button(commands.move)} />
       <Tool icon="clock" className="mail-snooze-tool" label={t("Snooze…")} caption={t("Snooze")} keys="b" {...button(commands.snooze)} />
       {commands.hasUnread && !isReadOnOpen
@@ -93,6 +95,9 @@ export function ListHead({ listing, here, title, choice, commands, showFolders }
       )}
       {choice.count === 0 && folder?.role === "junk" && account.id === ownAccount() && (
         <button type="button" className="shell-button" onClick={() => history.push("/settings/quarantine")}>{t("Quarantine")}</button>
+      )}
+      {choice.count === 0 && folder && !account.folder("inbox") && mayPost(account, folder) && (
+        <button type="button" className="shell-button" onClick={() => ask({ kind: "post", account, folder })}>{t("New post")}</button>
       )}
       {choice.count === 0 && mayEmpty && <button type="button" className="shell-button" onClick={() => ask({ kind: "empty", account, folder })}>{t("Empty")}</button>}
       {choice.count === 0 && (

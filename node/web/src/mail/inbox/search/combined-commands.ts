@@ -1,7 +1,7 @@
 // The commands for a selection that spans mailboxes.
 import type { Commands } from "../commands";
 
-type Immediate = "archive" | "junk" | "trash" | "read" | "unread" | "star";
+type Immediate = "archive" | "junk" | "trash" | "restore" | "read" | "unread" | "star";
 
 /**
  * `all` has the commands for the selected messages of each mailbox. A command is available only if
@@ -30,7 +30,9 @@ export function combineCommands(all: Commands[]): Commands {
       "star",
       all.filter((commands) => commands.isStarred === isStarred),
     ),
+    restore: inEach("restore"),
     move: undefined,
+    copy: undefined,
     snooze: undefined,
     label: undefined,
     target: undefined,
