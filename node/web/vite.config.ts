@@ -5,8 +5,16 @@ import react from "@vitejs/plugin-react";
 import { lexer } from "marked";
 import { defineConfig, type Plugin } from "vite";
 
-/** What the first screen needs is one file, also if later ones need parts of it. With a second group the bundler's helpers would be another. */
-const groups = [{ name: "mail", tags: ["$initial" as const] }];
+/** A group also takes what its modules import, unless a group with a higher priority has that. */
+const groups = [
+  // What the first screen needs is one file, also if later ones need parts of it.
+  { name: "mail", tags: ["$initial" as const], priority: 2 },
+  // These two are also loaded without the editor.
+  { name: "shelf", test: /mail\/offline\/shelf\.ts$/, priority: 1 },
+  { name: "upload", test: /mail\/jmap\/upload\.ts$/, priority: 1 },
+  // These small modules of the editor compress better together.
+  { name: "writing", test: /mail\/compose\/(writing|writers|addresses)\.ts$/ },
+];
 
 /** The service worker of the pages for mail, with the names of their files: so it is another one whenever they are. */
 const worker: Plugin = {
