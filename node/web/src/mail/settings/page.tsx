@@ -34,6 +34,9 @@ const PARTS = [
   { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={forget} loss={loss} /> },
 ];
 
+/** On a phone, the links are one row that scrolls. */
+const reveal = (link: HTMLElement | null) => void link?.scrollIntoView({ block: "nearest", inline: "center" });
+
 export default function SettingsPage() {
   const { pathname } = useLocation();
   const navigate = useNavigate();
@@ -47,7 +50,7 @@ export default function SettingsPage() {
     <div className="settings">
       <nav aria-label={t("Settings")}>
         {PARTS.map(({ path, label }) => (
-          <a key={path} href={path} aria-current={path === shown.path ? "page" : undefined} onClick={(event) => go(event, path)}>{label}</a>
+          <a key={path} href={path} ref={path === shown.path ? reveal : undefined} aria-current={path === shown.path ? "page" : undefined} onClick={(event) => go(event, path)}>{label}</a>
         ))}
       </nav>
       <div className="settings-page"><Suspense>{shown.page}</Suspense></div>
