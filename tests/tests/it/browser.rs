@@ -606,6 +606,12 @@ fn webmail_shows_and_keeps_mail_that_has_not_left_yet() -> Result<()> {
 }
 
 #[test]
+fn webmail_arranges_copies_restores_and_posts() -> Result<()> {
+    run(&mut scenarios("webmail-filing-logic.test.js"), "the logic of filing")?;
+    run_webmail_scenarios("webmail-filing.test.js")
+}
+
+#[test]
 fn webmail_list_has_menus_filters_labels_and_search_operators() -> Result<()> {
     run_webmail_scenarios("webmail-list.test.js")
 }
