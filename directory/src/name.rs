@@ -5,7 +5,8 @@
 
 use std::net::IpAddr;
 
-use unicode_normalization::{UnicodeNormalization, char::canonical_combining_class};
+use posthouse_text::fold_accents;
+use unicode_normalization::UnicodeNormalization;
 
 /// The maximum length of a local part, in bytes (RFC 5321 §4.5.3.1.1).
 pub const MAX_LOCAL_PART_LEN: usize = 64;
@@ -32,27 +33,7 @@ pub fn search_form(text: &str) -> String {
     if text.is_ascii() {
         return fold_whitespace(text);
     }
-    let mut plain = String::with_capacity(text.len());
-    for c in text.nfkd().flat_map(char::to_lowercase).filter(|c| !is_accent(*c)) {
-        match c {
-            'ß' => plain.push_str("ss"),
-            'æ' => plain.push_str("ae"),
-            'œ' => plain.push_str("oe"),
-            'þ' => plain.push_str("th"),
-            'ø' => plain.push('o'),
-            'ł' => plain.push('l'),
-            'đ' | 'ð' => plain.push('d'),
-            'ı' => plain.push('i'),
-            c => plain.push(c),
-        }
-    }
-    fold_whitespace(&plain)
-}
-
-/// Returns whether `c` is a mark that users commonly omit: an accent, or a Hebrew or Arabic vowel
-/// point. Marks that form a different letter, as in Japanese and Indic scripts, do not count.
-fn is_accent(c: char) -> bool {
-    matches!(canonical_combining_class(c), 10..=35 | 200..=240)
+    fold_whitespace(&fold_accents(text))
 }
 
 /// Folds text and collapses each run of whitespace into one space.

@@ -50,7 +50,7 @@ impl<'f> TextMatcher<'f> {
 
 /// Folds case and Unicode normalisation differences. This folding also serves `i;ascii-casemap`,
 /// because a search for "müller" should find "MÜLLER".
-pub(crate) fn case_fold(text: &str) -> String {
+fn case_fold(text: &str) -> String {
     match text.is_ascii() {
         true => text.to_ascii_lowercase(),
         // The text is decomposed first and then lowercased: "ß" has no upper-case form of its own,

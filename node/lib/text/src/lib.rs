@@ -1,13 +1,15 @@
 //! Turns the bytes of files and standard input into text. A byte order mark decides the charset,
-//! then the declared charset, and otherwise `chardetng` guesses it.
+//! then the declared charset, and otherwise `chardetng` guesses it. Also folds text for searches.
 #![forbid(unsafe_code)]
 
+mod accents;
 mod lines;
 #[cfg(test)]
 mod tests;
 
 use std::{borrow::Cow, io, path::Path};
 
+pub use accents::fold_accents;
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 pub use encoding_rs::{Encoding, UTF_8};
 pub use lines::{read_secret, read_stdin_line};

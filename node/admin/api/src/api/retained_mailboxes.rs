@@ -115,17 +115,20 @@ async fn list_retained_mailboxes(
     caller: Caller,
     Params(params): Params<ListParams>,
 ) -> Json<RetainedMailboxPage> {
-    let query = name::search_text(params.search.trim()).to_lowercase();
+    let query = name::search_form(&name::search_text(params.search.trim()));
     let mut all = context.directory.retained_mailboxes();
     all.retain(|(id, retained)| {
         let own = [
             retained.name.clone(),
-            retained.display_name.to_lowercase(),
+            retained.display_name.clone(),
             retained.guess.clone(),
             id.0.to_string(),
         ];
         is_visible(&caller, retained)
-            && own.iter().chain(&retained.addresses).any(|text| text.contains(&query))
+            && own
+                .iter()
+                .chain(&retained.addresses)
+                .any(|text| name::search_form(text).contains(&query))
     });
     all.sort_by_key(|(_, retained)| std::cmp::Reverse(retained.removed));
     let total = all.len();

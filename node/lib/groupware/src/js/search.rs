@@ -1,15 +1,16 @@
 //! Text search in JSCalendar and JSContact records.
 
 use posthouse_telephone::{CountryCode, NumberQuery, Position, number_key};
+use posthouse_text::fold_accents;
 use serde_json::Value;
 
-use crate::{collation::case_fold, vcard::Card};
+use crate::vcard::Card;
 
 /// The number of characters of each card field that are searched. All cards of an address book are
 /// held in memory for the search.
 const MAX_FIELD_CHARS: usize = 2_000;
 
-/// The terms of a search. All of them must occur, in any order and in any case.
+/// The terms of a search. All of them must occur, in any order. Case and accents are ignored.
 #[derive(Clone, Debug)]
 pub struct SearchTerms {
     words: Vec<String>,
@@ -23,7 +24,7 @@ impl SearchTerms {
 
     /// Splits a query into terms. A quoted phrase is one term.
     pub fn new(text: &str) -> Self {
-        let text = case_fold(text);
+        let text = fold_accents(text);
         let words = text.split('"').enumerate().flat_map(|(at, piece)| match at % 2 {
             0 => piece.split_whitespace().collect(),
             _ => vec![piece],
@@ -47,7 +48,7 @@ impl SearchTerms {
 
     /// Returns whether all terms occur in `texts`.
     pub fn matches<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> bool {
-        self.matches_folded(&case_fold(&texts.into_iter().collect::<Vec<_>>().join("\n")))
+        self.matches_folded(&fold_accents(&texts.into_iter().collect::<Vec<_>>().join("\n")))
     }
 
     fn matches_folded(&self, folded: &str) -> bool {
@@ -92,7 +93,7 @@ impl CardSearchText {
         let [_, _, numbers, ..] = &fields;
         let keys: Vec<_> = numbers.iter().map(|number| number_key(number)).collect();
         let number_keys = line(keys.iter().map(String::as_str).collect()).into();
-        let text = case_fold(&fields.map(line).join("\n"));
+        let text = fold_accents(&fields.map(line).join("\n"));
         Self { uid, kind: kind.to_owned(), members, text, number_keys }
     }
 
@@ -156,6 +157,30 @@ impl CardSearchText {
                 .split('\n')
                 .nth(field as usize)
                 .is_some_and(|line| terms.matches_folded(line)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_ignores_accents() {
+        for (typed, name, is_found) in [
+            ("muller", "Jo Müller", true),
+            ("MÜLLER", "Jo Muller", true),
+            ("mu\u{308}ller", "Jo Müller", true),
+            ("zoe weiss", "Zoë Weiß", true),
+            ("lukasz soren", "Łukasz Søren", true),
+            ("miller", "Jo Müller", false),
+            ("ガード", "カート", false),
+        ] {
+            let terms = SearchTerms::new(typed);
+            let fields = [vec![name], vec![], vec![], vec![], vec![]];
+            let card = CardSearchText::new(String::new(), "individual", Vec::new(), fields);
+            assert_eq!(card.matches(Some(CardField::Name), &terms), is_found, "{typed}");
+            assert_eq!(terms.matches([name]), is_found, "{typed}");
         }
     }
 }

@@ -181,13 +181,16 @@ fn removed_view(
 
 /// Lists the leavers that the caller can see, and whose name or address contains `search`.
 pub fn list(context: &AdminContext, search: &str, offset: usize) -> LeaverPage {
-    let (directory, search) = (&context.directory, name::search_text(search.trim()).to_lowercase());
+    let (directory, search) =
+        (&context.directory, name::search_form(&name::search_text(search.trim())));
     let view = |(id, departure): (AccountId, Departure)| match Leaver::load(directory, id) {
         Some(one) => context.caller.can_see(one.account.domain).then(|| one.view(directory)),
         None => removed_view(context, id, &departure),
     };
     let matches = |view: &LeaverView| {
-        [&view.mail, &view.display_name].iter().any(|text| text.to_lowercase().contains(&search))
+        [&view.mail, &view.display_name]
+            .iter()
+            .any(|text| name::search_form(text).contains(&search))
     };
     page(directory.get_all().into_iter().filter_map(view).filter(matches).collect(), offset)
 }

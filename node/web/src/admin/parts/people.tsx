@@ -5,6 +5,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
+import { searchForm } from "../../shared/search-form";
 import { useSaveBlocker } from "../../shared/parts/form";
 import { inSentence } from "./casing";
 import { useChangeableFilter } from "./permissions";
@@ -79,8 +80,8 @@ export function People(props: {
   const taken = new Set([props.self, ...props.people.map((one) => one.id)]);
   const options = (found.data ?? []).filter((one) => !taken.has(one.id));
   const [filter, setFilter] = useState("");
-  const needle = filter.trim().toLowerCase();
-  const matching = props.people.filter((one) => `${one.name}\n${one.about ?? ""}`.toLowerCase().includes(needle));
+  const needle = searchForm(filter.trim());
+  const matching = props.people.filter((one) => searchForm(`${one.name}\n${one.about ?? ""}`).includes(needle));
   const shown = matching.slice(0, SHOWN_MAX);
   const add = (id: string) => {
     const one = options.find((option) => option.id === id);

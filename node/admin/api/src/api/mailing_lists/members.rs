@@ -12,9 +12,10 @@ use posthouse_api_types::{
     ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView, MailingListView,
     MemberImportState,
 };
-use posthouse_directory::{AccountId, AccountKind, Change, ListMember, MemberStatus};
+use posthouse_directory::{
+    AccountId, AccountKind, Change, ListMember, MemberStatus, name::search_form,
+};
 use posthouse_import::csv;
-use posthouse_mime::fold_case;
 use posthouse_mta::{List, ListError};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -112,11 +113,11 @@ async fn list_mailing_list_members(
     PathParams(id): PathParams<Uuid>,
     Params(filter): Params<MemberFilter>,
 ) -> Result<Json<ListMemberPage>, Problem> {
-    let search = fold_case(&validate::line("search", &filter.search)?);
+    let search = search_form(&validate::line("search", &filter.search)?);
     let mut members = visible_members(&context, &caller, id)?;
     members.retain(|one| {
         status_name(one.status).eq_ignore_ascii_case(&search)
-            || [&one.address, &one.name].iter().any(|text| fold_case(text).contains(&search))
+            || [&one.address, &one.name].iter().any(|text| search_form(text).contains(&search))
     });
     // Applicants come first, because they await a decision.
     members.sort_by_key(|one| one.status != MemberStatus::Pending);
