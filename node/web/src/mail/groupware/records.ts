@@ -1,5 +1,7 @@
 // Reading and changing events, cards, tasks and notes. Keys of queries begin with the name of the type.
-import { type Arguments, call, calls, from, type Got, problemOf, type Queried, set } from "../jmap/client";
+import { Problem } from "../../shared/api/client";
+import { searchForm } from "../../shared/search-form";
+import { type Arguments, call, calls, from, type Got, isPassing, problemOf, type Queried, set } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { complain } from "../notices";
 import { requireConnection } from "../offline/require-connection";
@@ -56,8 +58,45 @@ export async function getOne<T>(type: string, accountId: string, id: string, mor
   return record;
 }
 
-export const create = async (type: string, accountId: string, record: object, more: Arguments = {}) =>
-  (await set(type, { accountId, create: { made: asNew(record) }, ...more })).created!.made.id;
+/** For each `uid` from `newUid`, the attempts that may have succeeded although they were not answered. */
+const unanswered = new Map<unknown, { accountId: string; record: Patch }[]>();
+
+/** A form keeps one such `uid` for all its attempts. Saving again after a lost response then makes no duplicate, even with other content. */
+export function newUid(): string {
+  const uid = crypto.randomUUID();
+  unanswered.set(uid, []);
+  return uid;
+}
+
+/** Returns the ID of the record if an unanswered attempt has stored it. It then gets what the user has changed since. */
+async function resumeCreation(type: string, accountId: string, record: Patch, more: Arguments): Promise<string | undefined> {
+  const attempts = unanswered.get(record.uid) ?? [];
+  const changed = attempts.flatMap((one) => Object.keys({ ...one.record, ...record }).filter((name) => !isSame(one.record[name], record[name])));
+  for (const tried of new Set(attempts.map((one) => one.accountId))) {
+    const [id] = (await call<Queried>(`${type}/query`, { accountId: tried, filter: { uid: record.uid } })).ids;
+    if (!id) continue;
+    if (tried !== accountId) await destroy(type, tried, id, more);
+    else {
+      if (changed.length > 0) await update(type, accountId, id, Object.fromEntries(changed.map((name) => [name, record[name] ?? null])), more);
+      return id;
+    }
+  }
+  return undefined;
+}
+
+export async function create(type: string, accountId: string, wanted: object, more: Arguments = {}): Promise<string> {
+  const record = asNew(wanted);
+  try {
+    const id = (await resumeCreation(type, accountId, record, more)) ?? (await set(type, { accountId, create: { made: record }, ...more })).created!.made.id;
+    unanswered.delete(record.uid);
+    return id;
+  } catch (error) {
+    // A response that breaks off fails while it is being read.
+    if (isPassing(error) || !(error instanceof Problem)) unanswered.get(record.uid)?.push({ accountId, record });
+    throw error;
+  }
+}
+
 /** Undoes a deletion. The server recovers what it had stored, including details that only other clients show. */
 export const recover = (type: string, accountId: string, record: object): Promise<string> => create(type, accountId, record, { recoverDeleted: true });
 export const update = (type: string, accountId: string, id: string, patch: Patch, more: Arguments = {}) => set(type, { accountId, update: { [id]: patch }, ...more });
@@ -101,8 +140,7 @@ export const attempt = (change: Promise<unknown>) => void change.catch(complain)
 
 /** Whether each word of a search is in one of the texts. */
 export function hasWords(search: string, ...texts: (string | null | undefined)[]): boolean {
-  const fold = (text: string) => text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase();
   if (!search.trim()) return true;
-  const whole = fold(texts.join(" "));
-  return fold(search).split(/\s+/).every((word) => whole.includes(word));
+  const whole = searchForm(texts.join(" "));
+  return searchForm(search).split(/\s+/).every((word) => whole.includes(word));
 }

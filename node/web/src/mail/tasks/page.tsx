@@ -2,7 +2,7 @@ import "./tasks.css";
 
 import { Button, Checkbox, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type FormEvent, useEffect, useMemo, useState } from "react";
+import { type FormEvent, useEffect, useMemo, useRef, useState } from "react";
 
 import { t } from "../../shared/language";
 import { type Day, daysBetween, knownZone, type Local, today } from "../calendar/time";
@@ -12,7 +12,7 @@ import { type Folder, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Dialog, Failure, Linked, Nothing, usePath } from "../groupware/parts";
 import { isPrivate } from "../groupware/privacy";
-import { attempt, findAll, FRESH, hasWords, useFresh } from "../groupware/records";
+import { attempt, findAll, FRESH, hasWords, newUid, useFresh } from "../groupware/records";
 import { complain } from "../notices";
 import { timeZone } from "../preferences";
 import { history } from "../shell/address";
@@ -27,14 +27,19 @@ const PORTION = 200;
 function QuickAdd({ list }: { list: Folder }) {
   const [title, setTitle] = useState("");
   const [day, setDay] = useState("");
+  // The task that was put back into the field. It may have been stored nevertheless.
+  const failed = useRef<{ uid: string; title: string }>(undefined);
   const add = (event: FormEvent) => {
     event.preventDefault();
     if (!title.trim()) return;
+    const uid = failed.current && title.includes(failed.current.title) ? failed.current.uid : newUid();
+    failed.current = undefined;
     // the field is free for the next one at once, and gets this one back if it is refused
     setTitle("");
     setDay("");
-    addTask(list.accountId, { taskListId: list.id, title: title.trim(), ...(day && { due: `${day}T00:00:00`, showWithoutTime: true }) }).catch((error: unknown) => {
+    addTask(list.accountId, { uid, taskListId: list.id, title: title.trim(), ...(day && { due: `${day}T00:00:00`, showWithoutTime: true }) }).catch((error: unknown) => {
       complain(error);
+      failed.current = { uid, title: title.trim() };
       setTitle((next) => `${title} ${next}`.trim());
       setDay(day);
     });
@@ -42,7 +47,7 @@ function QuickAdd({ list }: { list: Folder }) {
   return (
     <form className="task-add" onSubmit={add}>
       <TextInput id="task-title" aria-label={t("New task")} placeholder={t("New task")} dir="auto" autoComplete="off" leftSection={<Icon name="plus" size={16} />}
-        value={title} onChange={({ target }) => setTitle(target.value)} />
+        value={title} onChange={({ target }) => { setTitle(target.value); if (target.value.length <= 1) failed.current = undefined; }} />
       <DateInput aria-label={t("Due")} placeholder={t("Due")} value={day} onChange={setDay} />
       <Button type="submit">{t("Add")}</Button>
     </form>
