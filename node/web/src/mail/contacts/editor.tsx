@@ -10,8 +10,9 @@ import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { PrivateBox } from "../groupware/privacy";
-import { changing, create, difference, findPage, isSame, type Keyed, newKey, orNull } from "../groupware/records";
+import { changing, create, difference, findPage, isSame, type Keyed, newKey, newUid, orNull } from "../groupware/records";
 import { Tool } from "../shell/icon";
+import { formatBirthday, parseBirthday } from "./birthday-text";
 import { useMembers } from "./card";
 import {
   addressesOf, all, birthdayOf, BRIEF, CARD, type Card, companyOf, type Component, type Entry, nameOfCard, partOf, photoOf, type Postal, usageOf, usageText, type Use, wholeName,
@@ -101,7 +102,7 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
   const birthday = birthdayOf(draft);
   const digits = (value: number, length: number) => String(value).padStart(length, "0");
   const setBirthday = (text: string) => {
-    const [year, month, day] = text.split("-").map(Number);
+    const [year, month, day] = text.replace("--", "-").split("-").map((part) => Number(part) || undefined);
     change({ anniversaries: withFirst(draft.anniversaries, text ? { kind: "birth", date: { "@type": "PartialDate", year, month, day } } : undefined, ({ kind }) => kind === "birth") });
   };
   const [company] = all(draft.organizations);
@@ -130,8 +131,8 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
         {(one, set) => <PostalFields postal={one} change={set} />}
       </Entries>
       <div className="gw-row">
-        <DateInput label={t("Birthday")} onChange={setBirthday}
-          value={birthday?.year ? `${digits(birthday.year, 4)}-${digits(birthday.month, 2)}-${digits(birthday.day, 2)}` : ""} />
+        <DateInput label={t("Birthday")} onChange={setBirthday} format={formatBirthday} parse={parseBirthday}
+          value={birthday ? `${birthday.year ? digits(birthday.year, 4) : "-"}-${digits(birthday.month, 2)}-${digits(birthday.day, 2)}` : ""} />
         <Field label={t("Website")} value={all(draft.links)[0]?.uri ?? ""} onChange={(uri) => change({ links: withFirst(draft.links, uri ? { uri } : undefined) })} />
       </div>
     </>
@@ -174,6 +175,7 @@ interface Props { card: Draft; book: Folder; books: Folder[]; onSaved: (book: Fo
 export function CardEditor({ card, book: first, books, onSaved, onClose }: Props) {
   const [draft, setDraft] = useState(card);
   const [book, setBook] = useState(first);
+  const [uid] = useState(newUid);
   const change: Change = (part) => setDraft((now) => ({ ...now, ...part }));
   const action = useAction();
   const isGroup = card.kind === "group";
@@ -183,7 +185,7 @@ export function CardEditor({ card, book: first, books, onSaved, onClose }: Props
     const wrong = addressesOf(record).find((address) => !addressesOf(card).includes(address) && !/^[^@\s]+@[^@\s]+$/.test(address));
     if (wrong) throw new Error(t("“{address}” is not a valid email address. Use the form name@example.com.", { address: wrong }));
     const id = await changing(CARD, async () => {
-      if (!card.id) return create(CARD, book.accountId, { "@type": "Card", version: "1.0", ...record });
+      if (!card.id) return create(CARD, book.accountId, { "@type": "Card", version: "1.0", uid, ...record });
       await updateRebased(CARD, book.accountId, card.id, card, difference({ ...tidy(card) }, record));
       return card.id;
     });

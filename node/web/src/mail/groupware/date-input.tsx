@@ -39,13 +39,13 @@ function useParsedText({ value, onChange, min, error, ...rest }: Props, { format
   };
 }
 
-export function DateInput(props: Props): ReactElement {
+export function DateInput({ format = formatDate, parse = parseDate, ...props }: Props & { format?: Notation["format"]; parse?: typeof parseDate }): ReactElement {
   const { firstDay } = usePreferences();
   const [isOpen, setOpen] = useState(false);
   const now = today(knownZone(timeZone()) ?? "UTC");
   const day = useMemo(() => parseDay(props.value) ?? now, [props.value, isOpen]);
   const hint = props.min ? t("Enter a date on or after {date}.", { date: formatDate(props.min) }) : t("Enter a date such as {date}.", { date: formatDate(`${now.year}-12-31`) });
-  const field = useParsedText(props, { format: formatDate, parse: (text) => parseDate(text, now.year), hint });
+  const field = useParsedText(props, { format, parse: (text) => parse(text, now.year), hint });
   const picker = (
     <Popover opened={isOpen} onChange={setOpen} position="bottom-end" shadow="md" width={260} trapFocus returnFocus>
       <Popover.Target><Tool icon="calendar" label={t("Choose a date")} onClick={() => setOpen(!isOpen)} /></Popover.Target>
