@@ -198,8 +198,8 @@ async fn edited_members(
     Ok([link_cards(session, folder, &old.visible, &new).await?, old.hidden].concat())
 }
 
-/// Replaces each added address with the card that has it as its first, because the webmail and most
-/// CardDAV clients show only the members that have a card.
+/// Replaces each added address with the card that has it as its first, because most CardDAV
+/// clients show only the members that have a card.
 async fn link_cards(
     session: &Session,
     folder: &ObjectFolder,

@@ -3,6 +3,7 @@ import type { ReactElement } from "react";
 
 import { t } from "../../shared/language";
 import { addressesOf, CARD, type Card, nameOfCard } from "../contacts/cards";
+import { groupOffers } from "../contacts/group-recipients";
 import { Finder, type Found } from "../groupware/finder";
 import { findPage, type Keyed, newKey } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
@@ -32,10 +33,11 @@ const principals = async (filter: object, signal: AbortSignal) =>
 export async function people(text: string, signal: AbortSignal) {
   const [colleagues, cards] = await Promise.all([
     principals({ text }, signal),
-    findPage<Card>(CARD, ownAccount(), { filter: { text }, limit: MOST }, { properties: ["name", "emails", "kind", "organizations"] }, signal),
+    findPage<Card>(CARD, ownAccount(), { filter: { text }, limit: MOST }, { properties: ["name", "emails", "kind", "organizations", "members"] }, signal),
   ]);
   const contacts = cards.list.flatMap((card) => addressesOf(card).map((email) => ({ key: email.toLowerCase(), name: nameOfCard(card), detail: email, value: [guest(email, nameOfCard(card))] })));
-  return [...colleagues, ...contacts].filter((one, at, all) => all.findIndex(({ key }) => key === one.key) === at).slice(0, MOST);
+  const groups = (await groupOffers(cards.list)).map(({ id, name, detail, members }) => ({ key: id, name, detail, value: members.map((one) => guest(one.email, one.name)) }));
+  return [...groups, ...colleagues, ...contacts].filter((one, at, all) => all.findIndex(({ key }) => key === one.key) === at).slice(0, MOST);
 }
 
 async function rooms(text: string, signal: AbortSignal) {

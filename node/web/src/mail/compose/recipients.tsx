@@ -7,10 +7,11 @@ import { Avatar } from "../shell/avatar";
 import { Icon } from "../shell/icon";
 import { distinct, isAddress, isSame, readAddresses, written } from "./addresses";
 import type { Address } from "./open";
+import type { Suggestion } from "./suggestions";
 
 const MOST = 8;
 
-const matching = async (text: string, signal: AbortSignal): Promise<Address[]> => (await import("./suggestions")).suggestions(text, MOST, signal);
+const matching = async (text: string, signal: AbortSignal): Promise<Suggestion[]> => (await import("./suggestions")).suggestions(text, MOST, signal);
 
 interface Props { label: string; people: Address[]; typed: string; change: (people: Address[], typed: string) => void; type: (typed: string) => void; autoFocus?: boolean; children?: ReactNode }
 
@@ -29,8 +30,8 @@ export function Recipients({ label, people, typed, change, type, autoFocus, chil
   const fits = (one: Address) => (isAddress(text) ? isSame(one, { email: text }) : asked === text || written(one).toLowerCase().includes(text.toLowerCase()));
   const offered = text && asked ? (data ?? []).filter((one) => fits(one) && !people.some((other) => isSame(one, other))).slice(0, MOST) : [];
   const active = Math.min(chosen, offered.length - 1);
-  const add = (more: Address[]) => {
-    change(distinct([...people, ...more]), "");
+  const add = (more: Suggestion[]) => {
+    change(distinct([...people, ...more.flatMap((one) => one.members ?? one)]), "");
     setChosen(0);
     setAsked("");
   };
@@ -78,9 +79,9 @@ export function Recipients({ label, people, typed, change, type, autoFocus, chil
           }} />
         <div id={`${id}-list`} className="compose-offers" role="listbox" aria-label={t("Suggestions")} hidden={offered.length === 0} onMouseDown={(event) => event.preventDefault()}>
           {offered.map((one, at) => (
-            <div key={one.email} id={`${id}-${at}`} role="option" aria-selected={at === active} onClick={() => add([one])}>
+            <div key={at} id={`${id}-${at}`} role="option" aria-selected={at === active} onClick={() => add([one])}>
               <Avatar name={one.name ?? ""} address={one.email} />
-              <span dir="auto">{one.name} <small>{one.email}</small></span>
+              <span dir="auto">{one.name} <small>{one.detail ?? one.email}</small></span>
             </div>
           ))}
         </div>

@@ -1,4 +1,6 @@
 // Finds the recipients that match typed text: colleagues, contacts, and people whom the user has written to.
+import { searchForm } from "../../shared/search-form";
+import type { Card } from "../contacts/cards";
 import { accountOf } from "../inbox/data/account";
 import { calls, from, type Got, ownAccount } from "../jmap/client";
 import { orStoredAfter } from "../offline/stalled";
@@ -13,7 +15,8 @@ const SENT_MESSAGES = 50;
 /** Milliseconds after which the stored contacts are used. They lack the recipients of sent mail. */
 const STORED_TIMEOUT = 1500;
 
-interface Card { name?: { full?: string; components?: { value: string }[] } | null; emails?: Record<string, { address: string }> | null }
+/** A personal group has members and a description instead of an address. */
+export type Suggestion = Address & { members?: Address[]; detail?: string };
 type Matches = [colleagues: Address[], cards: Card[], sent: Address[]];
 
 /** Returns no records if the request fails, so that the other sources still contribute. */
@@ -22,7 +25,7 @@ function search<T>(type: string, query: object, properties: string[], signal: Ab
     .then(([, { list }]) => list, () => []);
 }
 
-const wordsOf = (text: string): string[] => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+const wordsOf = (text: string): string[] => searchForm(text).match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
 
 /** Returns a matching recipient once for each message. The Sent folder also has the messages of the user's other clients. */
 async function sentRecipients(text: string, signal: AbortSignal): Promise<Address[]> {
@@ -38,8 +41,9 @@ async function sentRecipients(text: string, signal: AbortSignal): Promise<Addres
   });
 }
 
+/** The preferred address comes first. */
 const addressesOf = ({ name, emails }: Card): Address[] =>
-  Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
+  Object.values(emails ?? {}).sort((a, b) => (a.pref ?? 101) - (b.pref ?? 101)).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
 
 /** The stored contacts include the company's address book. */
 async function storedMatches(text: string): Promise<Matches | undefined> {
@@ -49,18 +53,24 @@ async function storedMatches(text: string): Promise<Matches | undefined> {
   return cards?.length ? [[], cards, []] : undefined;
 }
 
+async function groupsAmong(cards: Card[]): Promise<Suggestion[]> {
+  if (!cards.some(({ kind }) => kind === "group")) return [];
+  const groups = await import("../contacts/group-recipients").then(({ groupOffers }) => groupOffers(cards), () => []);
+  return groups.map((group) => ({ ...group, email: "" }));
+}
+
 /** Those whose name or address begins with the text come first, and among them those written to most often. */
-export async function suggestions(text: string, limit: number, signal: AbortSignal): Promise<Address[]> {
+export async function suggestions(text: string, limit: number, signal: AbortSignal): Promise<Suggestion[]> {
   const query = { filter: { text }, limit };
   const request: Promise<Matches> = Promise.all([
-    search<Address>("Principal", query, ["name", "email"], signal), search<Card>("ContactCard", query, ["name", "emails"], signal), sentRecipients(text, signal),
+    search<Address>("Principal", query, ["name", "email"], signal), search<Card>("ContactCard", query, ["name", "emails", "kind", "members"], signal), sentRecipients(text, signal),
   ]);
   const response = request.then(async (matches) => (!reachable.get() && (await storedMatches(text))) || matches);
   const [people, cards, sent] = await orStoredAfter(STORED_TIMEOUT, response, () => storedMatches(text));
   const counts = new Map<string, number>();
   for (const { email } of sent) counts.set(email.toLowerCase(), (counts.get(email.toLowerCase()) ?? 0) + 1);
   const count = ({ email }: Address): number => counts.get(email.toLowerCase()) ?? 0;
-  const begins = ({ name, email }: Address): number => Number(` ${name ?? ""} ${email}`.toLowerCase().includes(` ${text.toLowerCase()}`));
+  const begins = ({ name, email }: Address): number => Number(searchForm(` ${name ?? ""} ${email}`).includes(` ${searchForm(text)}`));
   const all = [...people, ...cards.flatMap(addressesOf), ...sent.filter(({ name }) => name), ...sent].filter(({ email }) => email);
-  return distinct(all).map(({ name, email }) => ({ name, email })).sort((one, other) => begins(other) - begins(one) || count(other) - count(one));
+  return [...(await groupsAmong(cards)), ...distinct(all).map(({ name, email }) => ({ name, email }))].sort((one, other) => begins(other) - begins(one) || count(other) - count(one));
 }

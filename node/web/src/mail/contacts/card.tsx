@@ -6,11 +6,12 @@ import { plural, t } from "../../shared/language";
 import { compose } from "../compose/open";
 import { Failure, Linked } from "../groupware/parts";
 import { isPrivate } from "../groupware/privacy";
-import { FRESH } from "../groupware/records";
+import { attempt, FRESH } from "../groupware/records";
 import { notify } from "../notices";
 import { withStored, WORKS_OFFLINE } from "../offline/fallback";
 import { storedMembers } from "../offline/stored-contacts";
-import { addressesOf, all, birthdayOf, birthdayText, CARD, type Card, type Entry, membersOf, nameOfCard, postalText, usageOf, usageText } from "./cards";
+import { addressesOf, all, birthdayOf, birthdayText, CARD, type Card, emailsOf, type Entry, isAddressMember, membersOf, nameOfCard, postalText, usageOf, usageText } from "./cards";
+import { flatMembers } from "./group-recipients";
 import { Portrait } from "./portrait";
 
 export const useMembers = (accountId: string, card: Partial<Card>) =>
@@ -29,9 +30,9 @@ function write(cards: Card[]) {
 const Line = ({ label, children }: { label: string; children: ReactNode }) => <><dt>{label}</dt><dd>{children}</dd></>;
 const labelled = (what: string, entry: Entry) => (usageOf(entry) ? `${what} · ${usageText(usageOf(entry))}` : what);
 
-interface Props { accountId: string; card: Card; onChoose: (id: string) => void; onEdit?: () => void; onRemove?: () => void }
+interface Props { accountId: string; card: Card; onChoose: (id: string) => void; onEdit?: () => void; onMerge?: () => void; onRemove?: () => void }
 
-export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props) {
+export function CardView({ accountId, card, onChoose, onEdit, onMerge, onRemove }: Props) {
   const members = useMembers(accountId, card);
   const [company] = all(card.organizations);
   const position = [...all(card.titles), ...(company?.units ?? []), company].map((one) => one?.name).filter(Boolean).join(" · ");
@@ -39,6 +40,8 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
   const manager = card["posthouse.invalid:manager"];
   // a group of the company has an address of its own
   const recipients = addressesOf(card).length > 0 ? [card] : (members.data ?? []);
+  const hasSubgroups = recipients.some((one) => one !== card && one.kind === "group");
+  const writeToAll = async () => write(hasSubgroups ? await flatMembers(accountId, card) : recipients);
   return (
     <article className="con-card" aria-labelledby="con-name">
       <header>
@@ -48,14 +51,15 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
           {position && <Text c="dimmed" size="sm"><bdi>{position}</bdi></Text>}
           {isPrivate(card.privacy) && <Text c="dimmed" size="sm">{t("Private")}</Text>}
           <Group gap="xs" mt="xs">
-            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Email everyone") : t("Write a message")}</Button>}
+            {(hasSubgroups || recipients.some((one) => addressesOf(one).length > 0)) && <Button size="xs" onClick={() => attempt(writeToAll())}>{card.kind === "group" ? t("Email everyone") : t("Write a message")}</Button>}
             {onEdit && <Button size="xs" variant="default" onClick={onEdit}>{t("Edit")}</Button>}
+            {onMerge && <Button size="xs" variant="default" onClick={onMerge}>{t("Merge|contacts")}</Button>}
             {onRemove && <Button size="xs" variant="default" onClick={onRemove}>{t("Delete")}</Button>}
           </Group>
         </div>
       </header>
       <dl>
-        {all(card.emails).map((one, at) => (
+        {emailsOf(card).map((one, at) => (
           <Line key={at} label={labelled(t("Email address"), one)}>
             <button type="button" className="gw-plain gw-link" dir="ltr" onClick={() => compose({ kind: "new", to: [{ name: nameOfCard(card), email: one.address }] })}>{one.address}</button>
           </Line>
@@ -77,7 +81,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
         <ul className="gw-list" aria-label={t("Members")}>
           {members.data?.map((member) => (
             <li key={member.id}>
-              <button type="button" className="gw-plain gw-entry" onClick={() => onChoose(member.id)}>
+              <button type="button" className="gw-plain gw-entry" onClick={() => (isAddressMember(member.id) ? write([member]) : onChoose(member.id))}>
                 <Portrait card={member} /><span><b className="gw-cut"><bdi>{nameOfCard(member)}</bdi></b><span className="gw-cut gw-dim">{addressesOf(member)[0]}</span></span>
               </button>
             </li>

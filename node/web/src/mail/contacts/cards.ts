@@ -26,6 +26,8 @@ export interface Card {
   addresses?: Keyed<Postal> | null;
   anniversaries?: Keyed<Anniversary> | null;
   links?: Keyed<Entry & { uri: string }> | null;
+  onlineServices?: Keyed<Entry & { uri?: string }> | null;
+  keywords?: Record<string, boolean> | null;
   notes?: Keyed<{ note: string }> | null;
   media?: Keyed<{ kind: string; uri?: string; mediaType?: string }> | null;
   members?: Record<string, boolean> | null;
@@ -38,7 +40,8 @@ export const all = <T>(map: Keyed<T> | null | undefined): T[] => Object.values(m
 export const partOf = (components: Component[] | undefined, kind: string) => (components ?? []).filter((one) => one.kind === kind).map(({ value }) => value).join(" ");
 export const companyOf = (card: Partial<Card>) => all(card.organizations)[0]?.name ?? "";
 /** The preferred one first. */
-export const addressesOf = (card: Partial<Card>) => all(card.emails).sort((a, b) => (a.pref ?? 101) - (b.pref ?? 101)).map(({ address }) => address);
+export const emailsOf = (card: Partial<Card>) => all(card.emails).sort((a, b) => (a.pref ?? 101) - (b.pref ?? 101));
+export const addressesOf = (card: Partial<Card>) => emailsOf(card).map(({ address }) => address);
 export const wholeName = (components?: Component[]) => ["title", "given", "given2", "surname", "surname2", "generation", "credential"].map((kind) => partOf(components, kind)).filter(Boolean).join(" ");
 export const nameOfCard = (card: Partial<Card>) => card.name?.full || wholeName(card.name?.components) || companyOf(card) || addressesOf(card)[0] || t("(no name)");
 
@@ -66,8 +69,20 @@ export function birthdayText({ year, month, day }: NonNullable<ReturnType<typeof
   return new Intl.DateTimeFormat(locale, { timeZone: "UTC", day: "numeric", month: "long", year: year ? "numeric" : undefined }).format(Date.UTC(year ?? 2000, month - 1, day));
 }
 
+/** Whether a member of a group is only an email address (RFC 6350 §6.6.5). */
+export const isAddressMember = (uid: string) => /^mailto:/i.test(uid);
+
+/** Returns cards that stand for the members that are only email addresses. */
+export function addressMembers(group: Partial<Card>): Card[] {
+  return Object.keys(group.members ?? {}).filter(isAddressMember).map((uid) => {
+    // The parser of query strings decodes leniently, but it would read a plus sign as a space.
+    const address = new URLSearchParams(`to=${uid.slice("mailto:".length).split("?")[0].replace(/[+&]/g, encodeURIComponent)}`).get("to")!;
+    return { id: uid, uid, emails: { only: { address } } };
+  });
+}
+
 export async function membersOf(accountId: string, group: Partial<Card>, get = BRIEF): Promise<Card[]> {
-  const [uids, found] = [Object.keys(group.members ?? {}), new Map<string | undefined, Card>()];
+  const [uids, found] = [Object.keys(group.members ?? {}), new Map<string | undefined, Card>(addressMembers(group).map((card) => [card.uid, card]))];
   for (let at = 0; at < uids.length; at += 50) {
     const filter = { operator: "OR", conditions: uids.slice(at, at + 50).map((uid) => ({ uid })) };
     for (const card of await findAll<Card>(CARD, accountId, { filter }, get)) found.set(card.uid, card);

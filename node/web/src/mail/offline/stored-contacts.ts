@@ -1,5 +1,5 @@
 // Reads and searches the stored contacts.
-import { all, type Card, nameOfCard } from "../contacts/cards";
+import { addressMembers, all, type Card, nameOfCard } from "../contacts/cards";
 import { hasWords } from "../groupware/records";
 import { readRecord, type StoredRecord } from "./record-store";
 
@@ -47,8 +47,10 @@ function hasNumber(text: string, card: Card): boolean {
 export const searchStoredCards = (accountId: string, text: string): Promise<Cards> =>
   findCards(accountId, (card) => hasWords(text, ...searchedTexts(card)) || hasNumber(text, card));
 
-export const storedMembers = (accountId: string, group: Partial<Card>): Promise<Cards> =>
-  findCards(accountId, ({ uid }) => !!uid && !!group.members?.[uid]);
+export async function storedMembers(accountId: string, group: Partial<Card>): Promise<Cards> {
+  const stored = await findCards(accountId, ({ uid }) => !!uid && !!group.members?.[uid]);
+  return stored && { ...stored, value: [...addressMembers(group), ...stored.value] };
+}
 
 export async function storedCard(
   accountId: string,
