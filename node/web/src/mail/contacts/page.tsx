@@ -3,7 +3,7 @@ import "./contacts.css";
 import { Button } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
+import { lazy, Suspense, useEffect, useState } from "react";
 
 import { t } from "../../shared/language";
 import { type Folder, useFolders } from "../groupware/folders";
@@ -20,8 +20,11 @@ import { CardView } from "./card";
 import { CARD, type Card, nameOfCard } from "./cards";
 import { CardEditor } from "./editor";
 import { CardList } from "./list";
+import { GroupsLeft } from "./memberships";
 
-type Open = { what: "editor"; card: Partial<Card>; book: Folder } | { what: "remove"; card: Card; book: Folder };
+const MergeDialog = lazy(() => import("./duplicates").then((module) => ({ default: module.MergeDialog })));
+
+type Open = { what: "editor"; card: Partial<Card>; book: Folder } | { what: "remove" | "merge"; card: Card; book: Folder };
 
 export default function ContactsPage() {
   const [[key, id], go] = usePath("contacts");
@@ -73,6 +76,7 @@ export default function ContactsPage() {
               <div className="gw-scroll">
                 <CardView accountId={book.accountId} card={card} onChoose={choose}
                   onEdit={home?.mayWrite ? () => setOpen({ what: "editor", card, book: home }) : undefined}
+                  onMerge={home?.mayWrite && card.kind !== "group" ? () => setOpen({ what: "merge", card, book: home }) : undefined}
                   onRemove={home?.mayWrite ? () => setOpen({ what: "remove", card, book: home }) : undefined} />
               </div>
             )}
@@ -80,9 +84,12 @@ export default function ContactsPage() {
         </div>
       )}
       {open?.what === "editor" && <CardEditor card={open.card} book={open.book} books={books ?? []} onClose={close} onSaved={(to, saved) => { close(); go([to.key, saved]); }} />}
+      {open?.what === "merge" && (
+        <Suspense><MergeDialog accountId={open.book.accountId} card={open.card} onClose={close} onMerged={(kept) => { close(); go([book!.key, kept.id], true); }} /></Suspense>
+      )}
       {open?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: nameOfCard(open.card) })} remove={() => remove(open.book, open.card)} onClose={close}>
-          {open.card.kind === "group" && t("Its members remain in your contacts.")} <Recoverable accountId={open.book.accountId} />
+          {open.card.kind === "group" && t("Its members remain in your contacts.")} <GroupsLeft accountId={open.book.accountId} card={open.card} /> <Recoverable accountId={open.book.accountId} />
         </AskToRemove>
       )}
     </Frame>

@@ -15,6 +15,7 @@ import { attempt, changing, create, destroy, difference } from "./records";
 import { UnavailableAccounts } from "./unavailable-accounts";
 
 const ImportDialog = lazy(() => import("./import"));
+const DuplicatesDialog = lazy(() => import("../contacts/duplicates").then((module) => ({ default: module.DuplicatesDialog })));
 const Sharing = lazy(() => import("./sharing"));
 const internetCalendar = () => import("./internet-calendar");
 const SubscribeDialog = lazy(async () => ({ default: (await internetCalendar()).SubscribeDialog }));
@@ -25,7 +26,7 @@ const RefreshWarning = lazy(async () => ({ default: (await internetCalendar().ca
 
 const isInternetCalendar = (folder: Folder): boolean => folder.isOwn && folder.managedKind === "subscription";
 
-type Asked = { what: "edit" | "subscribe"; folder?: Folder } | { what: "remove" | "share" | "import" | "status" | "unsubscribe"; folder: Folder };
+type Asked = { what: "edit" | "subscribe"; folder?: Folder } | { what: "remove" | "share" | "import" | "duplicates" | "status" | "unsubscribe"; folder: Folder };
 
 const Closes = createContext(() => {});
 /** For what stands at the side: gives way to the rest after a choice. */
@@ -108,6 +109,7 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
           {words.loss} <Recoverable accountId={asked.folder.accountId} />
         </AskToRemove>
       )}
+      {asked?.what === "duplicates" && <Suspense><DuplicatesDialog book={asked.folder} onClose={close} /></Suspense>}
       {asked?.what === "import" && <Suspense><ImportDialog type={type} folder={asked.folder} onClose={close} /></Suspense>}
       {asked?.what === "subscribe" && <Suspense fallback={<HoldTyping />}><SubscribeDialog count={folders.length} onClose={close} /></Suspense>}
       {asked?.what === "status" && <Suspense><StatusDialog folder={asked.folder} onClose={close} /></Suspense>}
@@ -149,6 +151,7 @@ function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { f
             {isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "status", folder })}>{t("Status and refresh")}</Menu.Item>}
             {isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "unsubscribe", folder })}>{t("Unsubscribe|from a calendar")}</Menu.Item>}
             {folder.isOwn && !folder.managedKind && <Menu.Item onClick={() => ask({ what: "import", folder })}>{t("Import or export")}</Menu.Item>}
+            {type === "AddressBook" && folder.mayWrite && <Menu.Item onClick={() => ask({ what: "duplicates", folder })}>{t("Find duplicates")}</Menu.Item>}
             {folder.myRights.mayDelete && !folder.isDefault && !isInternetCalendar(folder) && <Menu.Item onClick={() => ask({ what: "remove", folder })}>{t("Delete")}</Menu.Item>}
           </Menu.Dropdown>
         </Menu>

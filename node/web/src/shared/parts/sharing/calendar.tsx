@@ -1,6 +1,6 @@
 import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import { useRef, useState } from "react";
+import { type ReactNode, useRef, useState } from "react";
 
 import { request, type Schemas, staleSave } from "../../api/client";
 import { readText } from "../../file-text";
@@ -80,7 +80,7 @@ function Publication({ home, id, known }: { home: Home; id: string; known?: Sche
 }
 
 /** Takes files in, and gives it out as one. */
-export function Files({ path, calendar }: { path: string; calendar: Pick<Calendar, "kind"> }) {
+export function Files({ path, calendar, afterImport }: { path: string; calendar: Pick<Calendar, "kind">; afterImport?: ReactNode }) {
   // the same file may come twice
   const again = useRef<() => void>(null);
   const ending = calendar.kind === "contacts" ? ".vcf, .csv" : ".ics";
@@ -126,6 +126,7 @@ export function Files({ path, calendar }: { path: string; calendar: Pick<Calenda
         </>
       )}
       {take.data && <Taken found={take.data} />}
+      {take.data && afterImport}
     </Stack>
   );
 }
