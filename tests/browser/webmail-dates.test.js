@@ -95,7 +95,7 @@ test("a recurring task advances until its rule ends", async () => {
   const fortnightly = { frequency: "weekly", interval: 2, byDay: [{ day: "mo" }, { day: "th" }] };
   assert.deepEqual([next("2026-06-08", fortnightly), next("2026-06-11", fortnightly)], ["2026-06-11", "2026-06-22"]);
   assert.equal(next("2026-06-26", { frequency: "monthly", byDay: [{ day: "fr", nthOfPeriod: -1 }] }), "2026-07-31");
-  assert.equal(next("2024-02-29", { frequency: "yearly" }), "2028-02-29");
+  assert.equal(next("2024-02-29", { frequency: "yearly" }), "2025-02-28");
   for (const end of [{ count: 1 }, { until: "2026-06-08T23:59:59" }]) assert.equal(next("2026-06-08", { frequency: "daily", ...end }), undefined);
 });
 

@@ -2,7 +2,7 @@
 import { Temporal } from "temporal-polyfill";
 
 import { type Repeat, repeatOf, ruleOf } from "../calendar/rule";
-import { instantOf, localOf, localText, parseDay, utcText } from "../calendar/time";
+import { daysBetween, instantOf, localOf, localText, parseDay, utcText } from "../calendar/time";
 import { difference, newKey, orNull, type Patch } from "../groupware/records";
 import { dueOf, dueOn, rankOf, type Task } from "./tasks";
 
@@ -34,6 +34,13 @@ export function draftOf(task: Task, zone: string): TaskDraft {
     reminder: when ? localText(localOf(Date.parse(when), zone)).slice(0, 16) : "",
     repeat: task.recurrenceRule ? (isEditable && repeatOf(task.recurrenceRule, day)) || "kept" : undefined,
   };
+}
+
+/** Returns the reminder at the same distance from the due date `to` as it had from the due date `from`. */
+export function movedReminder(reminder: string, from: string, to: string): string {
+  const [before, after] = [parseDay(from), parseDay(to)];
+  if (!reminder || !before || !after) return reminder;
+  return localText(Temporal.PlainDateTime.from(reminder).add({ days: daysBetween(before, after) })).slice(0, 16);
 }
 
 function alertsWith(task: Task, reminder: string, zone: string): Task["alerts"] {

@@ -10,7 +10,7 @@ import { FolderChoice } from "../groupware/frame";
 import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
 import { PrivateBox } from "../groupware/privacy";
 import { attempt, isSame } from "../groupware/records";
-import { draftOf, patchOf, type TaskDraft } from "./draft";
+import { draftOf, movedReminder, patchOf, type TaskDraft } from "./draft";
 import { changeTask, rankText, removeTask, type Task } from "./tasks";
 
 export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; list: Folder; lists: Folder[]; zone: string; onClose: () => void }) {
@@ -24,11 +24,14 @@ export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; l
   };
   const first = parseDay(draft.day) ?? today(zone);
   const [reminderDay, reminderTime] = draft.reminder.split("T");
+  // The field is empty for a moment while another date is typed.
+  const [lastDay, setLastDay] = useState(before.day);
   const setDay = (day: string): void => {
     // A weekly task on one weekday follows its due date.
     const { repeat } = draft;
     const weekday = parseDay(day)?.dayOfWeek;
-    change({ day, repeat: weekday && typeof repeat === "object" && repeat.weekdays.length === 1 ? { ...repeat, weekdays: [weekday] } : repeat });
+    if (day) setLastDay(day);
+    change({ day, reminder: movedReminder(draft.reminder, draft.day || lastDay, day), repeat: weekday && typeof repeat === "object" && repeat.weekdays.length === 1 ? { ...repeat, weekdays: [weekday] } : repeat });
   };
   return (
     <Dialog title={t("Edit task")} changed={!isSame(before, draft)} onClose={onClose}>
@@ -42,7 +45,7 @@ export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; l
         <RepeatEditor repeat={draft.repeat} first={first} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat, ...(typeof repeat === "object" && { day: first.toString() }) })} />
         {list.maySetReminders && (
           <Checkbox label={list.isOwn ? t("Remind me") : t("Remind the owner")} checked={!!draft.reminder}
-            onChange={({ target }) => change({ reminder: target.checked ? before.reminder || `${first}T09:00` : "" })} />
+            onChange={({ target }) => change({ reminder: target.checked ? movedReminder(before.reminder, before.day, draft.day) || `${first}T09:00` : "" })} />
         )}
         {draft.reminder && (
           <div className="gw-row cal-top">

@@ -4,16 +4,14 @@ import { Temporal } from "temporal-polyfill";
 import { type Repeat, repeatOf, WEEKDAYS, wayOf } from "../calendar/rule";
 import { type Day, daysBetween, instantOf, localOf, localText, startOfWeek, utcText } from "../calendar/time";
 import type { Patch } from "../groupware/records";
+import { nextLateDate } from "./short-months";
 import type { Task } from "./tasks";
-
-/** Months that lack the date are skipped (RFC 5545 §3.3.10). The 29th of February may take eight years to return. */
-const MAX_PERIODS = 96;
 
 function inMonth(month: Day, repeat: Repeat, current: Day): Day | undefined {
   const way = repeat.frequency === "yearly" ? "date" : wayOf(repeat, current);
   const days = Array.from({ length: month.daysInMonth }, (_, index) => month.with({ day: index + 1 }));
   const weekdays = days.filter(({ dayOfWeek }) => dayOfWeek === current.dayOfWeek);
-  return { date: days[current.day - 1], "last day": days.at(-1), weekday: weekdays[Math.ceil(current.day / 7) - 1], "last weekday": weekdays.at(-1) }[way];
+  return { date: days[current.day - 1] ?? days.at(-1), "last day": days.at(-1), weekday: weekdays[Math.ceil(current.day / 7) - 1], "last weekday": weekdays.at(-1) }[way];
 }
 
 export function nextOccurrence(repeat: Repeat, current: Day): Day | undefined {
@@ -24,11 +22,7 @@ export function nextOccurrence(repeat: Repeat, current: Day): Day | undefined {
     const days = [0, interval].flatMap((weeks) => WEEKDAYS.map((_, days) => week.add({ weeks, days })));
     return days.find((day) => daysBetween(current, day) > 0 && weekdays.includes(day.dayOfWeek));
   }
-  for (let periods = 1; periods <= MAX_PERIODS; periods++) {
-    const day = inMonth(current.add({ months: periods * interval * (frequency === "yearly" ? 12 : 1) }), repeat, current);
-    if (day) return day;
-  }
-  return undefined;
+  return inMonth(current.add({ months: interval * (frequency === "yearly" ? 12 : 1) }), repeat, current);
 }
 
 /** Returns the patch that moves a task and its reminders to the next occurrence, or `undefined` if there is none. */
@@ -37,13 +31,14 @@ export function advance({ recurrenceRule: rule, start, due, alerts, nextOccurren
   if (!rule || !anchor || rule.count === 1) return undefined;
   const current = Temporal.PlainDate.from(anchor);
   const repeat = repeatOf(rule, current);
-  const next = repeat ? nextOccurrence(repeat, current) : custom && Temporal.PlainDate.from(custom);
-  if (!next || (repeat?.until && next.toString() > repeat.until)) return undefined;
-  const step = !repeat && custom ? Temporal.PlainDateTime.from(anchor).until(custom) : { days: daysBetween(current, next) };
+  const late = nextLateDate(rule, current);
+  const next = late?.next ?? (repeat ? nextOccurrence(repeat, current) : custom && Temporal.PlainDate.from(custom));
+  if (!next || (rule.until && next.toString() > rule.until)) return undefined;
+  const step = !late && !repeat && custom ? Temporal.PlainDateTime.from(anchor).until(custom) : { days: daysBetween(current, next) };
   const shift = (time?: string | null): string | null => (time ? localText(Temporal.PlainDateTime.from(time).add(step)) : null);
   const shifted = Object.entries(alerts ?? {}).map(([id, { trigger, ...alert }]) => {
     const when = trigger.when && utcText(instantOf(localOf(Date.parse(trigger.when), zone).add(step), zone));
     return [id, { ...alert, trigger: { ...trigger, when } }];
   });
-  return { start: shift(start), due: shift(due), alerts: alerts && Object.fromEntries(shifted), recurrenceRule: { ...rule, count: rule.count && rule.count - 1 } };
+  return { start: shift(start), due: shift(due), alerts: alerts && Object.fromEntries(shifted), recurrenceRule: { ...(late?.rule ?? rule), count: rule.count && rule.count - 1 } };
 }
