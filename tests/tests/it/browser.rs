@@ -580,6 +580,12 @@ fn webmail_shows_calendars_and_contacts_offline() -> Result<()> {
 }
 
 #[test]
+fn webmail_merges_contacts_expands_groups_and_moves_tasks() -> Result<()> {
+    run(&mut scenarios("webmail-people-logic.test.js"), "the logic of contacts and tasks")?;
+    run_webmail_scenarios("webmail-people.test.js")
+}
+
+#[test]
 fn webmail_plans_for_several_people() -> Result<()> {
     run(&mut scenarios("webmail-planner-logic.test.js"), "the logic of planning")?;
     run_webmail_scenarios("webmail-planner.test.js")
