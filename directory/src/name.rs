@@ -67,6 +67,43 @@ pub fn domain(text: &str) -> Option<String> {
     (name.len() <= MAX_DOMAIN_LEN && name.split('.').all(is_valid_label)).then_some(name)
 }
 
+/// Works like [`domain`], but requires at least two labels.
+pub fn qualified_domain(text: &str) -> Option<String> {
+    domain(text).filter(|name| name.contains('.'))
+}
+
+/// Converts a domain, or the domain of an address, to lower-case A-labels. Text without a valid
+/// domain is returned unchanged, so that an error can quote it.
+pub fn with_a_labels(text: &str) -> String {
+    let converted = match text.rsplit_once('@') {
+        Some((local, host)) => domain(host).map(|host| format!("{local}@{host}")),
+        None => domain(text),
+    };
+    converted.unwrap_or_else(|| text.to_owned())
+}
+
+/// Returns the form that all spellings of a domain or an address have in common.
+pub fn canonical(text: &str) -> String {
+    with_a_labels(&fold(text.trim()))
+}
+
+/// Returns whether two texts spell the same domain, address or account name.
+pub fn is_same(one: &str, other: &str) -> bool {
+    if one.is_ascii() && other.is_ascii() {
+        return one.trim().eq_ignore_ascii_case(other.trim());
+    }
+    canonical(one) == canonical(other)
+}
+
+/// Returns a search text with the domain of an address as it is stored. Without `@`, the text could
+/// be a person's name or a subject, so it is not converted.
+pub fn search_text(text: &str) -> String {
+    match text.contains('@') && !text.is_ascii() {
+        true => with_a_labels(text),
+        false => text.to_owned(),
+    }
+}
+
 /// Returns a folded login name or local part of a local domain, or `None` if it is invalid.
 pub fn local(text: &str) -> Option<String> {
     pattern(text).filter(|name| !is_wildcard(name) && !has_special_chars(name))
@@ -290,6 +327,35 @@ mod tests {
             ("a b.test", None),
         ] {
             assert_eq!(domain(text).as_deref(), want, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn spellings_of_a_name_are_the_same() {
+        for (one, other, expected) in [
+            ("BÜCHER.test", "xn--bcher-kva.test", true),
+            ("bu\u{308}cher\u{3002}test", "bücher.test", true),
+            (" Ida@Bücher.test", "ida@xn--bcher-kva.test", true),
+            ("JO\u{308}RG@bücher.test", "jörg@xn--bcher-kva.test", true),
+            ("ＡＮＮＡ", "anna ", true),
+            ("Büro Süd", "büro süd", true),
+            ("bücher.test", "bucher.test", false),
+            ("jörg@a.test", "xn--jrg-goa@a.test", false),
+            ("ida@bücher.test", "ida", false),
+        ] {
+            assert_eq!(is_same(one, other), expected, "{one} {other}");
+        }
+    }
+
+    #[test]
+    fn search_converts_only_the_domain_of_an_address() {
+        for (text, expected) in [
+            ("Jörg@Bücher.test", "Jörg@xn--bcher-kva.test"),
+            ("@bücher.test", "@xn--bcher-kva.test"),
+            ("jörg.müller", "jörg.müller"),
+            ("jörg@", "jörg@"),
+        ] {
+            assert_eq!(search_text(text), expected);
         }
     }
 
