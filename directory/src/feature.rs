@@ -2,7 +2,7 @@
 
 use posthouse_cluster::LEVEL;
 
-use crate::{Account, Change, DocumentSpace, SourceTls, UpdateConfig, settings};
+use crate::{Account, AccountKind, Change, DocumentSpace, SourceTls, UpdateConfig, name, settings};
 
 /// Behaviour that must wait until all nodes run this release. [`crate::Directory::supports`] is the
 /// only way to ask for it.
@@ -40,6 +40,8 @@ pub enum Feature {
     ForcedRemoval,
     /// The [`crate::Inheritance`] of shares.
     InheritedShares,
+    /// Alias names with characters outside ASCII.
+    InternationalAliases,
     /// Sources that use [`crate::SourceTls::Kerberos`].
     KerberosSealing,
     /// Scheduling messages that precede their event are kept.
@@ -108,6 +110,10 @@ impl Change {
     /// Returns a feature without which the previous release cannot apply this change.
     pub(crate) fn required_feature(&self) -> Option<Feature> {
         let of_account = |account: &Account| {
+            let is_alias = matches!(account.kind, AccountKind::Alias(_));
+            if is_alias && !name::fold(account.name.trim()).is_ascii() {
+                return Some(Feature::InternationalAliases);
+            }
             let has_details = account.person().is_some_and(|person| !person.details.is_empty());
             has_details.then_some(Feature::PersonDetails)
         };

@@ -106,11 +106,11 @@ pub fn search_text(text: &str) -> String {
 
 /// Returns a folded login name or local part of a local domain, or `None` if it is invalid.
 pub fn local(text: &str) -> Option<String> {
-    pattern(text).filter(|name| !is_wildcard(name) && !has_special_chars(name))
+    pattern(text).filter(|name| name.is_ascii() && !is_wildcard(name) && !has_special_chars(name))
 }
 
-/// Normalises an alias name. It works like [`local`], but also allows `?`, `*` and the characters
-/// of [`has_special_chars`].
+/// Normalises an alias name. It works like [`local`], but also allows `?`, `*`, the characters
+/// of [`has_special_chars`] and international characters (RFC 6531).
 pub fn pattern(text: &str) -> Option<String> {
     let name = fold(text.trim());
     let is_valid = |b: u8| {
@@ -118,7 +118,11 @@ pub fn pattern(text: &str) -> Option<String> {
             || b.is_ascii_digit()
             || matches!(b, b'.' | b'-' | b'_' | b'?' | b'*')
             || ALIAS_SPECIAL_CHARS.contains(&b)
+            || !b.is_ascii()
     };
+    if name.contains(|c: char| c.is_control() || c.is_whitespace()) {
+        return None;
+    }
     let dots = name.starts_with('.') || name.ends_with('.') || name.contains("..");
     (!name.is_empty() && name.len() <= MAX_LOCAL_PART_LEN && !dots && name.bytes().all(is_valid))
         .then_some(name)
@@ -266,8 +270,9 @@ mod tests {
         }
         assert_eq!(local(&"a".repeat(64)).map(|n| n.len()), Some(64));
         assert_eq!(local(&"a".repeat(65)), None);
+        assert_eq!(pattern("a\u{2028}b"), None);
         assert_eq!(pattern("info*?").as_deref(), Some("info*?"));
-        for name in ["anna+shop", "r&d", "o'neill", "a=b"] {
+        for name in ["anna+shop", "r&d", "o'neill", "a=b", "grüße"] {
             assert_eq!((local(name), pattern(name).as_deref()), (None, Some(name)));
         }
     }

@@ -129,7 +129,7 @@ impl CommandContext<'_> {
         }
         let folded = name::fold(account.name.trim());
         if (name::has_special_chars(&folded) && !self.has_rule(Rule::SpecialCharacters)?)
-            || (!folded.is_ascii() && !self.supports(Feature::AddressOwners)?)
+            || (!folded.is_ascii() && !self.supports(Feature::InternationalAliases)?)
         {
             return Err(ChangeRefusedError::BadName(account.name.clone()).into());
         }

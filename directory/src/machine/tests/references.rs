@@ -115,6 +115,13 @@ impl References {
 }
 
 #[test]
+fn international_alias_is_refused_at_the_previous_level() {
+    let change = || put(alias(30, "Grüße", &[MARY]));
+    assert!(TestDirectory::at_previous_level().run(change()).is_err());
+    TestDirectory::new().ok(change());
+}
+
+#[test]
 fn references_follow_each_kind_of_address_change() {
     let mary = || user(10, "mary", &[]);
     let renamed = || user(10, "mary.new", &[]);
