@@ -17,6 +17,7 @@ mod overrides;
 mod participants;
 mod rule;
 mod search;
+mod series;
 mod show_as;
 mod times;
 
@@ -28,6 +29,7 @@ pub use attachments::{
 pub use card::{card_to_json, new_card, update_card};
 pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};
 pub use search::{CardField, CardSearchText, SearchTerms};
+pub use series::{SeriesEdit, settle_rule};
 pub(crate) use times::equivalent_zone;
 pub use times::{apply_utc_times, format_local_time, parse_local_time};
 

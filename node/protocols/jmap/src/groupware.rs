@@ -18,6 +18,7 @@ mod query;
 mod record_set;
 mod records;
 mod rights;
+mod series;
 
 use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
 use posthouse_groupware::{MAX_ATTENDEES, js::format_local_time};
@@ -61,6 +62,8 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("CalendarEvent/query", CALENDARS, query::query, Event),
         method!("CalendarEvent/set", CALENDARS, record_set::set, Event),
         method!("CalendarEvent/parse", PARSE, parse::parse),
+        method!("CalendarEvent/getFollowing", POSTHOUSE, series::get_following),
+        method!("CalendarEvent/expand", POSTHOUSE, series::expand),
         method!("CalendarEvent/proposeTime", POSTHOUSE, proposals::propose),
         method!("CalendarEvent/declineProposal", POSTHOUSE, proposals::decline),
         method!("CalendarEvent/forward", POSTHOUSE, forward::forward),

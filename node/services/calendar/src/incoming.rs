@@ -112,7 +112,8 @@ impl ItipProcessor {
         sender: &str,
     ) -> Result<(Vec<u8>, bool), IgnoreReason> {
         // The organizer's addresses prevail.
-        let copy = stored.filter(|_| !incoming.root().has_value("METHOD", "REPLY"));
+        let is_method = |method: &str| incoming.root().has_value("METHOD", method);
+        let copy = stored.filter(|_| !is_method("REPLY") && !is_method("COUNTER"));
         let aligned = copy.and_then(|copy| with_addresses_of(&self.directory, copy, incoming));
         let aligned = aligned.as_deref().and_then(|text| Calendar::parse(text).ok());
         let stored = aligned.as_ref().or(stored);

@@ -1,5 +1,5 @@
 //! Proposals of a new time: COUNTER and DECLINECOUNTER (RFC 5546 §3.2.7 and §3.2.8). Neither
-//! message changes a calendar. The organizer accepts a proposal by rescheduling the event.
+//! message changes an event. The organizer accepts a proposal by rescheduling the event.
 
 use ical::tree::cst::{IcalCst, IcalItem};
 

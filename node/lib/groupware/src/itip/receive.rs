@@ -45,7 +45,7 @@ pub enum ReceiveResult {
 /// The reason why a message has no effect, for logging and troubleshooting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IgnoreReason {
-    /// The method only informs or proposes, as PUBLISH and COUNTER do.
+    /// The method only informs, as PUBLISH and DECLINECOUNTER do.
     #[error("This type of scheduling message is not processed automatically.")]
     DisplayOnly,
     #[error("There is no event in the message, or it has no UID.")]
@@ -130,6 +130,7 @@ fn apply(
         "ADD" => apply_add(&meeting, known, owner),
         "CANCEL" => apply_cancel(&meeting, known, owner),
         "REPLY" => apply_reply(&meeting, known, &sender, owner),
+        "COUNTER" => super::proposals::record(&meeting, known, &sender, owner),
         _ => Err(IgnoreReason::DisplayOnly),
     };
     let object = match changed {

@@ -27,7 +27,7 @@ const MAPPED_PROPERTIES: &[&str] = &[
     "isOrigin", "isDraft", "nextOccurrence", "utcStart", "utcEnd", "title", "description", "color", "privacy", "priority", "status", "freeBusyStatus",
     "progress", "percentComplete", "keywords", "locations", "virtualLocations", "links", "alerts", "participants", participants::ORGANIZER,
     "start", "due", "duration", "timeZone", "endTimeZone", "showWithoutTime", "recurrenceRule", "recurrenceOverrides", "recurrenceId",
-    "recurrenceIdTimeZone", "excluded", SHOW_AS,
+    "recurrenceIdTimeZone", "excluded", "timeProposals", SHOW_AS,
 ];
 
 enum ValueType {

@@ -14,6 +14,7 @@ use super::{
     PropertyError, TOO_LARGE, component,
     convert::{set_non_empty, set_or_remove},
     in_property, participants, rule,
+    series::Moves,
     show_as::{self, SHOW_AS},
     times::{TimeFormat, format_local_time},
 };
@@ -23,7 +24,10 @@ use crate::{
     date_time::{TimeBase, TimeReader, format_utc},
     expand::MAX_EXPANDED_INSTANCES,
     filter::TimeRange,
-    itip::object::{DateTimeFormat, component_at, inherit_participants},
+    itip::{
+        self, Proposal,
+        object::{DateTimeFormat, component_at, inherit_participants},
+    },
     recurrence::{Instance, RecurrenceSet},
     time_zone::{TimeZone, TimeZones},
     timing::start_and_duration,
@@ -280,6 +284,16 @@ impl<'c> CalendarEntry<'c> {
 
     /// Returns the object, updated to match `record`.
     pub fn update(&self, record: &Value, now: i64) -> Result<Vec<u8>, PropertyError> {
+        self.update_moving(record, None, now)
+    }
+
+    /// Like [`Self::update`], with the dates to which the overrides of `record` move.
+    pub(super) fn update_moving(
+        &self,
+        record: &Value,
+        moves: Option<&Moves>,
+        now: i64,
+    ) -> Result<Vec<u8>, PropertyError> {
         let (old, zones, mut calendar) =
             (self.to_json(), self.reader.zones, self.calendar.editable());
         let Some(part) = component_at(&mut calendar.tree, self.base.0) else {
@@ -305,7 +319,7 @@ impl<'c> CalendarEntry<'c> {
         // newer.
         set_or_remove(part, "LAST-MODIFIED", &format_utc(now));
         if self.kind() == ObjectKind::Event {
-            self.write_overrides(&mut calendar, (&old, record), now)?;
+            self.write_overrides(&mut calendar, (&old, record), moves, now)?;
         }
         zones.add_missing_vtimezones(&mut calendar.tree, now);
         Ok(calendar.to_bytes())
@@ -366,6 +380,15 @@ impl<'c> CalendarEntry<'c> {
             write_extensions(part, extensions);
         }
         calendar.to_bytes()
+    }
+
+    /// Returns the current proposals of a new time for an instance, or for an event that does not
+    /// recur.
+    pub fn proposals(&self, key: Option<i64>) -> Vec<Proposal> {
+        let mut all = itip::recorded_proposals(self.calendar, self.reader.zones);
+        all.retain(|one| one.recurrence_id == key.map(|key| self.key_to_utc(key)));
+        all.retain(|one| one.is_current(&self.series));
+        all
     }
 
     /// Returns whether the override of this instance has `RANGE=THISANDFUTURE`, so that the

@@ -8,7 +8,8 @@ use serde_json::{Map, Value, json};
 
 use super::{
     CalendarEntry, PropertyError, TOO_LARGE, ValueResult, in_property, participants,
-    times::{format_local_time, parse_local_time, read_local_time},
+    series::{Moves, Shift, carry},
+    times::{format_local_time, parse_local_time},
 };
 use crate::{
     calendar::{Calendar, MAX_COMPONENTS, MAX_INSTANCES, MAX_SIZE},
@@ -37,7 +38,7 @@ fn diff(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value>) 
 }
 
 /// Applies a patch. A path whose parent is missing from the record is ignored.
-fn apply_patch(record: &mut Value, patch: &Map<String, Value>) {
+pub(super) fn apply_patch(record: &mut Value, patch: &Map<String, Value>) {
     for (path, value) in patch {
         let (parent, last) = path
             .rsplit_once('/')
@@ -77,6 +78,14 @@ fn parse_overrides(overrides: &Value) -> ValueResult<BTreeMap<i64, RequestedOver
         );
     }
     Ok(found)
+}
+
+fn move_overrides<'v>(
+    dates: BTreeMap<i64, RequestedOverride<'v>>,
+    moves: &Moves,
+) -> BTreeMap<i64, RequestedOverride<'v>> {
+    let target = |key: i64| moves.get(&key).copied().flatten().unwrap_or(key);
+    dates.into_iter().map(|(key, date)| (target(key), date)).collect()
 }
 
 impl CalendarEntry<'_> {
@@ -125,6 +134,7 @@ impl CalendarEntry<'_> {
         &self,
         calendar: &mut Calendar<'_>,
         (old, new): (&Value, &Value),
+        moves: Option<&Moves>,
         now: i64,
     ) -> Result<(), PropertyError> {
         if old[NAME].is_null() && new[NAME].is_null() {
@@ -146,9 +156,13 @@ impl CalendarEntry<'_> {
                 Err("changes an occurrence that also applies to all later occurrences"),
             );
         }
-        let start = |record: &Value| read_local_time(&record["start"]).ok().flatten().unwrap_or(0);
-        if start(old) != start(new) && old[NAME] == new[NAME] && self.has_master() {
-            dates = after.shift_overrides(dates, start(new) - start(old));
+        if let Some(moves) = moves {
+            dates = move_overrides(dates, moves);
+        } else if old["start"] != new["start"] && old[NAME] == new[NAME] && self.has_master() {
+            // Otherwise, excluded instances would reappear and modified ones would be duplicated.
+            let keys: Vec<i64> = dates.keys().copied().collect();
+            let moves = carry(&keys, (old, new), Shift::IfDaysDiffer, self.reader.zones);
+            dates = move_overrides(dates, &moves);
         }
         let mut series = new.clone();
         series.as_object_mut().map(|series| series.remove(NAME));
@@ -246,19 +260,6 @@ impl CalendarEntry<'_> {
         let mut indexes = 0..;
         calendar.tree.items.retain(|_| indexes.next().is_none_or(|at| !removed.contains(&at)));
         Ok(())
-    }
-
-    /// Shifts the overrides along with a rescheduled master component. Otherwise, excluded
-    /// instances would reappear and modified ones would be duplicated.
-    fn shift_overrides<'v>(
-        &self,
-        dates: BTreeMap<i64, RequestedOverride<'v>>,
-        offset: i64,
-    ) -> BTreeMap<i64, RequestedOverride<'v>> {
-        let has = |key: i64| self.series.generates_utc(self.key_to_utc(key));
-        let moved =
-            |(key, date)| (if !has(key) && has(key + offset) { key + offset } else { key }, date);
-        dates.into_iter().map(moved).collect()
     }
 
     /// Rewrites the EXDATE or RDATE properties. Existing lines are preserved if instances are only

@@ -3,3 +3,4 @@
 mod cards;
 mod files;
 mod series;
+mod series_edits;

@@ -15,8 +15,8 @@ const NAMES: &str = "AddressBook Blob Calendar CalendarEvent ContactCard Core Em
     EmailSubmission Identity MDN Mailbox Note Notebook ParticipantIdentity Preferences Principal \
     PushSubscription Quota SearchSnippet ShareNotification SieveScript Task TaskList Thread \
     VacationResponse WorkingHours Conversation ConversationNote ScheduledEmail TeamInbox \
-    cancel changes copy declineProposal echo error forward get getAvailability import parse proposeTime \
-    query queryChanges send set unsubscribe validate \
+    cancel changes copy declineProposal echo error expand forward get getAvailability getFollowing \
+    import parse proposeTime query queryChanges send set unsubscribe validate \
     #ids $answered $draft $flagged $seen accountId added addressBookIds after alerts anchor \
     attachments before blobId body bodyStructure bodyValues calculateTotal calendarIds \
     canCalculateChanges collapseThreads conditions create created description destroy destroyed \

@@ -60,7 +60,7 @@ pub(super) fn build_content(
 }
 
 /// Adds the properties that follow from those the client submitted, such as the organiser.
-fn derive_properties(
+pub(super) fn derive_properties(
     service: &CalendarService,
     reader: &RecordReader,
     old: &Value,
@@ -88,7 +88,7 @@ fn derive_properties(
     Ok(js::apply_utc_times(requested, &reader.zones)?)
 }
 
-fn patch_record(old: &Value, patch: &Object) -> Result<Value, SetError> {
+pub(super) fn patch_record(old: &Value, patch: &Object) -> Result<Value, SetError> {
     let mut new = old.as_object().cloned().unwrap_or_default();
     // A client may patch an entry of a map property that the record does not have yet, so an empty
     // map is created first.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use axum::body::Bytes;
 use posthouse_calendar::{
     CalendarError, CalendarService, CollectionView, NewContent, NotifyScope, OnCollision,
-    PutRequest, Transfer, Update, WriteTarget,
+    PutRequest, SeriesSplit, Transfer, Update, WriteTarget, later_part_uid,
 };
 use posthouse_directory::ShareAccess;
 use posthouse_store::{
@@ -19,9 +19,10 @@ use super::{
     kind::{GAL_ID, RecordId, RecordKind, parse_gal_card_id},
     lookup::find_object,
     records::RecordReader,
+    series::{self, Scope, SeriesArguments},
 };
 use crate::{
-    codec::{MethodError, Object, SetError, SetRequest},
+    codec::{MethodError, Object, SetError, SetRequest, parse_arguments},
     mail::{MailAccount, blobs},
     server::{MethodCall, MethodResult},
 };
@@ -41,6 +42,9 @@ struct SetOperation<'c> {
     /// this call made that change.
     unchanged_since: Option<ModSeq>,
     changed: BTreeSet<ObjectId>,
+    /// Without a scope, records are stored as they are given.
+    scope: Option<Scope>,
+    split_token: String,
 }
 
 /// One entry of `update` or `destroy`.
@@ -60,6 +64,7 @@ pub(super) async fn set(
     kind: RecordKind,
 ) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
+    let SeriesArguments { scope, split_token } = parse_arguments(&arguments)?;
     let state = call.record_state(&call.folder_views(kind).await?, kind).await?;
     let mut response = set.begin_response(&state.to_string())?;
     let mut operation = SetOperation {
@@ -69,6 +74,8 @@ pub(super) async fn set(
         recovers: arguments.get("recoverDeleted") == Some(&json!(true)),
         unchanged_since: set.if_in_state.map(|_| state.modseq),
         changed: BTreeSet::new(),
+        scope: scope.filter(|_| kind == RecordKind::Event),
+        split_token: split_token.unwrap_or_else(|| posthouse_directory::new_id().to_string()),
     };
     for (creation_id, requested) in set.create {
         response.created(&creation_id, operation.create(requested).await);
@@ -172,13 +179,18 @@ impl SetOperation<'_> {
     async fn store_new(
         &self,
         view: &CollectionView,
-        requested: Value,
+        mut requested: Value,
     ) -> Result<ObjectId, SetError> {
         let service = self.calendar_service();
         let reader = RecordReader::new(service, self.kind, view, None);
-        let text = service
-            .compute(false, move |service| content::build_content(service, &reader, requested))
-            .await?;
+        let has_scope = self.scope.is_some();
+        let build = move |service: &CalendarService| {
+            if has_scope {
+                posthouse_groupware::js::settle_rule(&mut requested, &reader.zones)?;
+            }
+            content::build_content(service, &reader, requested)
+        };
+        let text = service.compute(false, build).await?;
         let put = PutRequest {
             name: view.new_object_name(),
             existing: None,
@@ -275,6 +287,13 @@ impl SetOperation<'_> {
         let service = self.calendar_service();
         let found = find_object(service, views, self.kind, id.object).await?;
         let (from, object) = found.ok_or_else(SetError::not_found)?;
+        let divides = self.scope == Some(Scope::Following) && id.recurrence_id.is_some();
+        if let Some(patch) = patch.as_ref().filter(|_| divides)
+            && let Some(later) = Box::pin(self.divide(from, &object, id, patch)).await?
+        {
+            self.changed.extend([id.object, later]);
+            return Ok(json!({ "baseEventId": RecordId::from_object(later).to_string() }));
+        }
         let change = RecordChange { id, patch: patch.clone(), views, from };
         let edit = |current: Option<StoredObject>| self.plan(&change, current);
         let target = WriteTarget::existing(object.clone());
@@ -291,8 +310,47 @@ impl SetOperation<'_> {
                 Transfer { from, object: &object, to, name, on_collision: OnCollision::Rename };
             self.calendar_service().move_to(transfer, Precondition::None).await?;
         }
+        let id = if self.scope.is_some() { RecordId::from_object(id.object) } else { id };
         let server_set = self.read_back(to, id, record).await;
         Ok(server_set.filter(|server_set| *server_set != json!({})).into())
+    }
+
+    /// Makes the dates from the occurrence `id` on a new series with a patch applied, and returns
+    /// its id. Returns `None` if the series has no earlier dates.
+    async fn divide(
+        &self,
+        view: &CollectionView,
+        object: &StoredObject,
+        id: RecordId,
+        patch: &Object,
+    ) -> Result<Option<ObjectId>, SetError> {
+        view.check_access(ShareAccess::Write)?;
+        view.check_modifiable(object)?;
+        self.check_state(object)?;
+        let service = self.calendar_service();
+        let uid = later_part_uid(object, id.recurrence_id.unwrap_or(0), &self.split_token);
+        let stored = service.object_with_uid(view, &uid).await?;
+        let reader = RecordReader::new(service, self.kind, view, None);
+        let (whole, patch) = (object.clone(), patch.clone());
+        let work = move |service: &CalendarService| {
+            series::divide(service, &reader, (&whole, id), (uid.as_str(), stored.as_ref()), &patch)
+        };
+        let Some((earlier, later)) = service.compute(false, work).await? else { return Ok(None) };
+        let send_messages = self.send_scheduling;
+        let split = SeriesSplit { series: object.clone(), earlier, later, send_messages };
+        match service.split_series(&self.call.viewer.identity.account, view, split).await {
+            // The folder has changed too, so the caller reads the series again.
+            Err(CalendarError::Refused(Refusal::PreconditionFailed)) => Err(SetError::not_found()),
+            result => Ok(Some(result?)),
+        }
+    }
+
+    fn check_state(&self, object: &StoredObject) -> Result<(), SetError> {
+        let is_newer = self.unchanged_since.is_some_and(|since| object.row.modseq > since);
+        match is_newer && !self.changed.contains(&object.row.id) {
+            true => Err(SetError::new("stateMismatch", "The item was changed by another request.")),
+            false => Ok(()),
+        }
     }
 
     /// Returns the update for the current version of an object, and the record as the client wants
@@ -306,18 +364,18 @@ impl SetOperation<'_> {
         let service = self.calendar_service();
         let object = current.filter(|object| object.row.id == id.object);
         let object = object.ok_or_else(SetError::not_found)?;
-        let is_newer = self.unchanged_since.is_some_and(|since| object.row.modseq > since);
-        if is_newer && !self.changed.contains(&id.object) {
-            return Err(SetError::new("stateMismatch", "The item was changed by another request."));
-        }
+        self.check_state(&object)?;
         let ContentChange { text, record } = match (&change.patch, id.recurrence_id) {
             (None, None) => ContentChange::default(),
             _ => {
                 let reader = RecordReader::new(service, self.kind, change.from, None);
                 let object = object.clone();
-                let patch = change.patch.clone();
-                let work = move |service: &CalendarService| {
-                    content::change_content(service, &reader, &object, id, patch.as_ref())
+                let (patch, scope) = (change.patch.clone(), self.scope);
+                let work = move |service: &CalendarService| match scope {
+                    Some(scope) => {
+                        series::change(service, &reader, (&object, id), scope, patch.as_ref())
+                    }
+                    None => content::change_content(service, &reader, &object, id, patch.as_ref()),
                 };
                 service.compute(false, work).await?
             }
@@ -345,7 +403,8 @@ impl SetOperation<'_> {
         if to.folder.id == change.from.folder.id {
             return Ok(());
         }
-        if change.id.recurrence_id.is_some() || !self.calendar_service().can_move(change.from, to) {
+        let is_occurrence = change.id.recurrence_id.is_some() && self.scope.is_none();
+        if is_occurrence || !self.calendar_service().can_move(change.from, to) {
             return Err(SetError::invalid_property(
                 self.kind.folder_property(),
                 "Single occurrences and bookings cannot be moved to another calendar.",

@@ -8,6 +8,7 @@ use posthouse_calendar::{CalendarError, CalendarService, CollectionView, Directo
 use posthouse_groupware::{
     Calendar, Card, TimeZones,
     filter::TimeRange,
+    itip::Proposal,
     js::{self, CalendarEntry},
 };
 use posthouse_store::{Object as StoredObject, ObjectId, ObjectSelector};
@@ -100,6 +101,10 @@ impl RecordReader {
             };
             record["isOrigin"] = json!(organizer.is_none_or(is_owner));
             record["isDraft"] = json!(false);
+            let proposals = entry.proposals(id.recurrence_id);
+            if record["isOrigin"] == true && !proposals.is_empty() {
+                record["timeProposals"] = proposals.iter().map(proposal_record).collect();
+            }
         }
         Some((self.with_ids(record, id), span))
     }
@@ -134,6 +139,16 @@ impl RecordReader {
         };
         self.with_entry(object, all).unwrap_or(Ok(()))
     }
+}
+
+fn proposal_record(proposal: &Proposal) -> Value {
+    json!({
+        "calendarAddress": format!("mailto:{}", proposal.attendee),
+        "utcStart": format_utc_date(proposal.start),
+        "utcEnd": format_utc_date(proposal.end),
+        "comment": proposal.comment,
+        "isDeclined": proposal.is_declined,
+    })
 }
 
 /// The results that one `/get` call has collected so far.

@@ -9,6 +9,7 @@ mod events;
 mod forward;
 mod proposals;
 mod round_trip;
+mod series;
 mod sharing;
 mod show_as;
 mod working_hours;

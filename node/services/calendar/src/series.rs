@@ -1,0 +1,162 @@
+//! Divides a series into two objects.
+//!
+//! The later part is stored before the earlier one is ended, so that an interruption leaves dates
+//! twice rather than not at all. Its invitations are sent last, so that rooms are free again.
+
+use std::{future::ready, sync::Arc};
+
+use bytes::Bytes;
+use posthouse_directory::Account;
+use posthouse_groupware::{Calendar, itip};
+use posthouse_store::{Object, ObjectId, ObjectSelector, Refusal};
+
+use crate::{
+    CalendarError, CalendarService, CollectionView, NewContent, NotifyScope, PutRequest,
+    SchedulingAgent, Update, WriteTarget,
+};
+
+/// A request to replace a series by two.
+pub struct SeriesSplit {
+    /// The series, with its content. If it has changed in the meantime, the request fails with
+    /// [`Refusal::PreconditionFailed`].
+    pub series: Object,
+    /// The new content of the series, or `None` if an earlier attempt has already ended it.
+    pub earlier: Option<Bytes>,
+    /// The later part. Its UID comes from [`later_part_uid`].
+    pub later: Bytes,
+    pub send_messages: bool,
+}
+
+/// Returns the UID of the part of a series that begins with the occurrence `key`. It is the same
+/// for each attempt at the request that `token` identifies.
+pub fn later_part_uid(series: &Object, key: i64, token: &str) -> String {
+    let hash = blake3::hash(format!("{}\n{key}\n{token}", series.row.facts.ident).as_bytes());
+    hash.to_hex().chars().take(32).collect()
+}
+
+impl CalendarService {
+    /// Returns the object with this UID in a folder, with its content.
+    pub async fn object_with_uid(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        uid: &str,
+    ) -> Result<Option<Object>, CalendarError> {
+        let which = (ObjectSelector::Uid(uid.to_owned()), true);
+        Ok(self.fetch_batch(view, which, String::new()).await?.0.pop())
+    }
+
+    /// Stores both parts of a series, and returns the id of the later one. If a step is refused,
+    /// the earlier steps are undone. After any other failure, the request can be repeated.
+    pub async fn split_series(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        split: SeriesSplit,
+    ) -> Result<ObjectId, CalendarError> {
+        let SeriesSplit { series, earlier, later, send_messages } = split;
+        view.check_modifiable(&series)?;
+        let Some(earlier) = earlier else {
+            return self.publish_part(viewer, view, later, send_messages).await;
+        };
+        if send_messages {
+            self.check_invitations(viewer, view, later.clone()).await?;
+        }
+        let draft = match self.store_part(viewer, view, later.clone(), false).await {
+            // The calendar of a room takes the later part only once the time is free.
+            Err(CalendarError::BookingConflict(_)) => None,
+            stored => Some(stored?),
+        };
+        let (name, existing) = (series.row.name.clone(), Some(series.clone()));
+        let ending = PutRequest { name, existing, text: earlier, send_messages };
+        let (error, is_ended) = match self.put_object(viewer, view, ending).await {
+            Ok(_) => match self.publish_part(viewer, view, later, send_messages).await {
+                Ok(id) => return Ok(id),
+                Err(error) => (error, true),
+            },
+            Err(error) => (error, false),
+        };
+        // A step whose outcome is unknown is not undone, unless the later part would be missing.
+        if is_refusal(&error) || draft.is_none() {
+            if let Some(whole) = series.content.filter(|_| is_ended) {
+                self.store_part(viewer, view, whole, send_messages).await?;
+            }
+            self.discard_part(viewer, view, draft).await?;
+        }
+        Err(error)
+    }
+
+    /// Refuses a new meeting whose invitations may not be sent, before anybody is told of a change.
+    async fn check_invitations(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        text: Bytes,
+    ) -> Result<(), CalendarError> {
+        let (actor, target) = (viewer.clone(), view.clone());
+        let prepare = move |service: &Self| {
+            service.prepare_event(&actor, &target, None, text, SchedulingAgent::Server)
+        };
+        let prepared = self.compute(false, prepare).await?;
+        self.check_may_send(viewer, view, &prepared.mail).await
+    }
+
+    /// Stores the later part, and sends the invitations that are still due.
+    async fn publish_part(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        text: Bytes,
+        send_messages: bool,
+    ) -> Result<ObjectId, CalendarError> {
+        let force = move |_: &Self| {
+            let forced = itip::with_forced_invitations(&Calendar::parse(&text)?);
+            let forced = forced.filter(|_| send_messages).map(Bytes::from);
+            Ok::<_, CalendarError>(forced.unwrap_or_else(|| text.clone()))
+        };
+        let text = self.compute(false, force).await?;
+        self.store_part(viewer, view, text, send_messages).await
+    }
+
+    /// Creates an object, or replaces the one with the same UID.
+    async fn store_part(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        text: Bytes,
+        send_messages: bool,
+    ) -> Result<ObjectId, CalendarError> {
+        let edit = move |current: Option<Object>| {
+            let update = NewContent::new(text.clone(), send_messages).replacing(current.as_ref());
+            ready(Ok::<(Update, ()), CalendarError>((update, ())))
+        };
+        let (stored, ()) =
+            self.write(viewer, view, WriteTarget::new_or_same_uid(view), edit).await?;
+        Ok(stored.id)
+    }
+
+    async fn discard_part(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        id: Option<ObjectId>,
+    ) -> Result<(), CalendarError> {
+        let Some(id) = id else { return Ok(()) };
+        let which = (ObjectSelector::Ids(vec![id]), true);
+        match self.fetch_batch(view, which, String::new()).await?.0.pop() {
+            Some(object) => self.remove_object(viewer, view, &object, NotifyScope::Nobody).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns whether the step that failed has certainly changed nothing.
+fn is_refusal(error: &CalendarError) -> bool {
+    match error {
+        CalendarError::Refused(Refusal::PreconditionFailed) => true,
+        CalendarError::Refused(refusal) => !refusal.is_transient(),
+        CalendarError::Failed(_) | CalendarError::Directory(_) | CalendarError::Transient(_) => {
+            false
+        }
+        _ => true,
+    }
+}
