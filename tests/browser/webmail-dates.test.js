@@ -65,19 +65,17 @@ test("a month has whole weeks from the chosen first day on", () => {
   assert.deepEqual([1, 7].map(ends), ["2026-01-26 2026-03-01", "2026-02-01 2026-02-28"]);
 });
 
-test("rules are put into words and move with their series; others are left alone", () => {
+test("rules are put into words; others are left alone", () => {
   const first = day("2026-03-31");
   const words = (rule, from = first) => rules.ruleWords(rule, from);
   const last = { frequency: "monthly", byDay: [{ day: "tu" }], bySetPosition: [-1] };
   assert.equal(words(last), "Monthly on the last Tuesday");
   assert.equal(words({ frequency: "monthly", interval: 3, byMonthDay: [-1], count: 1 }), "Every 3 months on the last day, 1 time");
   assert.equal(words({ frequency: "yearly", byMonth: ["3"], until: "2030-12-31T23:59:59" }), "Yearly on March 31, until Dec 31, 2030");
-  assert.equal(words(rules.ruleMoved(last, first, day("2026-03-11")), day("2026-03-11")), "Monthly on the second Wednesday");
-  const pair = rules.ruleMoved({ frequency: "weekly", interval: 2, byDay: [{ day: "tu" }, { day: "su" }] }, first, day("2026-04-01"));
-  assert.deepEqual([pair.byDay.map((one) => one.day), pair.firstDayOfWeek], [["mo", "we"], "tu"]);
+  assert.equal(words({ frequency: "monthly", byMonthDay: [28, 29, 30, 31], bySetPosition: [-1] }), "Monthly on day 31");
+  assert.equal(words({ frequency: "yearly", byMonth: ["2"], byMonthDay: [-1] }, day("2028-02-29")), "Yearly on February 29");
   for (const rule of [{ frequency: "hourly" }, { frequency: "yearly", byWeekNo: [14] }, { frequency: "monthly", byMonthDay: [1, 31] }, { frequency: "weekly", byMonth: ["3"] }]) {
     assert.equal(rules.repeatOf(rule, first), undefined);
-    assert.equal(rules.ruleMoved(rule, first, day("2026-04-01")), undefined);
   }
 });
 

@@ -607,6 +607,11 @@ fn webmail_does_what_the_user_meant_and_says_what_it_did() -> Result<()> {
 }
 
 #[test]
+fn webmail_checks_answers_and_splits_a_series() -> Result<()> {
+    run_webmail_scenarios("webmail-series.test.js")
+}
+
+#[test]
 fn webmail_shows_and_keeps_mail_that_has_not_left_yet() -> Result<()> {
     run_webmail_scenarios("webmail-unsent.test.js")
 }

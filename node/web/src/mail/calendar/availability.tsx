@@ -1,17 +1,18 @@
-// When colleagues and rooms have time, on the day of the event.
+// When colleagues and rooms have time, on the day of the event and on the other dates of a series.
 import { Button, Text } from "@mantine/core";
 import { useQueries } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { locale, t } from "../../shared/language";
-import { findPage, FRESH, type Keyed } from "../groupware/records";
+import { findPage, FRESH, type Keyed, type Patch } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
 import { addressOf, type BusyPeriod as Busy, type CalendarEvent, EVENT, type FreeBusyAnswer, freeBusyOf, nameOf, type Participant } from "./events";
 import type { Principal } from "./guests";
 import { firstFree, type Span } from "./layout";
+import { useSeriesConflicts } from "./series-conflicts";
 import { showAsOfPeriod, showAsText } from "./show-as";
 import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn } from "./time";
-import { hoursText, hourText } from "./words";
+import { dayText, hoursText, hourText } from "./words";
 import { type Attendee, commonTime, spanOfDays, timeOff } from "./working-hours";
 
 /** Free time is looked for in so many days. */
@@ -23,19 +24,19 @@ const WEEK = 7 * 86_400_000;
 const MOST_PEOPLE = 30;
 
 /** `null`: nothing is known, as of people outside. */
-async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal): Promise<(FreeBusyAnswer & Attendee) | null> {
+async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal, days = DAYS): Promise<(FreeBusyAnswer & Attendee) | null> {
   const { list } = await findPage<Principal>("Principal", ownAccount(), { filter: { email }, limit: 20 }, {}, signal);
   const principal = list.find((one) => one.email?.toLowerCase() === email);
   if (!principal || ["other", "group"].includes(principal.type)) return null;
-  return { ...(await freeBusyOf(principal.id, day, day.add({ days: DAYS }), zone, signal)), isColleague: principal.type === "individual" };
+  return { ...(await freeBusyOf(principal.id, day, day.add({ days }), zone, signal)), isColleague: principal.type === "individual" };
 }
 
 const without = (busy: Busy, own: Span): Busy[] =>
   [{ ...busy, to: Math.min(busy.to, own.from) }, { ...busy, from: Math.max(busy.from, own.to) }].filter(({ from, to }) => from < to);
 
-interface Props { participants: Keyed<Participant>; times: Times; zone: string; stored?: CalendarEvent; onChoose: (start: Local) => void }
+interface Props { participants: Keyed<Participant>; times: Times; zone: string; stored?: CalendarEvent; series?: Patch; onChoose: (start: Local) => void }
 
-export function Availability({ participants, times, zone, stored, onChoose }: Props) {
+export function Availability({ participants, times, zone, stored, series, onChoose }: Props) {
   const people = Object.values(participants).slice(0, MOST_PEOPLE);
   const day = times.start.toPlainDate();
   const answers = useQueries({
@@ -47,9 +48,11 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   });
   const [searched, setSearched] = useState<Times["start"]>();
   const wanted = { from: instantOf(times.start, zone), to: instantOf(times.end, zone) };
+  // the event is not in its own way
+  const hasEvent = (one: Participant) => !!stored && (!!one.roles?.owner || Object.values(stored.participants ?? {}).some((other) => other.calendarAddress === one.calendarAddress && other.participationStatus !== "declined"));
+  const later = useSeriesConflicts({ series, stored, zone, people, hasEvent, busyTimes });
   const rows = people.map((one, place) => {
-    // the event is not in its own way
-    const hasIt = stored && (one.roles?.owner || Object.values(stored.participants ?? {}).some((other) => other.calendarAddress === one.calendarAddress && other.participationStatus !== "declined"));
+    const hasIt = stored && hasEvent(one);
     const busy = answers[place].data?.busy.flatMap((span) => (hasIt ? without(span, timesIn(stored, zone)) : [span]));
     const { hours, isColleague = false } = answers[place].data ?? {};
     const isOff = !times.allDay && !!hours && timeOff(hours, { from: wanted.from, to: Math.min(wanted.to, wanted.from + WEEK) }).length > 0;
@@ -77,8 +80,11 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   const isPending = rows.some((row) => row.isPending);
   const verdict = searched?.equals(times.start) ? t("No time in the next four weeks suits everyone.")
     : taken.length > 0 ? t("Unavailable: {names}", { names: new Intl.ListFormat(locale).format(taken) })
+    : later.conflicts.length > 0 ? t("Not everyone is available on every date.")
     : off.length > 0 ? t("Outside the working hours of {names}", { names: new Intl.ListFormat(locale).format(off) })
-    : isPending ? "" : rows.every(({ busy }) => busy) && people.length === Object.keys(participants).length ? t("Everyone is available.") : t("No known conflicts.");
+    : isPending || later.isPending ? "" : !rows.every(({ busy }) => busy) || !later.isComplete || people.length < Object.keys(participants).length ? t("No known conflicts.")
+    : series ? t("Everyone is available on all dates within a year.") : t("Everyone is available.");
+  const datesText = (dates: number[]) => dates.slice(0, 5).map((from) => dayText(localOf(from, zone).toPlainDate(), { dateStyle: "medium" })).join("; ") + (dates.length > 5 ? "; …" : "");
   return (
     <div className="cal-availability" role="group" aria-label={t("Availability")}>
       <span />
@@ -99,7 +105,10 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
         ];
       })}
       <div className="cal-verdict">
-        <Text size="sm" role="status" c={taken.length > 0 ? "var(--mantine-color-error)" : undefined}>{verdict}</Text>
+        <Text component="div" size="sm" role="status" c={taken.length + later.conflicts.length > 0 ? "var(--mantine-color-error)" : undefined}>
+          {verdict}
+          {later.conflicts.map(({ one, dates }) => <div key={one.calendarAddress}>{t("{name} is busy on {dates}", { name: nameOf(one), dates: datesText(dates) })}</div>)}
+        </Text>
         {!times.allDay && <Button size="xs" variant="default" onClick={() => isPending || next()} aria-disabled={isPending}>{t("Next free time")}</Button>}
       </div>
     </div>

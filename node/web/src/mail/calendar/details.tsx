@@ -15,6 +15,7 @@ import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./ev
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import type { Actions } from "./gestures";
 import { JoinMeeting } from "./join";
+import { OpenProposals } from "./open-proposals";
 import { EventPopover } from "./popover";
 import { showAsNote } from "./show-as";
 import { moved, stretched, type Times } from "./time";
@@ -53,6 +54,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
         <WhenAndWhere event={event} series={series} zone={zone} />
         <JoinMeeting event={event} />
         <Guests event={event} />
+        <OpenProposals shown={shown} zone={zone} />
         {event.description && <Fact icon="text"><Description text={event.description} /></Fact>}
         <Attachments accountId={event.accountId} links={event.links} />
         {alerts.length > 0 && <Fact icon="bell">{alerts.map(alertText).join(", ")}</Fact>}

@@ -2,7 +2,7 @@
 import { Temporal } from "temporal-polyfill";
 
 import type { Folder } from "../groupware/folders";
-import { difference, type Keyed, orNull, type Patch } from "../groupware/records";
+import { difference, isSame, type Keyed, orNull, type Patch } from "../groupware/records";
 import { categoriesOf } from "./categories";
 import type { Subject } from "./changes";
 import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Link, nameOf, type Participant } from "./events";
@@ -55,12 +55,22 @@ export function timesOf({ start, end, allDay }: Draft): Times {
   return allDay ? { start: start.withPlainTime(), end: end.withPlainTime().add({ days: 1 }), allDay } : { start, end, allDay };
 }
 
-/** With another beginning. Its length stays, and a series on one weekday follows it. */
+/** With another beginning. Its length stays, and the weekday and the last day of a series follow it. */
 export function startingAt(draft: Draft, start: Local): Draft {
   const { repeat } = draft;
   const follows = typeof repeat === "object" && repeat.weekdays.join() === String(draft.start.dayOfWeek);
   const days = daysBetween(draft.start.toPlainDate(), start.toPlainDate());
-  return { ...draft, start, end: start.add(draft.start.until(draft.end)), repeat: follows ? { ...repeat, weekdays: weekdaysMoved(repeat.weekdays, days) } : repeat };
+  const end = start.add(draft.start.until(draft.end));
+  if (typeof repeat !== "object") return { ...draft, start, end };
+  const until = repeat.until && Temporal.PlainDate.from(repeat.until).add({ days }).toString();
+  return { ...draft, start, end, repeat: { ...repeat, until, weekdays: follows ? weekdaysMoved(repeat.weekdays, days) : repeat.weekdays } };
+}
+
+/** Whether the recurrence has only followed the start. The server then moves it, and keeps the number of dates. */
+function followsStart(draft: Draft, before: Draft): boolean {
+  const { repeat } = draft;
+  if (typeof repeat !== "object" || !isSame(repeat, startingAt(before, draft.start).repeat)) return false;
+  return repeat.frequency !== "weekly" || repeat.weekdays.join() === String(draft.start.dayOfWeek);
 }
 
 /** With other guests. The place is that of the rooms among them, unless somebody has typed another. */
@@ -97,5 +107,10 @@ function recordOf(draft: Draft, event: Editing["event"], readersZone: string): P
 /** All of a new event; of another one what differs from `before`. */
 export function changesOf(draft: Draft, before: Draft | undefined, event: Editing["event"], zone: string, me?: Identity): Patch {
   const whole = (one: Draft) => ({ ...recordOf(one, event, zone), ...withOrganiser(one.participants, event, me) });
-  return before ? difference(whole(before), whole(draft)) : whole(draft);
+  if (!before) return whole(draft);
+  const after: Patch = whole(draft);
+  const changes = difference(whole(before), after);
+  if (!before.repeat || draft.start.toPlainDate().equals(before.start.toPlainDate())) return changes;
+  const { recurrenceRule: _, ...others } = changes;
+  return followsStart(draft, before) ? others : { ...others, recurrenceRule: after.recurrenceRule };
 }

@@ -68,6 +68,9 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
   const save = async () => {
     if (isBackwards) throw new Error(t("The end is before the start. Choose a later end."));
+    if (typeof draft.repeat === "object" && !draft.repeat.count && draft.repeat.until && draft.repeat.until < draft.start.toPlainDate().toString()) {
+      throw new Error(t("The series ends before it starts. Choose a later last day."));
+    }
     if (uploading.busy) throw new Error(t("Wait until the files have been uploaded."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
     const changes = changesOf(draft, subject && before, event, zone, organiser);
@@ -114,6 +117,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(update) => setDraft((now) => inviting(now, update(now.participants)))} participants={draft.participants} />}
             {!isGuest && hasGuests(meeting) && !isBackwards && (
               <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
+                series={draft.repeat ? changesOf(draft, undefined, event, zone) : undefined}
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}

@@ -69,7 +69,11 @@ export interface CalendarEvent extends Timing {
   recurrenceOverrides?: Keyed<Patch> | null;
   organizerCalendarAddress?: string | null;
   participants?: Keyed<Participant> | null;
+  timeProposals?: TimeProposal[];
 }
+
+/** A guest's proposal of another time, in the organiser's event. */
+export interface TimeProposal { calendarAddress: string; utcStart: string; utcEnd: string; comment: string; isDeclined: boolean }
 
 export interface Identity { name?: string; calendarAddress: string; isDefault?: boolean }
 

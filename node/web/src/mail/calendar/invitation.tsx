@@ -74,7 +74,7 @@ export default function Invitation(props: Props) {
   const accountId = calendar?.accountId;
   const stored = useQuery({
     queryKey: [EVENT, "invited", accountId, uid, blobId], enabled: !!calendar && !message.isPending, ...FRESH,
-    queryFn: () => (isCounter && sent ? eventOfCounter(accountId, sent) : eventOf(accountId, uid, sent, zone)),
+    queryFn: () => (isCounter && sent ? eventOfCounter(accountId, sent, zone) : eventOf(accountId, uid, sent, zone)),
   });
   const identities = useQuery({ ...identitiesOf(accountId), enabled: !!calendar }).data;
   const event = (isCounter ? [sent] : [stored.data, sent]).find((one) => one && isReadable(one, zone));
@@ -162,6 +162,7 @@ export default function Invitation(props: Props) {
       {isCounter && !stored.error && !isClosed && <ProposalDecision counter={event} stored={stored.data} calendar={calendar} sender={props.sender} zone={zone} />}
       {uninvited && <Text size="sm">{t("{name} is not on the guest list. The organiser receives a response, but decides whether to add the guest.", { name: uninvited.name || addressOf(uninvited.calendarAddress) })}</Text>}
       {isOpen && (guest || uninvited) && <NoteField value={note} onChange={setNote} />}
+      {isOpen && guest && !owner?.isResource && event.recurrenceRule && <Text size="xs" c="dimmed">{t("To propose a new time for one date, open that date in the calendar.")}</Text>}
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
         {isOpen && (guest || uninvited) && <Answers status={stored.data && guest ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}

@@ -33,7 +33,9 @@ export function ProposalDecision({ counter, stored, calendar, sender, zone }: Pr
   const comment = counter.comment || Object.values(counter.participants ?? {}).find((one) => addressOf(one.calendarAddress) === sender)?.participationComment;
   const note = comment && <Fact icon="text"><q dir="auto" className="gw-text">{comment.trim()}</q></Fact>;
   if (!stored || !calendar) return <>{note}<Text size="sm" fw={500}>{t("This event is not in your calendar.")}</Text></>;
-  const reason = isDeclined ? t("You have declined this proposal.") : closedReason(counter, stored, sender, zone);
+  const proposed = timesIn(counter, zone);
+  const wasDeclined = stored.timeProposals?.some((one) => one.isDeclined && addressOf(one.calendarAddress) === sender && Date.parse(one.utcStart) === proposed.from && Date.parse(one.utcEnd) === proposed.to);
+  const reason = isDeclined || wasDeclined ? t("You have declined this proposal.") : closedReason(counter, stored, sender, zone);
   const accept = (): Promise<void> => moveEvent(show(stored, calendar, zone), timesIn(counter, zone), "one", zone);
   const decline = (): Promise<void> => sendProposal("declineProposal", stored, { calendarAddress: `mailto:${sender}` }).then(() => setDeclined(true));
   return (

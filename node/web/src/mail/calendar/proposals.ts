@@ -1,7 +1,7 @@
 // Proposals of a new time: the iTIP methods COUNTER and DECLINECOUNTER.
 import { Temporal } from "temporal-polyfill";
 
-import { findAll } from "../groupware/records";
+import { findAll, refresh } from "../groupware/records";
 import { type Arguments, call, type Got, problemOf, type SetError } from "../jmap/client";
 import { requireConnection } from "../offline/require-connection";
 import { type CalendarEvent, EVENT } from "./events";
@@ -14,15 +14,16 @@ export async function sendProposal(method: "proposeTime" | "declineProposal", { 
   await requireConnection();
   const { notSent } = await call<{ notSent: SetError | null }>(`${EVENT}/${method}`, { accountId, id, ...more });
   if (notSent) throw problemOf(notSent);
+  refresh(EVENT);
 }
 
 /** Returns the stored event or occurrence that a proposal concerns. */
-export async function eventOfCounter(accountId: string, counter: Counter): Promise<CalendarEvent | null> {
-  const [whole] = await findAll<CalendarEvent>(EVENT, accountId, { filter: { uid: counter.uid } });
+export async function eventOfCounter(accountId: string, counter: Counter, timeZone: string): Promise<CalendarEvent | null> {
+  const [whole] = await findAll<CalendarEvent>(EVENT, accountId, { filter: { uid: counter.uid } }, { timeZone });
   if (!whole || !counter.recurrenceId || whole.recurrenceId) return whole ? { ...whole, accountId } : null;
   // The proposal may be written in another time zone than the series.
   const [from, to, date] = [knownZone(counter.recurrenceIdTimeZone), knownZone(whole.timeZone), Temporal.PlainDateTime.from(counter.recurrenceId)];
   const key = localText(from && to ? date.toZonedDateTime(from).withTimeZone(to).toPlainDateTime() : date).replace(/[-:]/g, "");
-  const [occurrence] = (await call<Got<CalendarEvent>>(`${EVENT}/get`, { accountId, ids: [`${whole.id}_${key}`] })).list;
+  const [occurrence] = (await call<Got<CalendarEvent>>(`${EVENT}/get`, { accountId, timeZone, ids: [`${whole.id}_${key}`] })).list;
   return occurrence ? { ...occurrence, accountId } : null;
 }

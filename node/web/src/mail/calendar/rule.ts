@@ -57,6 +57,12 @@ export function repeatOf(rule: Rule, first: Day): Repeat | undefined {
     firstDayOfWeek: rule.firstDayOfWeek, until: rule.until?.slice(0, 10), count: rule.count,
   };
   if (days.length + dates.length + months.length + places.length === 0) return repeat;
+  // A late date stands for the last day of a month that lacks it.
+  const late = Array.from({ length: Math.max(0, first.day - 27) }, (_, index) => 28 + index);
+  const isLate = late.length > 1 && days.length === 0 && dates.join() === late.join() && places.join() === "-1";
+  const isLeapDay = first.month === 2 && first.day === 29 && days.length + places.length === 0 && dates.join() === "-1";
+  if (frequency === "monthly" && isLate && months.length === 0) return repeat;
+  if (frequency === "yearly" && (isLate || isLeapDay) && months.join() === String(first.month)) return repeat;
   if (frequency === "yearly") {
     return days.length + places.length === 0 && months.join() === String(first.month) && [String(first.day), ""].includes(dates.join()) ? repeat : undefined;
   }
@@ -96,19 +102,6 @@ export function ruleOf(repeat: Repeat, first: Day): Rule {
 
 /** Weekdays go along when all dates of a series move by `days`. */
 export const weekdaysMoved = (weekdays: number[], days: number) => weekdays.map((weekday) => ((((weekday - 1 + days) % 7) + 7) % 7) + 1);
-
-/** The rule of a series whose first date moves. Nothing if it cannot go along. */
-export function ruleMoved(rule: Rule, from: Day, to: Day): Rule | undefined {
-  if (from.equals(to)) return rule;
-  const repeat = repeatOf(rule, from);
-  if (!repeat) return undefined;
-  const days = from.until(to).days;
-  const until = repeat.until && Temporal.PlainDate.from(repeat.until).add({ days }).toString();
-  // in a series of every second week, the days that belong together must stay in one week
-  const isCut = repeat.frequency === "weekly" && repeat.interval > 1 && repeat.weekdays.length > 1;
-  const firstDayOfWeek = isCut ? WEEKDAYS[weekdaysMoved([WEEKDAYS.indexOf(repeat.firstDayOfWeek ?? "mo") + 1], days)[0] - 1] : repeat.firstDayOfWeek;
-  return ruleOf({ ...repeat, weekdays: weekdaysMoved(repeat.weekdays, days), until, firstDayOfWeek }, to);
-}
 
 export function wayWords(by: Repeat["by"], first: Day): string {
   const weekday = weekdayName(first.dayOfWeek, "long");

@@ -3,14 +3,23 @@
 import { t } from "../../shared/language";
 import { rebasedOn } from "../groupware/concurrent";
 import type { Folder } from "../groupware/folders";
-import { changing, create, destroy, type Patch } from "../groupware/records";
+import { changing, create, destroy, type Patch, update } from "../groupware/records";
 import { isPassing } from "../jmap/client";
 import { notify } from "../notices";
-import { seriesOf, type Subject, withExceptions } from "./changes";
+import { seriesOf, type Subject } from "./changes";
 import { type CalendarEvent, EVENT } from "./events";
 import { saveFiles } from "./saved-files";
+import { ALL_DATES } from "./series";
 
 const SCHEDULING = { sendSchedulingMessages: true };
+const TIMING = [
+  "start",
+  "duration",
+  "timeZone",
+  "endTimeZone",
+  "showWithoutTime",
+  "recurrenceRule",
+];
 
 /** A meeting stays in its account, because its organiser and attendees cannot be exchanged. */
 export function canTransfer({ event, before }: Subject): boolean {
@@ -35,8 +44,12 @@ async function transfer(original: CalendarEvent, changes: Patch, target: Folder)
   const event = await seriesOf(original);
   if (!canTransfer({ event })) throw new Error(transferRefusal(event));
   const merged = rebasedOn(event, original, changes);
-  // As with the rest of a split series, the server cannot move the overrides of an event that it has not stored yet.
-  const changed = { ...event, ...withExceptions({ event, before: event }, merged) };
+  // A series is rescheduled once it is stored, so that the server takes its exceptions along.
+  const isSeries = !!event.recurrenceRule || !!merged.recurrenceRule;
+  const isDeferred = ([name]: [string, unknown]): boolean => isSeries && TIMING.includes(name);
+  const deferred = Object.entries(merged).filter(isDeferred);
+  const immediate = Object.entries(merged).filter((entry) => !isDeferred(entry));
+  const changed = { ...event, ...Object.fromEntries(immediate) };
   const withFiles = await saveFiles(event.accountId, {
     ...changed,
     calendarIds: { [target.id]: true },
@@ -44,6 +57,8 @@ async function transfer(original: CalendarEvent, changes: Patch, target: Folder)
   });
   const id = await create(EVENT, target.accountId, await withFiles(), SCHEDULING);
   try {
+    if (deferred.length > 0)
+      await update(EVENT, target.accountId, id, Object.fromEntries(deferred), ALL_DATES);
     await destroy(EVENT, event.accountId, event.id);
   } catch (error) {
     // The copy is removed only if the original certainly remains. Otherwise both could be lost.
