@@ -106,7 +106,7 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
       {asked?.what === "edit" && <FolderEditor type={type} folder={asked.folder} count={folders.length} onMade={choice?.choose} onClose={close} />}
       {asked?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: asked.folder.title })} remove={() => remove(asked.folder)} onClose={close}>
-          {words.loss} <Recoverable accountId={asked.folder.accountId} />
+          {words.loss} {type === "Calendar" && t("Its meetings are cancelled for their guests, and the invitations that you have accepted are declined.")} <Recoverable accountId={asked.folder.accountId} />
         </AskToRemove>
       )}
       {asked?.what === "duplicates" && <Suspense><DuplicatesDialog book={asked.folder} onClose={close} /></Suspense>}
