@@ -2,8 +2,8 @@
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { rebased, updateRebased } from "../groupware/concurrent";
-import { asNew, changing, destroy, difference, getOne, inverse, orNull, type Patch, recover, update } from "../groupware/records";
-import { call, ownAccount, type SetAnswer, whole } from "../jmap/client";
+import { changing, create, destroy, difference, getOne, inverse, orNull, type Patch, recover, update } from "../groupware/records";
+import { ownAccount } from "../jmap/client";
 import { notify } from "../notices";
 import { requireConnection } from "../offline/require-connection";
 import { type Answer, type CalendarEvent, defaultAlerts, EVENT, hasGuests, type Shown } from "./events";
@@ -50,27 +50,9 @@ async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
   return async () => patch(event, await previous());
 }
 
-/** By `uid`: what was asked to be made, until an answer has told that it is. */
-const tried = new Map<unknown, Patch[]>();
-
-function making(accountId: string, event: Patch) {
-  tried.set(event.uid, [...(tried.get(event.uid) ?? []), event]);
-  return { accountId, create: { made: asNew(event) }, ...ALL_DATES };
-}
-
-/** Its id. If a try whose answer was lost has made it, it gets what was changed in the editor since. */
-async function made(answer: SetAnswer, event: Patch): Promise<string> {
-  const { existingId } = (answer.notCreated?.made ?? {}) as { existingId?: string };
-  const id = existingId ?? whole(answer).created!.made.id;
-  const since: Patch = Object.assign({}, ...(tried.get(event.uid) ?? []).map((earlier) => difference(earlier, event)));
-  if (existingId && Object.keys(since).length > 0) await update(EVENT, answer.accountId, id, since, ALL_DATES);
-  tried.delete(event.uid);
-  return id;
-}
-
 export async function addEvent(accountId: string, wanted: Patch) {
   const event: Patch = { "@type": "Event", ...wanted };
-  const id = await changing(EVENT, async () => made(await call<SetAnswer>(`${EVENT}/set`, making(accountId, event)), event));
+  const id = await changing(EVENT, () => create(EVENT, accountId, event, ALL_DATES));
   done(hasGuests(event) ? t("Invitations sent.") : t("Event saved."), () => destroy(EVENT, accountId, id, TELL));
 }
 

@@ -6,7 +6,7 @@ import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
-import { isSame, newKey } from "../groupware/records";
+import { isSame, newKey, newUid } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
 import { AttachmentEditor } from "./attachments";
@@ -52,7 +52,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const [draft, setDraft] = useState(before);
   const change = (part: Partial<Draft>) => setDraft((now) => ({ ...now, ...part }));
   // a second Save after a lost answer finds the event of the first
-  const [uid] = useState(() => crypto.randomUUID());
+  const [uid] = useState(newUid);
   const action = useAction();
   const uploading = useAction();
   const { accountId } = draft.calendar;
