@@ -114,9 +114,8 @@ struct SyncState {
     /// Whether every sync must be a full one, because the directory cannot report changes.
     always_full: bool,
     due: Option<Instant>,
-    /// The source's configuration, without its progress fields, and its mapping at the time of the
-    /// last sync.
-    last_config: Option<(SourceSpec, Option<Arc<str>>)>,
+    /// The configuration at the start of the last sync.
+    last_config: Option<SyncConfig>,
 }
 
 impl SyncState {
@@ -146,12 +145,20 @@ impl SyncState {
 
     /// Returns whether the delay has elapsed or the configuration has changed. An administrator who
     /// corrects a password should not have to wait.
-    fn is_due(&self, spec: &SourceSpec, options: &Option<Arc<str>>) -> bool {
-        let same = self.last_config.as_ref().is_some_and(|(last_config, mapping)| {
-            mapping == options && *last_config == without_progress(spec)
-        });
-        self.due.is_none_or(|due| due <= Instant::now()) || !same
+    fn is_due(&self, config: &SyncConfig) -> bool {
+        self.due.is_none_or(|due| due <= Instant::now())
+            || self.last_config.as_ref() != Some(config)
     }
+}
+
+/// The settings whose change starts a sync at once.
+#[derive(PartialEq)]
+struct SyncConfig {
+    /// The source without its progress fields.
+    spec: SourceSpec,
+    mapping: Option<Arc<str>>,
+    /// The units that account rules name. A rule follows its unit only once a sync has found it.
+    units: HashSet<String>,
 }
 
 fn without_progress(spec: &SourceSpec) -> SourceSpec {
@@ -261,15 +268,15 @@ async fn run_scheduler(inner: std::sync::Weak<SyncerInner>) {
 fn start_if_due(inner: &Arc<SyncerInner>, spec: Arc<SourceSpec>) {
     let slot = inner.slot(spec.id);
     // A source whose sync is in progress holds the lock and is not due.
-    let options = inner.options_document(&spec);
-    let due = slot.state.try_lock().is_ok_and(|state| state.is_due(&spec, &options));
+    let config = inner.config(&spec);
+    let due = slot.state.try_lock().is_ok_and(|state| state.is_due(&config));
     if !due {
         return;
     }
     let inner = inner.clone();
     tokio::spawn(async move {
         let mut state = slot.state.lock().await;
-        if state.is_due(&spec, &options) {
+        if state.is_due(&config) {
             // The result is recorded in the status, in the directory and in the log.
             let _ = inner.run_sync(&spec, &slot, &mut state).await;
         }
@@ -285,9 +292,14 @@ impl SyncerInner {
         self.directory.ldap_sources().into_iter().find(|spec| spec.id == source)
     }
 
-    /// Returns the stored mapping document of a source.
-    fn options_document(&self, spec: &SourceSpec) -> Option<Arc<str>> {
-        self.directory.document(DocumentSpace::SourceOptions, spec.id.0.as_bytes())
+    fn config(&self, spec: &SourceSpec) -> SyncConfig {
+        let rules = self.directory.site_rules(spec.id);
+        let units = rules.stored().rules.iter().filter_map(|rule| rule.unit_name());
+        SyncConfig {
+            spec: without_progress(spec),
+            mapping: self.directory.document(DocumentSpace::SourceOptions, spec.id.0.as_bytes()),
+            units: units.map(str::to_owned).collect(),
+        }
     }
 
     /// Forces a key listing when this node next becomes leader, because the current leader may step
@@ -314,7 +326,7 @@ impl SyncerInner {
         state: &mut SyncState,
     ) -> Result<(), SourceError> {
         let started = Instant::now();
-        let mapping = self.options_document(spec);
+        let config = self.config(spec);
         slot.status.lock().running = true;
         let outcome = match (self.options.unseal)(spec) {
             None => Err(SourceError::NoPassword),
@@ -329,7 +341,7 @@ impl SyncerInner {
         let interval = Duration::from_secs(self.directory.integer(key::SOURCE_INTERVAL));
         state.failures = if outcome.is_ok() { 0 } else { state.failures.saturating_add(1) };
         state.due = Some(Instant::now() + state.next_delay(interval, started.elapsed()));
-        state.last_config = Some((without_progress(spec), mapping));
+        state.last_config = Some(config);
         let duration = started.elapsed();
         let name = match &outcome {
             Ok(_) => "complete",
@@ -393,7 +405,24 @@ fn timeout_error(spec: &SourceSpec) -> SourceError {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_directory::{DomainId, SourceKind};
+    use uuid::Uuid;
+
     use super::*;
+
+    #[test]
+    fn a_rule_for_another_unit_starts_a_sync() {
+        let (source, domain) = (SourceId(Uuid::nil()), DomainId(Uuid::nil()));
+        let config = |units: &[&str]| SyncConfig {
+            spec: SourceSpec::new(source, domain, "AD", SourceKind::ActiveDirectory),
+            mapping: None,
+            units: units.iter().copied().map(str::to_owned).collect(),
+        };
+        let (due, last_config) = (Some(Instant::now() + SYNC_TIMEOUT), Some(config(&[])));
+        let state = SyncState { due, last_config, ..SyncState::default() };
+        assert!(!state.is_due(&config(&[])));
+        assert!(state.is_due(&config(&["OU=Sales,DC=a"])));
+    }
 
     /// An account that is disabled in the directory must lose access within a minute, even after a
     /// long initial sync.
