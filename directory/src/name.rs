@@ -120,12 +120,21 @@ pub fn pattern(text: &str) -> Option<String> {
             || ALIAS_SPECIAL_CHARS.contains(&b)
             || !b.is_ascii()
     };
-    if name.contains(|c: char| c.is_control() || c.is_whitespace()) {
+    if name.contains(is_untypable) {
         return None;
     }
     let dots = name.starts_with('.') || name.ends_with('.') || name.contains("..");
     (!name.is_empty() && name.len() <= MAX_LOCAL_PART_LEN && !dots && name.bytes().all(is_valid))
         .then_some(name)
+}
+
+/// Returns whether a character is invisible or stands for a decoding error. Pasted text can contain
+/// one, and no sender would type it. The list is fixed, because the state machine depends on it.
+fn is_untypable(c: char) -> bool {
+    c.is_control()
+        || c.is_whitespace()
+        || matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}' | '\u{fffd}')
+        || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
 }
 
 /// The characters that are allowed in alias names but not in user names.
@@ -270,7 +279,9 @@ mod tests {
         }
         assert_eq!(local(&"a".repeat(64)).map(|n| n.len()), Some(64));
         assert_eq!(local(&"a".repeat(65)), None);
-        assert_eq!(pattern("a\u{2028}b"), None);
+        for c in ['\u{2028}', '\u{ad}', '\u{200b}', '\u{202c}', '\u{feff}', '\u{fffd}'] {
+            assert_eq!(pattern(&format!("in{c}fo")), None, "{c:?}");
+        }
         assert_eq!(pattern("info*?").as_deref(), Some("info*?"));
         for name in ["anna+shop", "r&d", "o'neill", "a=b", "grüße"] {
             assert_eq!((local(name), pattern(name).as_deref()), (None, Some(name)));

@@ -195,8 +195,8 @@ pub(crate) fn normalise_addresses(
 ) -> Result<Vec<String>, AccountError> {
     let mut all = validate::lines(field, addresses)?;
     for address in &mut all {
-        let needs_domain = name::has_special_chars(address) || !name::fold(address).is_ascii();
-        if needs_domain && !address.contains('@') {
+        let is_international = name::pattern(address).is_some_and(|local| !local.is_ascii());
+        if (name::has_special_chars(address) || is_international) && !address.contains('@') {
             *address = format!("{address}@{}", domain_name(directory, domain));
         }
     }
