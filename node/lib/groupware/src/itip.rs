@@ -8,6 +8,7 @@ mod attendee;
 mod cancel;
 mod comment;
 mod counter;
+mod ending;
 mod forward;
 mod meeting;
 mod merge;
@@ -33,6 +34,7 @@ mod tests;
 
 pub use address::{with_attendee_address, with_member, with_participant_addresses};
 pub use counter::{ProposalAction, ProposalError, original_start, proposal_message};
+pub(crate) use ending::end_rules;
 pub use forward::{ForwardError, forward_message};
 pub use merge::{after_removal, cancel_sequence};
 pub use outlook::{is_client_scheduled, with_server_scheduling};

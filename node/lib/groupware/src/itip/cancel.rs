@@ -4,18 +4,16 @@ use ical::tree::cst::IcalCst;
 
 use super::{
     CalendarOwner, IgnoreReason,
+    ending::{end_rules, rules_reach},
     meeting::{Meeting, MeetingItem},
-    object::{DateTimeFormat, component_at, push_override, remove_times},
+    object::{component_at, push_override, remove_times},
     personal::keep_private,
     receive::{dtstamp, is_derived, version_key},
     state,
 };
 use crate::{
-    calendar::Calendar,
-    content_line::{Component, EditProperties, Property},
-    date_time::{TimeBase, TimeReader, format_date_time, format_utc},
-    recurrence::RecurrenceSet,
-    time_zone::TimeZones,
+    calendar::Calendar, content_line::EditProperties, date_time::TimeReader,
+    recurrence::RecurrenceSet, time_zone::TimeZones,
 };
 
 pub(super) fn apply_cancel(
@@ -108,39 +106,16 @@ fn covers(item: &MeetingItem<'_>, known: &MeetingItem<'_>) -> bool {
     known.recurrence_id == item.recurrence_id || (is_in_range && !is_newer)
 }
 
-/// Makes the instance `id` the last one of the series. Few clients understand
-/// `RANGE=THISANDFUTURE`, but all understand UNTIL.
+/// Makes the instance `id` the last one of the series.
 fn end_series(changed: &mut Calendar<'_>, stored: &Meeting<'_>, id: i64, zones: &TimeZones) {
     let reader = TimeReader::new(stored.calendar, zones);
     let Some(master) = stored.master() else { return };
-    let Some(form) = DateTimeFormat::new(master.part, &reader) else { return };
     let Some(part) = component_at(&mut changed.tree, master.index) else { return };
     let set = RecurrenceSet::new(stored.calendar, zones);
     remove_times(part, "RDATE", &reader, |when| set.to_recurrence_id(when) > id);
-    // UNTIL must not extend a rule that ends earlier.
-    let Some(rule) = Component(part).property("RRULE").filter(|_| set.generates_utc(id)) else {
-        return;
-    };
-    let rule = rule_until(rule, &form, id, zones);
-    part.set_property("RRULE", &rule);
-}
-
-/// Returns the value of a recurrence rule with its end replaced by the UTC instant `last`.
-pub(super) fn rule_until(
-    rule: Property<'_>,
-    form: &DateTimeFormat,
-    last: i64,
-    zones: &TimeZones,
-) -> String {
-    let until = match form.start.base {
-        TimeBase::Floating => format_date_time(form.local(last, zones), form.start.is_date),
-        _ => format_utc(last),
-    };
-    let rule = rule.value().trim().to_ascii_uppercase();
-    let is_end = |field: &&str| field.starts_with("COUNT=") || field.starts_with("UNTIL=");
-    let fields: Vec<&str> =
-        rule.split(';').filter(|field| !field.is_empty() && !is_end(field)).collect();
-    format!("{};UNTIL={until}", fields.join(";"))
+    if rules_reach(master.part, &reader, id) {
+        end_rules(part, &reader, id);
+    }
 }
 
 /// Marks a component as cancelled. The component stays in the calendar so that the user can still

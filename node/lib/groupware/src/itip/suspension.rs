@@ -9,18 +9,17 @@ use ical::tree::{
 };
 
 use super::{
-    cancel::rule_until,
     cancel_sequence,
+    ending::{end_rules, rules_reach},
     meeting::{Meeting, MeetingItem},
-    object::{DateTimeFormat, SCHEDULE_STATUS, component_at, components_mut, remove_times},
+    object::{SCHEDULE_STATUS, component_at, components_mut, remove_times},
 };
 use crate::{
     PRODID,
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, email_address, partstat},
-    content_line::{Component, EditProperties, Property, replace_value},
+    content_line::{Component, EditProperties, Property},
     date_time::TimeReader,
-    recurrence::RecurrenceSet,
     time_zone::TimeZones,
 };
 
@@ -134,12 +133,11 @@ fn shorten(
     zones: &TimeZones,
     now: i64,
 ) -> bool {
-    let mut rules = master.part.to_editable();
-    rules.remove_property("RDATE");
     let reader = TimeReader::new(calendar, zones);
-    let Some(form) = DateTimeFormat::new(master.part, &reader) else { return false };
-    let rule_continues =
-        RecurrenceSet::timing(Component(&rules), &reader).last.is_none_or(|last| last >= now);
+    if reader.time(master.part, "DTSTART").is_none() {
+        return false;
+    }
+    let rule_continues = rules_reach(master.part, &reader, now);
     let mut dates = master.part.properties_named("RDATE").flat_map(|line| reader.times(line));
     if !rule_continues && !dates.any(|(when, _)| reader.to_utc(&when) >= now) {
         return false;
@@ -152,10 +150,8 @@ fn shorten(
         }
     }
     remove_times(event, "RDATE", &reader, |when| reader.to_utc(when) >= now);
-    // UNTIL must not extend a rule that ends earlier.
-    for line in lines_named(event, "RRULE").filter(|_| rule_continues) {
-        let rule = rule_until(Property(line), &form, now - 1, zones);
-        replace_value(line, rule);
+    if rule_continues {
+        end_rules(event, &reader, now - 1);
     }
     true
 }

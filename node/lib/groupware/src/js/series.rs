@@ -13,7 +13,12 @@ use super::{
     overrides::apply_patch,
     times::{format_local_time, parse_local_time},
 };
-use crate::{calendar::Calendar, date_time::DAY, itip, time_zone::TimeZones};
+use crate::{
+    calendar::Calendar,
+    date_time::DAY,
+    itip::{self, object::component_at},
+    time_zone::TimeZones,
+};
 pub(super) use carry::{Moves, Shift, carry};
 use pattern::{MAX_DATES, Pattern, midnight, month_start, moved_rule, start_of};
 
@@ -59,10 +64,9 @@ fn retain_overrides(record: &mut Value, is_kept: impl Fn(i64) -> bool) {
     }
 }
 
-/// Ends a rule with the day of `last`, but before the date `next`.
-fn end_rule(rule: &mut Value, last: i64, next: Option<i64>) {
-    let end = (midnight(last) + DAY).min(next.unwrap_or(i64::MAX)) - 1;
-    (rule["count"], rule["until"]) = (Value::Null, json!(format_local_time(end)));
+/// Returns the end of the day of `last`, or the moment before the date `next` if that is earlier.
+fn end_between(last: i64, next: Option<i64>) -> i64 {
+    (midnight(last) + DAY).min(next.unwrap_or(i64::MAX)) - 1
 }
 
 /// Moves the start and the rule of `new` so that the date `from` of `old` takes place at `to`.
@@ -101,7 +105,7 @@ fn keep_number_of_dates(old: &Value, new: &mut Value, zones: &TimeZones) {
         let endless = after.endless();
         let mut dates = endless.dates().skip(count - 1);
         if let Some(last) = dates.next() {
-            end_rule(&mut new[RULE], last, dates.next());
+            new[RULE]["until"] = json!(format_local_time(end_between(last, dates.next())));
         }
     }
 }
@@ -208,11 +212,19 @@ impl CalendarEntry<'_> {
     pub fn series_before(&self, key: i64, now: i64) -> Result<Vec<u8>, PropertyError> {
         let mut record = self.to_json();
         let Division { last, next, .. } = self.divide(&record, key)?;
-        if let Some(last) = last.or(start_of(&record)).filter(|_| next.is_some()) {
-            end_rule(&mut record[RULE], last, Some(key));
-        }
         retain_overrides(&mut record, |other| other < key);
-        self.update(&record, now)
+        let text = self.update(&record, now)?;
+        let Some(last) = last.or(start_of(&record)).filter(|_| next.is_some()) else {
+            return Ok(text);
+        };
+        let end = self.key_to_utc(end_between(last, Some(key)));
+        self.reread(&text, |entry| {
+            let mut calendar = entry.calendar.editable();
+            if let Some(master) = component_at(&mut calendar.tree, entry.base.0) {
+                itip::end_rules(master, &entry.reader, end);
+            }
+            Ok(calendar.to_bytes())
+        })
     }
 
     /// Returns the occurrence `key` and those after it as a series of their own, to which nobody
