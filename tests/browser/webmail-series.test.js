@@ -73,6 +73,7 @@ scenario("a series is checked on all dates, answered and negotiated, and split d
   await becomes(() => dates(anna), ["03T09 accepted", "10T11 accepted", "17T09 accepted"]);
 
   await edit(anna, "2098-03-10", "This and following events");
+  await expect(anna.dialog.getByLabel("Start time")).toHaveValue("11:00");
   await anna.dialog.getByLabel("Start time").fill("14:00");
   let isLost = false;
   await anna.page.route("**/jmap/api", async (route) => {

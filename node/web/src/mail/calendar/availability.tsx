@@ -108,6 +108,7 @@ export function Availability({ participants, times, zone, stored, series, onChoo
         <Text component="div" size="sm" role="status" c={taken.length + later.conflicts.length > 0 ? "var(--mantine-color-error)" : undefined}>
           {verdict}
           {later.conflicts.map(({ one, dates }) => <div key={one.calendarAddress}>{t("{name} is busy on {dates}", { name: nameOf(one), dates: datesText(dates) })}</div>)}
+          {series && !times.allDay && <Text size="xs" c="dimmed">{t("The search for a free time considers only the first date.")}</Text>}
         </Text>
         {!times.allDay && <Button size="xs" variant="default" onClick={() => isPending || next()} aria-disabled={isPending}>{t("Next free time")}</Button>}
       </div>

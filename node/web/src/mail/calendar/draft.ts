@@ -36,9 +36,19 @@ export interface Draft {
   participants: Keyed<Participant>;
 }
 
+/** The time of day and the length of the opened occurrence, if they differ from those of its series. */
+function movedTiming(subject?: Subject): Pick<Timing, "start" | "duration"> | undefined {
+  if (!subject?.opened) return undefined;
+  const { event, opened } = subject;
+  const start = event.start.slice(0, 10) + opened.start.slice(10);
+  const isMoved = start !== event.start || opened.duration !== event.duration;
+  const isComparable = opened.timeZone === event.timeZone && !event.showWithoutTime && !opened.showWithoutTime;
+  return isMoved && isComparable ? { start, duration: opened.duration } : undefined;
+}
+
 export function draftOf({ calendar, event, subject }: Editing, readersZone: string): Draft {
   const zone = event.showWithoutTime ? readersZone : (event.timeZone ?? null);
-  const times = timesIn(event, knownZone(zone) ?? readersZone);
+  const times = timesIn({ ...event, ...movedTiming(subject) }, knownZone(zone) ?? readersZone);
   const rule = event.recurrenceRule;
   return {
     calendar, title: event.title ?? "", allDay: times.allDay, zone, endZone: (event.timeZone && knownZone(event.endTimeZone)) || null,
@@ -113,4 +123,13 @@ export function changesOf(draft: Draft, before: Draft | undefined, event: Editin
   if (!before.repeat || draft.start.toPlainDate().equals(before.start.toPlainDate())) return changes;
   const { recurrenceRule: _, ...others } = changes;
   return followsStart(draft, before) ? others : { ...others, recurrenceRule: after.recurrenceRule };
+}
+
+/** A moved occurrence passes the time that the editor shows to its series only if the user edits the dates. `undefined`: the series keeps its own. */
+export function timingToSave(draft: Draft, before: Draft, { event, subject }: Editing, zone: string): Patch | undefined {
+  if (!movedTiming(subject)) return {};
+  const changes = changesOf(draft, before, event, zone);
+  const isEdited = ["start", "duration", "recurrenceRule"].some((name) => name in changes);
+  const { start, duration } = recordOf(draft, event, zone);
+  return isEdited ? { start, duration } : undefined;
 }

@@ -12,7 +12,7 @@ import { Tool } from "../shell/icon";
 import { AttachmentEditor } from "./attachments";
 import { CategoryEditor } from "./category-fields";
 import { addEvent, changeEvent } from "./changes";
-import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
+import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, timingToSave, withOrganiser } from "./draft";
 import { localEnd, withZones } from "./end-zone";
 import { alertAt, alertText, defaultAlerts, guestIn, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
@@ -66,6 +66,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const refusal = isTransfer && !canTransfer(subject) && transferRefusal(subject.event);
   const times = timesOf(draft);
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
+  const timing = timingToSave(draft, before, editing, zone);
   const save = async () => {
     if (isBackwards) throw new Error(t("The end is before the start. Choose a later end."));
     if (typeof draft.repeat === "object" && !draft.repeat.count && draft.repeat.until && draft.repeat.until < draft.start.toPlainDate().toString()) {
@@ -73,7 +74,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
     }
     if (uploading.busy) throw new Error(t("Wait until the files have been uploaded."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
-    const changes = changesOf(draft, subject && before, event, zone, organiser);
+    const changes = { ...changesOf(draft, subject && before, event, zone, organiser), ...timing };
     await (isTransfer ? transferEvent(subject.event, changes, draft.calendar) : subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
@@ -117,7 +118,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(update) => setDraft((now) => inviting(now, update(now.participants)))} participants={draft.participants} />}
             {!isGuest && hasGuests(meeting) && !isBackwards && (
               <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
-                series={draft.repeat ? changesOf(draft, undefined, event, zone) : undefined}
+                series={draft.repeat ? { ...changesOf(draft, undefined, event, zone), ...(timing ?? { start: event.start, duration: event.duration }) } : undefined}
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
