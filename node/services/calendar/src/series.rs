@@ -6,13 +6,13 @@
 use std::{future::ready, sync::Arc};
 
 use bytes::Bytes;
-use posthouse_directory::Account;
+use posthouse_directory::{Account, ShareAccess};
 use posthouse_groupware::{Calendar, itip};
-use posthouse_store::{Object, ObjectId, ObjectSelector, Refusal};
+use posthouse_store::{Object, ObjectId, ObjectSelector, Precondition, Refusal};
 
 use crate::{
     CalendarError, CalendarService, CollectionView, NewContent, NotifyScope, PutRequest,
-    SchedulingAgent, Update, WriteTarget,
+    SchedulingAgent, Update, WriteTarget, write::PreparedPut,
 };
 
 /// A request to replace a series by two.
@@ -54,18 +54,18 @@ impl CalendarService {
         split: SeriesSplit,
     ) -> Result<ObjectId, CalendarError> {
         let SeriesSplit { series, earlier, later, send_messages } = split;
+        view.check_access(ShareAccess::Write)?;
         view.check_modifiable(&series)?;
         let Some(earlier) = earlier else {
             return self.publish_part(viewer, view, later, send_messages).await;
         };
         if send_messages {
-            self.check_invitations(viewer, view, later.clone()).await?;
+            // Nobody is told that the series ends unless the invitations may be sent too.
+            let meeting = self.prepare_part(viewer, view, &later, SchedulingAgent::Server).await?;
+            self.check_may_send(viewer, view, &meeting.mail).await?;
         }
-        let draft = match self.store_part(viewer, view, later.clone(), false).await {
-            // The calendar of a room takes the later part only once the time is free.
-            Err(CalendarError::BookingConflict(_)) => None,
-            stored => Some(stored?),
-        };
+        let draft = self.prepare_part(viewer, view, &later, SchedulingAgent::Nobody).await?;
+        let draft = self.store_draft(view, &series, draft).await?;
         let (name, existing) = (series.row.name.clone(), Some(series.clone()));
         let ending = PutRequest { name, existing, text: earlier, send_messages };
         let (error, is_ended) = match self.put_object(viewer, view, ending).await {
@@ -75,29 +75,46 @@ impl CalendarService {
             },
             Err(error) => (error, false),
         };
-        // A step whose outcome is unknown is not undone, unless the later part would be missing.
-        if is_refusal(&error) || draft.is_none() {
-            if let Some(whole) = series.content.filter(|_| is_ended) {
+        // A step whose outcome is unknown is not undone.
+        if is_refusal(&error) {
+            if let Some(whole) = series.content.clone().filter(|_| is_ended) {
                 self.store_part(viewer, view, whole, send_messages).await?;
             }
-            self.discard_part(viewer, view, draft).await?;
+            self.discard_draft(viewer, view, &series, draft).await?;
         }
         Err(error)
     }
 
-    /// Refuses a new meeting whose invitations may not be sent, before anybody is told of a change.
-    async fn check_invitations(
+    async fn prepare_part(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
         view: &CollectionView,
-        text: Bytes,
-    ) -> Result<(), CalendarError> {
-        let (actor, target) = (viewer.clone(), view.clone());
-        let prepare = move |service: &Self| {
-            service.prepare_event(&actor, &target, None, text, SchedulingAgent::Server)
-        };
-        let prepared = self.compute(false, prepare).await?;
-        self.check_may_send(viewer, view, &prepared.mail).await
+        text: &Bytes,
+        agent: SchedulingAgent,
+    ) -> Result<PreparedPut, CalendarError> {
+        let (actor, target, text) = (viewer.clone(), view.clone(), text.clone());
+        let prepare =
+            move |service: &Self| service.prepare_event(&actor, &target, None, text, agent);
+        self.compute(false, prepare).await
+    }
+
+    /// Stores the later part beside the whole series, unless another attempt has done so.
+    async fn store_draft(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        series: &Object,
+        draft: PreparedPut,
+    ) -> Result<ObjectId, CalendarError> {
+        if let Some(stored) = self.object_with_uid(view, &draft.facts.ident).await? {
+            return Ok(stored.row.id);
+        }
+        let (name, mut precondition) = (view.new_object_name(), Precondition::NotExists);
+        if self.is_resource_calendar(view) {
+            precondition = self.booking_precondition(view, &name, None).await?;
+            // The dates that the draft replaces are not in its way.
+            self.check_booking(view, (series.row.name.as_str(), &draft.text, &draft.facts)).await?;
+        }
+        Ok(self.commit_put(view, &name, draft, precondition, None).await?.id)
     }
 
     /// Stores the later part, and sends the invitations that are still due.
@@ -134,13 +151,18 @@ impl CalendarService {
         Ok(stored.id)
     }
 
-    async fn discard_part(
+    /// Removes the later part, unless a concurrent attempt has ended the series and relies on it.
+    async fn discard_draft(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
         view: &CollectionView,
-        id: Option<ObjectId>,
+        series: &Object,
+        id: ObjectId,
     ) -> Result<(), CalendarError> {
-        let Some(id) = id else { return Ok(()) };
+        let current = self.object_named(view, &series.row.name).await?;
+        if current.is_some_and(|one| one.row.facts.last < series.row.facts.last) {
+            return Ok(());
+        }
         let which = (ObjectSelector::Ids(vec![id]), true);
         match self.fetch_batch(view, which, String::new()).await?.0.pop() {
             Some(object) => self.remove_object(viewer, view, &object, NotifyScope::Nobody).await,

@@ -41,11 +41,11 @@ impl NotifyScope {
 /// A validated object that is ready to be stored, with its scheduling messages.
 pub(crate) struct PreparedPut {
     /// The content to store.
-    text: Bytes,
+    pub(crate) text: Bytes,
     /// Whether the content differs from what the client sent.
     is_rewritten: bool,
     /// The metadata that the store indexes.
-    facts: ObjectMetadata,
+    pub(crate) facts: ObjectMetadata,
     /// Whether the change is insignificant for scheduling, so that `Schedule-Tag` stays the same.
     keeps_schedule_tag: bool,
     /// The messages that are queued together with the change.
