@@ -1,8 +1,9 @@
 //! Tests of the `scope` argument and of the other extensions for series.
 
+use posthouse_directory::{AccountKind, AccountState, ResourceInfo};
 use serde_json::{Value, json};
 
-use super::{event, property_values, put_object, stored_content, text, typed_client};
+use super::{TypedClient, event, property_values, put_object, stored_content, text, typed_client};
 use crate::support::TestServer;
 
 /// A weekly meeting whose third date is moved and whose fourth date Ben has declined.
@@ -104,4 +105,30 @@ async fn unsaved_series_has_the_dates_that_it_gets_when_stored() {
     assert_eq!(anna.set_errors(json!({ "scope": "all", "create": { "a": series } })).await, "done");
     let stored = anna.occurrences("2090-01-01", "2090-12-01").await;
     assert_eq!(property_values(&stored, "utcStart"), expected);
+}
+
+#[tokio::test]
+async fn series_of_a_room_is_not_ended_before_its_later_part_is_stored() {
+    let server = TestServer::new().await;
+    let room = ResourceInfo { managers: vec![server.ben.id], ..ResourceInfo::default() };
+    let room = server.add_account("room", AccountKind::Resource(room), AccountState::Enabled).await;
+    let account = format!("a{}", room.0.simple());
+    let ben = TypedClient { user: server.ben.clone(), account, kind: "CalendarEvent" };
+    let calendar = ben.for_type("Calendar").first_id().await;
+    let rule = json!({ "frequency": "weekly", "count": 3 });
+    let id = ben.create(event(&calendar, json!({ "recurrenceRule": rule }))).await;
+    ben.create(event(&calendar, json!({ "start": "2090-03-20T14:00:00" }))).await;
+    let split = |start: &str| {
+        let update = json!({ format!("{id}_20900320T090000"): { "start": start } });
+        json!({ "scope": "following", "update": update })
+    };
+    let state = ben.state().await;
+    assert_eq!(ben.set_errors(split("2090-03-20T14:00:00")).await, "forbidden");
+    assert_eq!(ben.state().await, state);
+
+    // The new time overlaps only the dates that it replaces.
+    assert_eq!(ben.set_errors(split("2090-03-20T09:30:00")).await, "done");
+    let starts = property_values(&ben.occurrences("2090-03-01", "2090-05-01").await, "start");
+    let starts: Vec<&str> = starts.iter().map(|start| &start[5..16]).collect();
+    assert_eq!(starts, ["03-13T09:00", "03-20T09:30", "03-20T14:00", "03-27T09:30"]);
 }
