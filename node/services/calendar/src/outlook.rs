@@ -109,7 +109,8 @@ impl CalendarService {
         Ok((stored.as_ref().map_or(uid, |object| object.row.facts.ident.clone()), stored))
     }
 
-    pub(crate) async fn object_with_uid(
+    /// Returns the object with this UID in a folder, with its content.
+    pub async fn object_with_uid(
         &self,
         view: &CollectionView,
         uid: &str,

@@ -35,16 +35,6 @@ pub fn later_part_uid(series: &Object, key: i64, token: &str) -> String {
 }
 
 impl CalendarService {
-    /// Returns the object with this UID in a folder, with its content.
-    pub async fn object_with_uid(
-        self: &Arc<Self>,
-        view: &CollectionView,
-        uid: &str,
-    ) -> Result<Option<Object>, CalendarError> {
-        let which = (ObjectSelector::Uid(uid.to_owned()), true);
-        Ok(self.fetch_batch(view, which, String::new()).await?.0.pop())
-    }
-
     /// Stores both parts of a series, and returns the id of the later one. If a step is refused,
     /// the earlier steps are undone. After any other failure, the request can be repeated.
     pub async fn split_series(
