@@ -4148,7 +4148,7 @@ export interface paths {
         put?: never;
         /**
          * Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
-         *     contacts.
+         *     contacts. A former shared mailbox becomes a shared mailbox without members.
          */
         post: operations["reconnect_retained_mailbox"];
         delete?: never;
@@ -13205,6 +13205,10 @@ export interface components {
         };
         /** @description A migration source: a server or a set of files. */
         MigrationSource: {
+            /**
+             * @description Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+             *     Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+             */
             allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
@@ -13227,6 +13231,10 @@ export interface components {
              *     placeholder for the user. If this is not set, each user's own password is used.
              */
             administrator?: string | null;
+            /**
+             * @description Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+             *     Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+             */
             allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
@@ -13249,6 +13257,10 @@ export interface components {
              *     each user's own password is used.
              */
             administrator?: string | null;
+            /**
+             * @description Whether the server may use TLS 1.0 and 1.1, CBC cipher suites and RSA key exchange, as
+             *     Windows Server 2012 R2 and older require. Its certificate is verified as usual.
+             */
             allow_older_ciphers?: boolean;
             /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
@@ -15395,8 +15407,6 @@ export interface components {
         };
         /** @description The retained mailbox of a removed user. */
         RetainedMailboxView: {
-            /** @description Whether the account was a shared mailbox, as which it is then restored. */
-            shared_mailbox?: boolean;
             /**
              * Format: int64
              * @description The total size of the items.
@@ -15439,6 +15449,8 @@ export interface components {
              *     mailbox, which was found in a store without an account.
              */
             removed?: number | null;
+            /** @description Whether the account was a shared mailbox, as which it is then restored. */
+            shared_mailbox?: boolean;
             successor?: components["schemas"]["MailboxTransferView"] | null;
         };
         /** @description A message with its text. */
