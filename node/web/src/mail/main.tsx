@@ -19,6 +19,7 @@ import { preferences, usePreferences } from "./preferences";
 import { queries } from "./queries";
 import { router } from "./routes";
 import { connect } from "./shell/connection";
+import { finishForgetting } from "./shell/sign-off";
 import { guardTyping } from "./shell/typing";
 
 const ListLink = lazy(() => import("./list-link"));
@@ -51,6 +52,7 @@ async function begin() {
   ignoreSecondClicks();
   followTimeZone(() => preferences().timeZone || undefined);
   await returnFromProvider();
+  await finishForgetting();
   await completeStart();
   if (start.session) {
     connect();

@@ -16,6 +16,8 @@ export const MAIL_PREFIX = "posthouse-mail-";
 function clearMailDatabase(name: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const request = indexedDB.open(name);
+    // A sign-out may have deleted the database meanwhile. An empty one would never get its stores.
+    request.onupgradeneeded = () => request.transaction?.abort();
     request.onerror = reject;
     request.onsuccess = () => {
       const database = request.result;

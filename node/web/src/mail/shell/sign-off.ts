@@ -53,16 +53,29 @@ export const removeDatabase = (name: string) => new Promise((resolve) => {
   request.onsuccess = request.onerror = request.onblocked = resolve;
 });
 
+/** Tells the next page to repeat the removal, because a slow browser is left before it ends. */
+const FORGETTING = "posthouse-forgetting";
+
+const removeDatabases = async (): Promise<unknown> => Promise.all((await indexedDB.databases()).map(({ name }) => removeDatabase(name!)));
+
+/** Removes what was still being removed when the user signed out. */
+export async function finishForgetting(): Promise<void> {
+  if (!sessionStorage.getItem(FORGETTING)) return;
+  await patiently(Promise.allSettled([removeDatabases(), removeWorker()]));
+  sessionStorage.removeItem(FORGETTING);
+}
+
 /** Removes everything that the pages have stored in this browser, and leaves them in all tabs. */
 export async function forget() {
   forgetting.abort();
   tabs.postMessage("forget");
   const removals = [
     async () => [localStorage, sessionStorage].forEach((storage) => storage.clear()),
-    async () => Promise.all((await indexedDB.databases()).map(({ name }) => removeDatabase(name!))),
+    removeDatabases,
     removeWorker,
   ];
   await patiently(Promise.allSettled(removals.map((remove) => remove())));
+  sessionStorage.setItem(FORGETTING, "1");
   leave();
 }
 
