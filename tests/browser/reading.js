@@ -7,7 +7,7 @@ import { DESK, need, open } from "./browser.js";
 
 export const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 export const API = `${URL}/jmap/api`;
-const USING = ["core", "mail", "calendars", "principals"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
+const USING = ["core", "mail", "submission", "calendars", "principals"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
 const headers = { "x-posthouse-request": "1" };
 
 let count = 0;

@@ -9,14 +9,14 @@ import { reader, until } from "./reading.js";
 import { expect, scenario } from "./scenario.js";
 
 let browser;
-before(async () => { browser = await launch(); });
+before(async () => { browser = await launch(["--ignore-certificate-errors"]); });
 after(() => browser?.close());
 
 const FROM_BOB = { subject: "Offer", name: "Bob", from: "bob@example.test" };
 
-async function startReading(message = FROM_BOB) {
+async function startReading(message = FROM_BOB, options = {}) {
   await newUser("anna");
-  const anna = await reader(browser, "anna");
+  const anna = await reader(browser, "anna", options);
   await anna.put("inbox", message);
   await anna.visit();
   await anna.row(/Offer/).locator(".mail-row-subject").click();
@@ -39,7 +39,7 @@ const isOfflineReady = (user) => until(() => user.page.evaluate(async () => {
 }));
 
 scenario("drafts can be continued offline, and two offline replies leave in order", async () => {
-  const { anna, editor, body, beginReply } = await startReading();
+  const { anna, editor, body, beginReply } = await startReading(FROM_BOB, { serviceWorkers: "allow" });
   const mailboxIds = { [(await anna.folder("drafts")).id]: true };
   const text = { textBody: [{ partId: "t" }], bodyValues: { t: { value: "Begun at the desk" } } };
   await anna.call("Email/set", { create: { draft: { mailboxIds, keywords: { $draft: true }, subject: "Listed", ...text } } });
