@@ -33,10 +33,13 @@ test("a typed path names a new folder only where the user may create it", () => 
   const [work, news] = [folder("Work"), folder("News", { myRights: {} })];
   const existing = [work, news].map((one) => ({ folder: one, path: one.name }));
   for (const [text, mayCreateAtTop, expected] of [
-    [" Bills ", true, { name: "Bills" }],
-    ["work / 2027", false, { name: "2027", parent: work }],
+    [" Bills ", true, { names: ["Bills"] }],
+    ["work / 2027", false, { names: ["2027"], parent: work }],
+    ["Work/2027/May", false, { names: ["2027", "May"], parent: work }],
+    ["Other/Bills", true, { names: ["Other", "Bills"] }],
+    ["Other/Bills", false, undefined],
     ["Bills", false, undefined],
-    ...["", "WORK", "Work/", "/Bills", "Other/Bills", "News/Bills"].map((text) => [text, true, undefined]),
+    ...["", "WORK", "Work/", "/Bills", "Work//Bills", "News/Bills", "News/Bills/May"].map((text) => [text, true, undefined]),
   ]) {
     assert.deepEqual(newFolderAt(text, existing, mayCreateAtTop), expected, text);
   }

@@ -48,11 +48,11 @@ scenario("a message is copied to a new folder, and restored after another client
   const [id] = await anna.put("Projects", { subject: "Bridge" });
   await anna.visit("Projects");
   await choose(anna, /Bridge/, "Copy to…");
-  await anna.page.getByRole("dialog").getByLabel("Folder", { exact: true }).fill("Projects/2027");
-  await anna.button("Create folder “2027”").click();
+  await anna.page.getByRole("dialog").getByLabel("Folder", { exact: true }).fill("Projects/Roads/2027");
+  await anna.button("Create folder “Roads/2027”").click();
   await anna.notice("1 message copied to 2027").waitFor();
-  const [projects, created] = [await anna.folder("Projects"), await anna.folder("2027")];
-  assert.deepEqual([projects.totalEmails, created.totalEmails, created.parentId], [1, 1, projects.id]);
+  const [projects, roads, created] = [await anna.folder("Projects"), await anna.folder("Roads"), await anna.folder("2027")];
+  assert.deepEqual([projects.totalEmails, created.totalEmails, roads.parentId, created.parentId], [1, 1, projects.id, roads.id]);
 
   await anna.call("Email/set", { update: { [id]: { mailboxIds: { [(await anna.folder("trash")).id]: true } } } });
   await anna.visit("trash");

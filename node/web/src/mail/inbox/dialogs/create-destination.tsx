@@ -18,15 +18,18 @@ interface Props {
   onCreated: (folder: Folder) => void;
 }
 
+async function createPath(account: Account, { names, parent }: NewFolder): Promise<Folder> {
+  const [name, ...below] = names;
+  const folder = await createFolder(account, name, parent);
+  if (!folder) throw account.error;
+  return below.length > 0 ? createPath(account, { names: below, parent: folder }) : folder;
+}
+
 /** This is a button and not an option, so that Enter after a typing error creates nothing. */
 export function CreateDestination({ account, text, onCreated }: Props): ReactNode {
   const wanted = newFolderAt(text, treeOf(account), useManagesMailbox(account.id));
   const creation = useMutation({
-    mutationFn: async ({ name, parent }: NewFolder) => {
-      const folder = await createFolder(account, name, parent);
-      if (!folder) throw account.error;
-      return folder;
-    },
+    mutationFn: (path: NewFolder) => createPath(account, path),
     networkMode: "always",
   });
   if (!wanted) return null;
@@ -38,7 +41,7 @@ export function CreateDestination({ account, text, onCreated }: Props): ReactNod
         loading={creation.isPending}
         onClick={() => creation.mutate(wanted, { onSuccess: (folder) => onCreated(folder) })}
       >
-        {t("Create folder “{name}”", { name: wanted.name })}
+        {t("Create folder “{name}”", { name: wanted.names.join("/") })}
       </Button>
       {wanted.parent && <InheritedShares account={account} parent={wanted.parent} />}
       <ProblemAlert error={creation.error} />

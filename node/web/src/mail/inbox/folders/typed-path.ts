@@ -2,11 +2,12 @@
 import type { Folder } from "../data/account";
 
 export interface NewFolder {
-  name: string;
+  /** The levels that do not exist yet, from the outermost to the new folder itself. */
+  names: string[];
   parent?: Folder;
 }
 
-/** Returns nothing if the folder exists, its parent does not, or the user may not create it. */
+/** Returns nothing if the folder exists, a level has no name, or the user may not create it. */
 export function newFolderAt(
   text: string,
   existing: { folder: Folder; path: string }[],
@@ -15,9 +16,11 @@ export function newFolderAt(
   const find = (names: string[]) =>
     existing.find(({ path }) => path.toLowerCase() === names.join("/").toLowerCase())?.folder;
   const names = text.split("/").map((name) => name.trim());
-  const name = names.at(-1);
-  if (!name || find(names)) return undefined;
-  if (names.length === 1) return mayCreateAtTop ? { name } : undefined;
-  const parent = find(names.slice(0, -1));
-  return parent?.myRights.mayCreateChild ? { name, parent } : undefined;
+  if (names.includes("") || find(names)) return undefined;
+  for (let depth = names.length - 1; depth > 0; depth--) {
+    const parent = find(names.slice(0, depth));
+    if (!parent) continue;
+    return parent.myRights.mayCreateChild ? { names: names.slice(depth), parent } : undefined;
+  }
+  return mayCreateAtTop ? { names } : undefined;
 }
