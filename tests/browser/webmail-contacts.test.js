@@ -71,9 +71,9 @@ scenario("a contact gets a photo and a group, and the group gets a message", asy
 
   await button("New group").click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Suppliers");
-  for (const name of ["Carla", "Bob"]) {
+  for (const [name, book] of [["Carla", "Contacts"], ["Bob", "Company"]]) {
     await dialog.getByRole("combobox", { name: "Add a member" }).fill(name);
-    await dialog.getByRole("option", { name: new RegExp(name) }).click();
+    await dialog.getByRole("option", { name: new RegExp(`${name}.* · ${book}$`) }).click();
   }
   await button("Save").click();
   const members = page.getByRole("article", { name: "Suppliers" }).getByRole("listitem");

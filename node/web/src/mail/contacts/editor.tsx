@@ -6,7 +6,7 @@ import { t } from "../../shared/language";
 import { updateRebased } from "../groupware/concurrent";
 import { Finder } from "../groupware/finder";
 import { DateInput } from "../groupware/date-input";
-import type { Folder } from "../groupware/folders";
+import { type Folder, useFolders } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { PrivateBox } from "../groupware/privacy";
@@ -142,8 +142,12 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
 function Members({ accountId, stored, draft, change }: { accountId: string; stored: Draft; draft: Draft; change: Change }) {
   const [added, setAdded] = useState<Card[]>([]);
   const known = new Map([...(useMembers(accountId, stored).data ?? []), ...added].map((card) => [card.uid, card]));
-  const find = async (text: string, signal: AbortSignal) => (await findPage<Card>(CARD, accountId, { filter: { text }, limit: 8 }, BRIEF, signal)).list
-    .filter(({ uid, kind }) => uid && kind !== "group").map((card) => ({ key: card.id, name: nameOfCard(card), detail: addressesOf(card)[0], value: card }));
+  const { folders: books } = useFolders("AddressBook");
+  // A colleague can be both in Company and among the user's own contacts.
+  const detailOf = (card: Card) => [addressesOf(card)[0], books?.find((book) => book.accountId === accountId && card.addressBookIds?.[book.id])?.title].filter(Boolean).join(" · ");
+  const get = { properties: [...BRIEF.properties, "addressBookIds"] };
+  const find = async (text: string, signal: AbortSignal) => (await findPage<Card>(CARD, accountId, { filter: { text }, limit: 8 }, get, signal)).list
+    .filter(({ uid, kind }) => uid && kind !== "group").map((card) => ({ key: card.id, name: nameOfCard(card), detail: detailOf(card), value: card }));
   const add = ([card]: Card[]) => { setAdded([...added, card]); change({ members: { ...draft.members, [card.uid!]: true } }); };
   return (
     <>
