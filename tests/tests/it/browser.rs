@@ -137,6 +137,7 @@ fn manual_is_searched_by_text_and_synonyms() -> Result<()> {
 #[test]
 fn site_pages_order_rules_and_select_mailboxes() -> Result<()> {
     run(&mut scenarios("setup-names-logic.test.js"), "the names in the setup wizard")?;
+    run(&mut scenarios("domain-name-logic.test.js"), "the display of international domains")?;
     run(&mut scenarios("site-model.test.js"), "the logic of the site pages")
 }
 

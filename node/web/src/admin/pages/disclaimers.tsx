@@ -11,6 +11,7 @@ import { confirmDiscard, useDraft, useSection } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { useDomains } from "../parts/accounts";
+import { domainOption } from "../parts/domain-name";
 import { PageForm } from "../parts/page-form";
 import { type Chosen, People } from "../parts/people";
 
@@ -26,7 +27,7 @@ export function DisclaimersPage() {
   const stored = useQuery({ queryKey: ["disclaimer", id], queryFn: () => api("get", "/domains/{id}/disclaimer", { at: { id } }), enabled: id !== "" });
   return (
     <Page title={t("Disclaimers")} about={t("The server adds the disclaimer to the mail that the users of a domain send from any client. It does not change signed or encrypted mail or meeting messages.")}>
-      <NativeSelect label={t("Domain")} data={domains.map((domain) => ({ value: domain.id, label: domain.name }))} value={id} maw={320}
+      <NativeSelect label={t("Domain")} data={domains.map(domainOption)} value={id} maw={320}
         onChange={(e) => confirmDiscard() && setChosen(e.currentTarget.value)} />
       <Loaded query={stored}>
         {(saved) => <PageForm key={id} readOnly={readOnly}><Fields id={id} saved={saved} readOnly={readOnly} /></PageForm>}

@@ -7,6 +7,7 @@ import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { useDomains } from "../parts/accounts";
+import { readableDomain } from "../parts/domain-name";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { LeaverMail } from "../parts/leaver";
@@ -34,9 +35,9 @@ export function DomainsPage() {
         {(found) => (
           <Sortable label={t("Domains")} rows={found} rowKey={(domain) => domain.id} onOpen={(domain) => setOpened({ domain })}
             columns={[
-              { title: t("Domain"), cell: (domain) => domain.name, by: true },
+              { title: t("Domain"), cell: (domain) => readableDomain(domain.name), by: true },
               { title: t("Role"), cell: (domain) => (domain.primary ? <Badge variant="light">{t("primary")}</Badge> : "—") },
-              { title: t("Domain aliases"), cell: (domain) => domain.aliases.join(", ") || "—", by: true },
+              { title: t("Domain aliases"), cell: (domain) => domain.aliases.map(readableDomain).join(", ") || "—", by: true },
               { title: t("Accounts"), cell: (domain) => domain.accounts, by: true },
               { title: t("User limit"), cell: ({ users = 0, max_users }) => (max_users ? t("{users} of {max}", { users, max: max_users }) : "—") },
             ]} />
@@ -59,8 +60,8 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
   const base = useBase(before);
   const queries = useQueryClient();
   const readOnly = !useRights().full;
-  const [name, setName] = useState(before?.name ?? "");
-  const [aliases, setAliases] = useState(before?.aliases.join("\n") ?? "");
+  const [name, setName] = useState(readableDomain(before?.name ?? ""));
+  const [aliases, setAliases] = useState(before?.aliases.map(readableDomain).join("\n") ?? "");
   const [primary, setPrimary] = useState(before?.primary ?? false);
   const [description, setDescription] = useState(before?.description ?? "");
   const [maxUsers, setMaxUsers] = useState<number | string>(before?.max_users ?? "");
@@ -78,10 +79,10 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
     },
   });
   return (
-    <Editor title={before?.name ?? t("Add a domain")} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before ? readableDomain(before.name) : t("Add a domain")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.primary && (
-        <RemoveButton label={t("Delete domain")} what={before.name} consequence={t("A domain can be deleted only if it has no accounts.")} onRemoved={close}
+        <RemoveButton label={t("Delete domain")} what={readableDomain(before.name)} consequence={t("A domain can be deleted only if it has no accounts.")} onRemoved={close}
           remove={() => inUse.send((force) => api("delete", "/domains/{id}", { at: { id: before.id }, query: { force } }))} />
       )}>
       <Stack>

@@ -7,6 +7,7 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines, when } from "../../shared/format";
 import { useDomains } from "../parts/accounts";
+import { domainOption } from "../parts/domain-name";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -208,7 +209,7 @@ function JoinEditor({ close }: { close: () => void }) {
         <Textarea label={t("Additional host names")} description={t("Names that clients use in addition to the nodes’ host names, one per line")} autosize minRows={1}
           autoCapitalize="none" spellCheck={false} value={names} error={fieldError(error, "names")} onChange={(e) => setNames(e.currentTarget.value)} />
         {domains.length > 1 && (
-          <Select label={t("Mail domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false}
+          <Select label={t("Mail domain")} data={domains.map(domainOption)} allowDeselect={false}
             value={mailDomain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setMailDomain} />
         )}
         <TextInput label={t("Computer account name")} value={computer} error={fieldError(error, "computer")}

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useDomains } from "../parts/accounts";
+import { domainOption } from "../parts/domain-name";
 import { InternetCalendars } from "../parts/internet-calendars";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
@@ -20,7 +21,7 @@ export function PublicFoldersPage() {
   return (
     <Page title={t("Public folders")} about={t("Public folders hold mail, calendars and contacts that belong to a domain. By default, all users of the domain can read a new folder.")}
       actions={domains.length > 1 && (
-        <Select aria-label={t("Domain")} allowDeselect={false} value={domain} onChange={setChosen} data={domains.map((one) => ({ value: one.id, label: one.name }))} />
+        <Select aria-label={t("Domain")} allowDeselect={false} value={domain} onChange={setChosen} data={domains.map(domainOption)} />
       )}>
       {domain && <OfDomain key={domain} id={domain} />}
     </Page>

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { saveText } from "../../shared/format";
 import { useDomains } from "../parts/accounts";
+import { domainOption } from "../parts/domain-name";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Loaded } from "../../shared/parts/feedback";
@@ -51,7 +52,7 @@ export function RecordsPage() {
           return (
             <Stack>
               {found.length > 1 && (
-                <Select label={t("Domain")} maw={320} data={found.map((one) => ({ value: one.id, label: one.name }))} value={domain.id} onChange={setChosen} allowDeselect={false} />
+                <Select label={t("Domain")} maw={320} data={found.map(domainOption)} value={domain.id} onChange={setChosen} allowDeselect={false} />
               )}
               <Records id={domain.id} domain={domain.name} />
             </Stack>

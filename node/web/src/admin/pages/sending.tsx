@@ -3,6 +3,7 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
+import { domainOption } from "../parts/domain-name";
 import { t } from "../../shared/language";
 import { Loaded } from "../../shared/parts/feedback";
 import { confirmDiscard } from "../../shared/parts/form";
@@ -34,7 +35,7 @@ export function SendingPage() {
                 <Paper withBorder p="md">
                   <Stack>
                     <Title order={2} size="h4">{t("Routing per domain")}</Title>
-                    <Select label={t("Domain")} maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
+                    <Select label={t("Domain")} maw={320} value={id} allowDeselect={false} data={found.map(domainOption)} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
                     <Text fw={600}>{t("Smart host for senders in this domain")}</Text>
                     <RelayForm key={`relay ${id}`} of={id} without={t("the setting above applies")} load={() => api("get", "/domains/{id}/relay", { at: { id } })}
                       save={(body, base) => api("put", "/domains/{id}/relay", { at: { id }, body, base })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />

@@ -7,6 +7,7 @@ import { api, type Schemas } from "../../shared/api/client";
 import { MakeLocalDialog } from "../parts/account-links";
 import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, type DirectoryKind, directoryInput, newDirectory } from "../parts/directory";
+import { domainOption } from "../parts/domain-name";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -149,7 +150,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
         <TextInput label={t("Connection name")} value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)}
           placeholder={directory.directory_domain} error={fieldError(error, "name")} />
         {domains.length > 1 && (
-          <Select label={t("Mail domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} disabled={readOnly} allowDeselect={false}
+          <Select label={t("Mail domain")} data={domains.map(domainOption)} disabled={readOnly} allowDeselect={false}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
         <NumberInput label={t("Require confirmation before disabling more than this percentage of accounts")} value={threshold} onChange={setThreshold}

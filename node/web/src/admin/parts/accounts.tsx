@@ -14,6 +14,7 @@ import type { paths } from "../../shared/api/schema";
 import { useRights } from "../../shared/session";
 import { AllMatchesButton, type LoadRange } from "./all-matches";
 import { inSentence } from "./casing";
+import { domainOption } from "./domain-name";
 import type { Filters, FilterState } from "./list-filter";
 import { type Order, type SortColumn, Sorted } from "./sortable";
 
@@ -93,7 +94,7 @@ export function AccountFields(props: {
         onChange={(e) => set({ ...form, name: e.currentTarget.value })} error={fieldError(error, "name")}
         autoCapitalize="none" spellCheck={false} data-autofocus={!before || undefined} />
       {domains.length > 1 && (
-        <Select label={t("Domain")} data={domains.map((domain) => ({ value: domain.id, label: domain.name }))}
+        <Select label={t("Domain")} data={domains.map(domainOption)}
           value={shown?.id ?? null} onChange={(id) => set({ ...form, domain: id ?? "" })} allowDeselect={false}
           description={before && form.domain !== before.domain ? t("The account moves to this domain. Its existing addresses keep working.") : undefined}
           readOnly={readOnly || (before && !props.movable)} error={fieldError(error, "domain")} />
@@ -225,7 +226,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
           onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
         {domains.length > 1 && (
           <Select aria-label={t("Domain")} placeholder={t("All domains")} clearable value={domain} onChange={(id) => { setDomain(id); setPage(1); }}
-            data={domains.map((one) => ({ value: one.id, label: one.name }))} w={200} />
+            data={domains.map(domainOption)} w={200} />
         )}
         {props.filters?.({ filters, change: (changed) => { setFilters({ ...filters, ...changed }); setPage(1); } })}
         {props.exportList && <Group ms="auto"><AllMatchesButton load={loadRange} onLoaded={props.exportList} disabled={old || total === 0}>{t("Export this list")}</AllMatchesButton></Group>}

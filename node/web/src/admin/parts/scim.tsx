@@ -12,6 +12,7 @@ import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 import { AccountRulesPanel } from "../pages/account-rules/editor";
 import { useDomains } from "./accounts";
+import { domainOption } from "./domain-name";
 
 type Credentials = Schemas["ScimCredentials"];
 
@@ -56,7 +57,7 @@ export function ScimEditor({ before, close }: { before?: Schemas["SourceView"]; 
         <TextInput label={t("Connection name")} required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
         {domains.length > 1 && (
           <Select label={t("Mail domain")} description={t("For groups, and for users whose user principal name is not in a hosted domain")}
-            data={domains.map((one) => ({ value: one.id, label: one.name }))} disabled={!!before} allowDeselect={false}
+            data={domains.map(domainOption)} disabled={!!before} allowDeselect={false}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
         {before?.tenant_url && <TenantUrl url={before.tenant_url} />}

@@ -18,6 +18,7 @@ import type { Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { useSaveBlocker } from "../../../shared/parts/form";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { GroupChoice } from "../../parts/group-choice";
 import { SiteSelect } from "../sites/site-select";
 import { useTemplates } from "../users/templates";
@@ -160,7 +161,7 @@ function Assignments({ value: rule, change }: Fields<Rule>): ReactElement {
           clearable
           value={domain}
           data={[
-            ...domains.map((one) => ({ value: one.id, label: one.name })),
+            ...domains.map(domainOption),
             { value: DOMAIN_OF_ADDRESS, label: t("Domain of the address in the directory") },
           ]}
           onChange={(chosen) =>

@@ -13,6 +13,7 @@ import { confirmDiscard, useUnsavedWarning } from "../../../shared/parts/form";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { amount, AmountInput, BYTES, SECONDS } from "../../settings/amount";
 import { languageName, useNoticeLanguages } from "../notice-languages";
 import { Preview, USUAL } from "./preview";
@@ -41,7 +42,7 @@ export function AppearancePage() {
   // the administrator of one domain has only that one
   const domain = chosen || (rights.read ? "" : (domains[0]?.id ?? ""));
   const [general, own] = [useLook(""), useLook(domain)];
-  const choices = [...(rights.read ? [{ value: "", label: t("All domains") }] : []), ...domains.map((one) => ({ value: one.id, label: one.name }))];
+  const choices = [...(rights.read ? [{ value: "", label: t("All domains") }] : []), ...domains.map(domainOption)];
   return (
     <Page title={t("Appearance")} about={t("Set the branding of webmail and the features that users can use. If you leave a field empty for a domain, it inherits the value for all domains.")}>
       <NativeSelect label={t("Applies to")} data={choices} value={domain} onChange={(e) => confirmDiscard() && setChosen(e.currentTarget.value)} maw={320} />

@@ -10,6 +10,7 @@ import { said, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { WithElements } from "../../parts/with-elements";
 import { Sortable } from "../../parts/sortable";
 import type { Plan } from "./source";
@@ -52,7 +53,7 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
       </Radio.Group>
       {way === "domain" && (
         <>
-          <NativeSelect label={t("Domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
+          <NativeSelect label={t("Domain")} data={domains.map(domainOption)} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
           <Checkbox label={t("The source server uses usernames without the domain")} checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
         </>
       )}

@@ -3,6 +3,7 @@ import { MultiSelect, Radio, Stack, Textarea } from "@mantine/core";
 import type { Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { t } from "../../../shared/language";
 import { fieldError } from "../../../shared/parts/feedback";
 import { type Chosen, People } from "../../parts/people";
@@ -60,7 +61,7 @@ export function LimitFields(props: { form: Limits; set: (form: Limits) => void; 
           set={(accounts) => set({ ...form, accounts })} readOnly={readOnly} error={fieldError(error, "accounts")} />
       )}
       {form.some && (domains.length > 1 || form.domains.length > 0) && (
-        <MultiSelect label={t("All users in these domains")} data={domains.map((one) => ({ value: one.id, label: one.name }))} value={form.domains} disabled={readOnly}
+        <MultiSelect label={t("All users in these domains")} data={domains.map(domainOption)} value={form.domains} disabled={readOnly}
           onChange={(chosenDomains) => set({ ...form, domains: chosenDomains })} error={fieldError(error, "domains")} />
       )}
       <ServiceChoice label={t("Services")} of={FOR_OTHERS} ticks={form.services} set={(services) => set({ ...form, services })} readOnly={readOnly} error={fieldError(error, "services")} />

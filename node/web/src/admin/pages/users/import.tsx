@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { CharsetChoice, CharsetGuess } from "../../../shared/parts/charset";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { FileButton } from "../../../shared/parts/file-button";
@@ -136,7 +137,7 @@ function Chosen({ file, guessed, onBegin }: { file: { name: string; text: string
       <Text className="wrap">{t("Users from {source}", { source: file.name })}</Text>
       <Group align="flex-end">
         {domains.length > 1 && (
-          <Select label={t("Domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false} disabled={begun}
+          <Select label={t("Domain")} data={domains.map(domainOption)} allowDeselect={false} disabled={begun}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
         {templates.length > 0 && (

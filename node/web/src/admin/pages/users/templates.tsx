@@ -7,6 +7,7 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
+import { domainOption } from "../../parts/domain-name";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../../shared/parts/feedback";
 import { GroupChoice } from "../../parts/group-choice";
@@ -97,7 +98,7 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
           error={fieldError(save.error, "description")} />
         {domains.length > 1 && (
           <Select label={t("Restrict to domain")} placeholder={t("any domain")} clearable value={domain} onChange={setDomain} disabled={readOnly}
-            data={domains.map((one) => ({ value: one.id, label: one.name }))} />
+            data={domains.map(domainOption)} />
         )}
         <GroupChoice label={t("Groups")} description={t("New users are added to these local groups.")} groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
         <SiteSelect placeholder={t("automatic|site")} value={site} onChange={setSite} readOnly={readOnly} error={fieldError(save.error, "site")} />

@@ -15,6 +15,7 @@ import { Calendars } from "../../../shared/parts/sharing/calendars";
 import { MailFolders } from "../../../shared/parts/sharing/mail-folders";
 import { useRights } from "../../../shared/session";
 import { PublishedSwitch, useDomains } from "../../parts/accounts";
+import { readableAddress } from "../../parts/domain-name";
 import { Keeping } from "../../parts/keeping";
 import { PageForm } from "../../parts/page-form";
 import { PersonFields } from "../../parts/person";
@@ -72,7 +73,7 @@ function Details({ user }: { user: User }) {
   const toList = () => void navigate({ to: user.purpose === "shared" ? "/shared-mailboxes" : "/users", replace: true, ignoreBlocker: true });
   return (
     <Stack maw={1100}>
-      <Page title={user.display_name || user.name} about={<span className="wrap">{user.mail}</span>} actions={!readOnly && <Group gap="sm"><ProcedureButtons user={user} />{user.removable && <RemoveUser user={user} onRemoved={toList} />}</Group>}>
+      <Page title={user.display_name || user.name} about={<span className="wrap">{readableAddress(user.mail)}</span>} actions={!readOnly && <Group gap="sm"><ProcedureButtons user={user} />{user.removable && <RemoveUser user={user} onRemoved={toList} />}</Group>}>
         <Successor user={user} />
         <Restrictions user={user} />
         <Summary user={user} />

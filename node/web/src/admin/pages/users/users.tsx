@@ -5,6 +5,7 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { AccountsPage } from "../../parts/accounts";
+import { readableAddress } from "../../parts/domain-name";
 import { ExportButton } from "../../parts/export";
 import { rightsLabel, useRights } from "../../../shared/session";
 import { useSiteColumns } from "../sites/site-select";
@@ -34,7 +35,7 @@ export function UsersPage() {
       load={(query, filters) => api("get", "/users", { query: { ...query, ...userQuery(filters) } })}
       columns={[
         { title: t("Name"), cell: (user) => user.display_name || user.name, by: "display_name" },
-        { title: t("Address"), cell: (user) => user.mail, by: "mail" },
+        { title: t("Address"), cell: (user) => readableAddress(user.mail), by: "mail" },
         { title: t("Source|of an account"), cell: (user) => (user.mapped ? t("Directory") : t("Local")), by: "origin" },
         ...siteColumns,
         { title: t("Status"), cell: (user) => <StateBadge user={user} />, by: "state" },
