@@ -43,6 +43,8 @@ scenario("a rule is previewed and saved, and an exception from it is removed", a
   await editor.getByRole("button", { name: "Preview the rules" }).click();
   await expect(editor.getByRole("row", { name: /dora.*Maximum number of messages.*unlimited.*5000.*Rule 1/ })).toBeVisible();
   await expect(editor.getByText("1 account matches.")).toBeVisible();
+  const preview = editor.locator(".mantine-ScrollArea-viewport", { has: page.getByRole("table", { name: "Preview the rules" }) }).last();
+  assert.equal(await preview.evaluate((area) => area.scrollWidth - area.clientWidth), 0, "no column of the preview is cut off");
   await assertAccessible(page);
   await shot(page, "account-rules");
 

@@ -137,7 +137,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const omissions = report?.omissions ?? before?.omissions;
   const mailDomain = domains.find((one) => one.id === before?.domain)?.name;
   return (
-    <Editor title={before?.name ?? t("Add a directory")} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add a directory")} opened wide={Boolean(before)} onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
         <RemoveButton what={before.name} consequence={`${t("The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted.")} ${t("If you connect the same directory again, each user gets the account back. To keep the users without the directory, make the accounts local first.")}`} onRemoved={close}

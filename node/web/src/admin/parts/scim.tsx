@@ -43,7 +43,7 @@ export function ScimEditor({ before, close }: { before?: Schemas["SourceView"]; 
     );
   }
   return (
-    <Editor title={before?.name ?? t("Add Entra ID (SCIM)")} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add Entra ID (SCIM)")} opened wide={Boolean(before)} onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
         <>
