@@ -136,6 +136,10 @@ scenario("an administrator makes a shared mailbox and public folders, which a us
   await page.getByRole("button", { name: "Add member" }).click();
   await page.getByRole("list", { name: "Members" }).getByRole("listitem").nth(1).waitFor();
   await shot(page, "shared-mailbox");
+  await page.getByRole("button", { name: "Delete shared mailbox" }).click();
+  await expect(dialog).toContainText("The members will lose access to the mailbox.");
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+  await expect(dialog).toBeHidden();
 
   await go(page, "Public folders");
   await page.getByRole("button", { name: "Enable public folders" }).click();

@@ -5,7 +5,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
-import { said, t } from "../../../shared/language";
+import { plural, said, t } from "../../../shared/language";
 import { Bin } from "../../../shared/parts/bin/bin";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
@@ -49,7 +49,7 @@ export function KeptPage() {
                 { title: t("Mailbox"), cell: (one) => one.mail },
                 { title: t("Name"), cell: (one) => (one.removed ? one.display_name || "—" : t("unknown (the address is inferred)")) },
                 { title: t("User deleted"), cell: (one) => (one.removed ? when(one.removed) : "—") },
-                { title: t("Size"), cell: (one) => (one.messages == null ? t("store not responding") : t("{size}, {n} items", { size: bytes(one.bytes), n: one.messages })) },
+                { title: t("Size"), cell: (one) => (one.messages == null ? t("store not responding") : plural(one.messages, "{size}, {n} item", "{size}, {n} items", { size: bytes(one.bytes) })) },
                 { title: t("Status"), cell: (one) => <State kept={one} /> },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />

@@ -15,15 +15,16 @@ export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => v
   const [mailbox, setMailbox] = useState("keep");
   const [heir, setHeir] = useState<Chosen[]>([]);
   const [keepAddresses, setKeepAddresses] = useState(false);
+  const isShared = user.purpose === "shared";
   const remove = async () => {
     if (mailbox === "move" && heir.length === 0) throw new Problem(0, "invalid", t("Select the user who receives the mailbox."));
     const query = mailbox === "move" ? { mail_to: heir[0].id, keep_addresses: keepAddresses } : { remove_mailbox: mailbox === "remove" };
     await api("delete", "/users/{id}", { at: { id: user.id }, query });
   };
   return (
-    <RemoveButton label={t("Delete user")} what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
+    <RemoveButton label={isShared ? t("Delete shared mailbox") : t("Delete user")} what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
       consequence={<Stack>
-        <Text>{t("The user will no longer be able to sign in.")}</Text>
+        <Text>{isShared ? t("The members will lose access to the mailbox.") : t("The user will no longer be able to sign in.")}</Text>
         {!(mailbox === "move" && keepAddresses) && <RuleTargetWarning accounts={[user.id]} />}
         <Radio.Group label={t("Mailbox")} value={mailbox} onChange={setMailbox}>
           <Stack gap="xs" mt="xs">
