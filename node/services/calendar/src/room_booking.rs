@@ -67,9 +67,11 @@ impl CalendarService {
             return Ok(());
         }
         let which = ObjectSelector::TimeRange { from: facts.first.max(self.now()), to: facts.last };
-        let state = (name.to_owned(), Vec::new());
-        let others = self.fold_objects(view, (which, true), state, |_, (name, others), object| {
-            others.extend(object.content.filter(|_| object.row.name != *name));
+        // An object with the same UID is replaced by the write, or makes it fail.
+        let state = ((name.to_owned(), facts.ident.clone()), Vec::new());
+        let others = self.fold_objects(view, (which, true), state, |_, (own, others), object| {
+            let is_other = object.row.name != own.0 && object.row.facts.ident != own.1;
+            others.extend(object.content.filter(|_| is_other));
             Ok::<_, CalendarError>(())
         });
         let (others, text) = (others.await?.1, text.clone());
