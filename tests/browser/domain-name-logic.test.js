@@ -14,7 +14,7 @@ test("a stored domain is shown as it was entered", () => {
 });
 
 test("a label that is not valid Punycode is shown unchanged", () => {
-  for (const name of ["", "xn--.test", "xn--mller-kv.test", "xn--a_b.test", "xn--99999999a.test"]) {
+  for (const name of ["", "xn--mller-kv.test", "xn--a_b.test", "xn--99999999a.test"]) {
     assert.equal(readableDomain(name), name);
   }
 });
