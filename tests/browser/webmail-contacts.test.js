@@ -309,8 +309,9 @@ scenario("a contact and a task that are repeated after a lost response are creat
   await title.press("Enter");
   await button("Order toner").waitFor();
   await expect(title).toHaveValue("Order toner");
-  const repeated = page.waitForResponse((response) => response.ok() && !!response.request().postData()?.includes("Task/set"));
+  const repeated = page.waitForResponse((response) => response.ok() && !!response.request().postData()?.includes('"uid"'));
   await title.press("Enter");
   await repeated;
+  await expect(title).toHaveValue("");
   assert.equal(await count("Task", "toner"), 1);
 });

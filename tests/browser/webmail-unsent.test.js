@@ -44,6 +44,7 @@ scenario("drafts can be continued offline, and two offline replies leave in orde
   const text = { textBody: [{ partId: "t" }], bodyValues: { t: { value: "Begun at the desk" } } };
   await anna.call("Email/set", { create: { draft: { mailboxIds, keywords: { $draft: true }, subject: "Listed", ...text } } });
   await isOfflineReady(anna);
+  anna.expected.push(/ERR_INTERNET_DISCONNECTED/);
   await anna.context.setOffline(true);
   for (const [at, words] of ["First answer", "Second answer"].entries()) {
     await beginReply(words);
