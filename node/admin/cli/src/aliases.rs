@@ -1,9 +1,8 @@
 //! `posthouse alias`: aliases and their targets.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, UnresolvedTarget};
-use posthouse_directory::name;
 use serde_json::json;
 
 use super::{
@@ -70,9 +69,8 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
             session.print_rows(&page.json, &page.items, Some(page.total), ALIASES)
         }
         AliasCommand::Add { name, domain, targets, take_over } => {
-            let (local, host) = split_domain(&name, domain.as_deref())?;
-            let domain = session.optional_uuid("domains", host).await?;
-            let account = AccountInput { domain, take_over, ..AccountInput::named(local) };
+            let named = session.new_account(&name, domain.as_deref()).await?;
+            let account = AccountInput { take_over, ..named };
             let input = AliasInput { account, targets };
             let created = session.post("aliases", &input).await?;
             session.print_success(
@@ -90,34 +88,7 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
     }
 }
 
-/// Returns the name without its domain, and the domain from the name or from `--domain`.
-fn split_domain<'a>(name: &'a str, option: Option<&'a str>) -> Result<(&'a str, Option<&'a str>)> {
-    let Some((local, host)) = name.rsplit_once('@') else { return Ok((name, option)) };
-    if let Some(other) = option.filter(|other| !name::is_same(other, host)) {
-        bail!("{name} is not in the domain {other}: omit --domain");
-    }
-    Ok((local, Some(host)))
-}
-
 fn format_dead_target(target: &UnresolvedTarget) -> String {
     let removed = if target.removed.is_some() { " (removed user)" } else { "" };
     format!("{}{removed}", target.address)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn domain_comes_from_the_name_or_the_option() {
-        for (name, option, expected) in [
-            ("info", None, Some(("info", None))),
-            ("info", Some("y.test"), Some(("info", Some("y.test")))),
-            ("*@y.test", None, Some(("*", Some("y.test")))),
-            ("info@y.test", Some("Y.test"), Some(("info", Some("y.test")))),
-            ("info@y.test", Some("x.test"), None),
-        ] {
-            assert_eq!(split_domain(name, option).ok(), expected, "{name}");
-        }
-    }
 }

@@ -34,7 +34,7 @@ Example:
   posthouse contact add printers service@printers.example --display-name 'Printer service'
   posthouse contact set printers person.phone=+49-30-1234")]
     Add {
-        /// Short name, unique in the domain.
+        /// Short name, optionally followed by `@` and the domain.
         name: String,
         /// Email address of the contact.
         address: String,
@@ -67,14 +67,9 @@ pub(super) async fn contact(session: &CliSession, command: ContactCommand) -> Re
             session.print_object(&session.find("contacts", &name).await?)
         }
         ContactCommand::Add { name, address, display_name, domain, take_over } => {
-            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
-            let account = AccountInput {
-                domain,
-                addresses: vec![address],
-                display_name,
-                take_over,
-                ..AccountInput::named(&name)
-            };
+            let named = session.new_account(&name, domain.as_deref()).await?;
+            let account =
+                AccountInput { addresses: vec![address], display_name, take_over, ..named };
             let body = ContactInput { account, person: PersonView::default() };
             let created = session.post("contacts", &body).await?;
             session.print_success(&format!("The contact {name} was added."), &created)

@@ -89,7 +89,7 @@ pub enum GroupCommand {
     },
     /// Add a group.
     Add {
-        /// Group name.
+        /// Group name, optionally followed by `@` and the domain.
         name: String,
         /// Local part of the group's address. A group without an address receives no mail.
         #[arg(long)]
@@ -182,11 +182,10 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
         }
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
         GroupCommand::Add { name, address, domain, members, take_over } => {
-            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
+            let named = session.new_account(&name, domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let members = session.group_member_ids(&members).await?;
-            let account =
-                AccountInput { domain, addresses, take_over, ..AccountInput::named(&name) };
+            let account = AccountInput { addresses, take_over, ..named };
             let body = GroupInput { account, members, ..GroupInput::default() };
             let created = session.post("groups", &body).await?;
             session.print_success(&format!("The group {name} was added."), &created)

@@ -73,6 +73,7 @@ mod mailing_lists;
 mod message_removals;
 mod migration;
 mod networks_and_times;
+mod new_account;
 mod newsgroups;
 mod notice_languages;
 mod outlook;

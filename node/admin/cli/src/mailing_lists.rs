@@ -137,9 +137,8 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
         }
         Show { name } => session.print_object(&session.find(KIND, &name).await?),
         Add { name, take_over, options } => {
-            let (local, host) = name.split_once('@').map_or((&*name, None), |(l, h)| (l, Some(h)));
-            let domain = session.optional_uuid("domains", host).await?;
-            let account = AccountInput { domain, take_over, ..AccountInput::named(local) };
+            let named = session.new_account(&name, None).await?;
+            let account = AccountInput { take_over, ..named };
             let mut input =
                 serde_json::to_value(MailingListInput { account, options: Default::default() })?;
             set_options(&mut input, &options)?;

@@ -39,7 +39,7 @@ Examples:
   posthouse resource add 'room 12' reception --address room12 --capacity 8 --place '2nd floor'
   posthouse resource add projector anna --equipment")]
     Add {
-        /// Name of the resource.
+        /// Name of the resource, optionally followed by `@` and the domain.
         name: String,
         /// Users and groups who manage the resource and receive its mail.
         managers: Vec<String>,
@@ -119,16 +119,10 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             domain,
             take_over,
         } => {
-            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
+            let named = session.new_account(&name, domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let body = ResourceInput {
-                account: AccountInput {
-                    domain,
-                    display_name,
-                    addresses,
-                    take_over,
-                    ..AccountInput::named(&name)
-                },
+                account: AccountInput { display_name, addresses, take_over, ..named },
                 room: !equipment,
                 capacity,
                 place,

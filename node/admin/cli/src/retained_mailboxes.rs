@@ -87,7 +87,7 @@ pub enum RetainedMailboxCommand {
     Revive {
         /// The former user's name or address, or the mailbox id.
         name: String,
-        /// A different login name. Required if the old name is taken or unknown.
+        /// A different login name, or `name@domain`. Required if the old name is taken or unknown.
         #[arg(long = "as", value_name = "NAME")]
         new_name: Option<String>,
         /// A different domain. Defaults to the old domain or, failing that, the primary domain.
@@ -206,15 +206,11 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             if name.is_empty() {
                 bail!("the former user's name is unknown: specify a name with --as");
             }
-            let domain =
-                session.optional_uuid("domains", domain.as_deref()).await?.or(mailbox.domain);
+            let named = session.new_account(&name, domain.as_deref()).await?;
+            let domain = named.domain.or(mailbox.domain);
             let (password, is_generated) = read_password(&password)?;
-            let account = AccountInput {
-                domain,
-                display_name: mailbox.display_name,
-                take_over,
-                ..AccountInput::named(name)
-            };
+            let account =
+                AccountInput { domain, display_name: mailbox.display_name, take_over, ..named };
             let user = UserInput {
                 account,
                 password: Some(password.expose().to_owned()),

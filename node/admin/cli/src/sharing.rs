@@ -399,10 +399,11 @@ pub(super) async fn shared_mailbox(
             session.print_success(&text, &response)
         }
         SharedMailboxCommand::Add { name, take_over, members, display_name } => {
-            let (local, host) = name.split_once('@').map_or((&*name, None), |(a, b)| (a, Some(b)));
-            let domain = Some(domain(session, host).await?);
-            let account =
-                AccountInput { domain, display_name, take_over, ..AccountInput::named(local) };
+            let mut named = session.new_account(&name, None).await?;
+            if named.domain.is_none() {
+                named.domain = Some(domain(session, None).await?);
+            }
+            let account = AccountInput { display_name, take_over, ..named };
             let body = SharedMailboxInput { account, members };
             let created = session.post_as::<SharedMailboxView>("shared-mailboxes", &body).await?;
             session.print_success(&format!("{} was added.", created.account.mail), &created.json)

@@ -206,7 +206,7 @@ Examples:
 
 #[derive(Debug, Args)]
 pub struct AddUser {
-    /// Login name.
+    /// Login name, optionally followed by `@` and the domain.
     name: String,
     /// Display name.
     #[arg(long, default_value = "")]
@@ -402,20 +402,19 @@ async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>)
 }
 
 async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
+    let named = session.new_account(&add.name, add.domain.as_deref()).await?;
     let (password, generated) = read_password(&add.password)?;
-    let domain = session.optional_uuid("domains", add.domain.as_deref()).await?;
     let template = match &add.template {
         Some(name) => Some(require_template_id(session, name).await?),
         None => None,
     };
     let input = UserInput {
         account: AccountInput {
-            domain,
             display_name: add.display_name,
             primary_address: add.primary_address,
             addresses: add.addresses,
             take_over: add.take_over,
-            ..AccountInput::named(&add.name)
+            ..named
         },
         rights: serde_json::from_value::<AdminRole>(json!(add.rights))
             .context("invalid value for --rights")?,
