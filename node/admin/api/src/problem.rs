@@ -199,7 +199,11 @@ impl From<ChangeRefusedError> for Problem {
             ChangeRefusedError::DomainTaken(_) => conflict("domain_taken").field("name"),
             ChangeRefusedError::BadName(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_name", message)
-                    .remedy("Use lower-case letters, digits, dots, hyphens and underscores.")
+                    .remedy(
+                        "Use letters, digits, dots, hyphens and underscores. Aliases and \
+                         additional addresses can have international letters, but login names \
+                         only a to z.",
+                    )
                     .field("name")
             }
             ChangeRefusedError::NotFound(what) => Self::not_found(&what),
