@@ -73,6 +73,7 @@ fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
         ItemClass::Task => &[
             SUBCLASS,
             PERSONAL,
+            (ReminderMinutes, Unmapped),
             (ReminderTime, WithoutReminder),
             (ReminderSignalTime, Replaces),
             (ActualWork, Unmapped),
@@ -86,6 +87,7 @@ fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
         ItemClass::Contact => &[
             SUBCLASS,
             (IsReminderSet, Unmapped),
+            (ReminderMinutes, Unmapped),
             (ReminderTime, Unmapped),
             (Importance, Unmapped),
             (Companies, Unmapped),

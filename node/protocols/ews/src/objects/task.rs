@@ -29,7 +29,7 @@ use crate::{
 const FIELDS: &[&str] = &[
     "Importance", "ReminderIsSet", "ReminderDueBy", "StartDate", "DueDate", "Recurrence", "Status",
     "PercentComplete", "IsComplete", "CompleteDate", "ReminderNextTime", "ActualWork", "TotalWork",
-    "Owner", "Companies", "Contacts", "Mileage", "BillingInformation",
+    "Owner", "Companies", "Contacts", "Mileage", "BillingInformation", "ReminderMinutesBeforeStart",
 ];
 const NO_REMINDER_TIME: Error =
     Error::of("ErrorInvalidPropertySet", "A reminder needs a time or a task with a date.");
