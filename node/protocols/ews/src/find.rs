@@ -3,10 +3,12 @@
 mod items;
 mod mail;
 mod paging;
+mod persona;
 mod property;
 mod restriction;
 
 pub(crate) use items::find_item;
+pub(crate) use persona::PersonaFilter;
 use posthouse_exchange::message::BodyFormat;
 
 use self::{paging::Paging, property::Property, restriction::Restriction};

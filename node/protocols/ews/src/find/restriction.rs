@@ -42,6 +42,9 @@ const WRONG_TYPE: Error = Error::of(
 /// The orderings for which a comparison holds.
 pub(super) type Relation = &'static [Ordering];
 
+/// Reads a path, or returns `None` if a restriction cannot name the property.
+pub(super) type ReadPath = fn(&Element) -> Option<Property>;
+
 pub(super) enum Restriction {
     And(Vec<Self>),
     Or(Vec<Self>),
@@ -157,26 +160,30 @@ fn constant(element: &Element) -> Result<&str> {
 impl Restriction {
     /// Reads the expressions within an element, all of which must hold.
     pub(super) fn parse(parent: &Element) -> Result<Self> {
-        Self::parse_all(parent, &mut 0).map(Self::And)
+        Self::parse_with(parent, Property::parse)
+    }
+
+    pub(super) fn parse_with(parent: &Element, read: ReadPath) -> Result<Self> {
+        Self::parse_all(parent, read, &mut 0).map(Self::And)
     }
 
     /// The limit of the XML parser on nesting bounds the recursion.
-    fn parse_all(parent: &Element, count: &mut usize) -> Result<Vec<Self>> {
-        parent.children().map(|child| Self::parse_one(child, count)).collect()
+    fn parse_all(parent: &Element, read: ReadPath, count: &mut usize) -> Result<Vec<Self>> {
+        parent.children().map(|child| Self::parse_one(child, read, count)).collect()
     }
 
-    fn parse_one(element: &Element, count: &mut usize) -> Result<Self> {
+    fn parse_one(element: &Element, read: ReadPath, count: &mut usize) -> Result<Self> {
         *count += 1;
         if *count > MAX_OPERATORS {
             return Err(TOO_LONG);
         }
         let path = element.children().find(|child| child.local_name().ends_with("FieldURI"));
-        let property = || Property::parse(path.ok_or(INVALID)?).ok_or(UNKNOWN_PROPERTY);
-        let compare = |relation| Self::comparison(property()?, relation, element);
+        let property = || read(path.ok_or(INVALID)?).ok_or(UNKNOWN_PROPERTY);
+        let compare = |relation| Self::comparison(property()?, relation, element, read);
         Ok(match element.local_name() {
-            "And" => Self::And(Self::parse_all(element, count)?),
-            "Or" => Self::Or(Self::parse_all(element, count)?),
-            "Not" => Self::And(Self::parse_all(element, count)?).negated(),
+            "And" => Self::And(Self::parse_all(element, read, count)?),
+            "Or" => Self::Or(Self::parse_all(element, read, count)?),
+            "Not" => Self::And(Self::parse_all(element, read, count)?).negated(),
             "Exists" => Self::Any(property()?, Test::Exists),
             "Contains" => Self::Any(property()?, Pattern::parse(element)?),
             "Excludes" => {
@@ -194,7 +201,12 @@ impl Restriction {
         })
     }
 
-    fn comparison(left: Property, relation: Relation, element: &Element) -> Result<Self> {
+    fn comparison(
+        left: Property,
+        relation: Relation,
+        element: &Element,
+        read: ReadPath,
+    ) -> Result<Self> {
         let right = element.list("FieldURIOrConstant").next().ok_or(INVALID)?;
         if right.local_name() == "Constant" {
             let text = constant(right)?;
@@ -206,7 +218,7 @@ impl Restriction {
                 None => by_value,
             });
         }
-        let right = Property::parse(right).ok_or(UNKNOWN_PROPERTY)?;
+        let right = read(right).ok_or(UNKNOWN_PROPERTY)?;
         (left.kind == right.kind).then_some(Self::Between(left, relation, right)).ok_or(WRONG_TYPE)
     }
 

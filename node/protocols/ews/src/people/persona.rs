@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{Origin, Person, contact_folder, load, own_contact_folders, query, with_address};
 use crate::{
     error::{Error, Result},
+    find::PersonaFilter,
     ids::{ItemRef, Opaque, kind},
     lookup::{self, Item},
     response,
@@ -20,6 +21,12 @@ use crate::{
 };
 
 const MAX_PAGE_SIZE: usize = ObjectSelector::MAX_KEYS;
+/// The number of people that are read to evaluate a restriction.
+const MAX_EXAMINED: usize = 10_000;
+const TOO_MANY: Error = Error::of(
+    "ErrorExceededFindCountLimit",
+    "The restriction would have to examine too many people. Add a query string.",
+);
 /// The id of a persona's only source, to which all its values are attributed.
 const ATTRIBUTION: u8 = 0;
 
@@ -83,10 +90,7 @@ pub(crate) async fn find_people(session: &Session, request: &Element) -> Result<
 }
 
 async fn find(session: &Session, request: &Element) -> Result<Vec<Xml>> {
-    if request.children().any(|child| child.local_name().ends_with("Restriction")) {
-        let text = "People can be searched only with a query string.";
-        return Err(Error::of("ErrorUnsupportedQueryFilter", text));
-    }
+    let filter = PersonaFilter::parse(request)?;
     let (query, (offset, size)) = (query(request, "QueryString")?, page(request)?);
     let ((has_directory, folders), mut found) = (scope(session, request).await?, Vec::new());
     if has_directory {
@@ -99,6 +103,9 @@ async fn find(session: &Session, request: &Element) -> Result<Vec<Xml>> {
             .into_iter();
         found.extend(ids.map(|id| Source::Contact { folder: view.folder.id, id, photo: None }));
     }
+    if let Some(filter) = &filter {
+        found = restricted(session, &folders, found, filter).await?;
+    }
     let page: Vec<_> = found.iter().skip(offset).take(size).collect();
     let people = load(session, &folders, &page).await?;
     Ok(vec![
@@ -107,6 +114,26 @@ async fn find(session: &Session, request: &Element) -> Result<Vec<Xml>> {
         m("FirstMatchingRowIndex").text(0),
         m("FirstLoadedRowIndex").text(offset.min(found.len())),
     ])
+}
+
+/// Returns those of `found` whose personas pass the filter.
+async fn restricted(
+    session: &Session,
+    folders: &[ObjectFolder],
+    found: Vec<Source>,
+    filter: &PersonaFilter,
+) -> Result<Vec<Source>> {
+    if found.len() > MAX_EXAMINED {
+        return Err(TOO_MANY);
+    }
+    let mut verdicts = Vec::new();
+    for chunk in found.chunks(MAX_PAGE_SIZE) {
+        let sources: Vec<_> = chunk.iter().collect();
+        for person in load(session, folders, &sources).await? {
+            verdicts.push(person.is_some_and(|one| filter.matches(&render(t("Persona"), &one))));
+        }
+    }
+    Ok(found.into_iter().zip(verdicts).filter(|(_, passes)| *passes).map(|(one, _)| one).collect())
 }
 
 /// Returns the offset and the size of the requested page.

@@ -191,6 +191,41 @@ async fn contact_groups_are_expanded_and_other_recipients_are_not() {
     assert_eq!(server.anna.ok(&request).await.texts("EmailAddress"), ["c.ruiz@other.test"]);
 }
 
+fn equals(path: &str, value: &str) -> String {
+    format!(
+        "<t:IsEqualTo><t:FieldURI FieldURI='{path}'/><t:FieldURIOrConstant>\
+         <t:Constant Value='{value}'/></t:FieldURIOrConstant></t:IsEqualTo>"
+    )
+}
+
+fn restriction(expression: &str) -> String {
+    format!("<Restriction>{expression}</Restriction>")
+}
+
+#[tokio::test]
+async fn restriction_selects_people_before_they_are_paged() {
+    let (server, _) = server_with_people().await;
+    let (ruiz, chemist) = (equals("persona:Surname", "ruiz"), equals("persona:Title", "Chemist"));
+    let either = restriction(&format!("<t:Or>{ruiz}{chemist}</t:Or>"));
+    let page = "<IndexedPageItemView MaxEntriesReturned='1' Offset='1' BasePoint='Beginning'/>";
+    for (options, names, total) in [
+        (restriction(&ruiz), vec!["Carlos"], "1"),
+        (restriction(&equals("persona:EmailAddress", "ben@example.test")), vec!["BEN"], "1"),
+        (restriction(&equals("persona:PersonaType", "Room")), vec![], "0"),
+        (format!("{page}{either}"), vec!["Carlos"], "2"),
+        (
+            format!("{either}<AggregationRestriction>{chemist}</AggregationRestriction>"),
+            vec!["CARLA"],
+            "1",
+        ),
+        (format!("{either}<QueryString>carlos</QueryString>"), vec!["Carlos"], "1"),
+    ] {
+        let response = server.anna.ok(&format!("<FindPeople>{options}</FindPeople>")).await;
+        assert_eq!(response.texts("FileAs"), names, "{options}");
+        assert_eq!(response.get("TotalNumberOfPeopleInView"), total, "{options}");
+    }
+}
+
 #[tokio::test]
 async fn people_are_found_in_pages() {
     let (server, _) = server_with_people().await;
@@ -216,7 +251,8 @@ async fn people_are_found_in_pages() {
         }
     }
     for (options, code) in [
-        ("<Restriction/>".into(), "ErrorUnsupportedQueryFilter"),
+        (restriction(&equals("persona:Children", "Ida")), "ErrorUnsupportedPathForQuery"),
+        (restriction(&equals("contacts:Surname", "Ruiz")), "ErrorUnsupportedPathForQuery"),
         (page.replace("Beginning", "End"), "ErrorInvalidIndexedPagingParameters"),
         (parent("DistinguishedFolderId Id='inbox'"), "ErrorInvalidFolderTypeForOperation"),
     ] {
