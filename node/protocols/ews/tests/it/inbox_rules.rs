@@ -171,6 +171,16 @@ async fn request_with_a_rule_that_cannot_be_expressed_changes_nothing() {
             "Action:ForwardToRecipients",
             "UnsupportedRule",
         ),
+        (
+            action(address("ForwardAsAttachmentToRecipients", "a@b.test")),
+            "Action:ForwardAsAttachmentToRecipients",
+            "UnsupportedRule",
+        ),
+        (
+            action(strings("AssignCategories", &["Red"])),
+            "Action:AssignCategories",
+            "UnsupportedRule",
+        ),
         (action(address("RedirectToRecipients", "\"; discard")), "Actions", "InvalidValue"),
         (action(part("MoveToFolder", &foreign)), "Action:MoveToFolder", "FolderDoesNotExist"),
         (action(part("StopProcessingRules", "true")), "Actions", "MissingAction"),
