@@ -1,9 +1,10 @@
 // Requests that the server refuses until the administrator confirms their consequences.
 
 import { List, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, type ReactNode, useState } from "react";
 
-import { Problem, type Schemas } from "../../shared/api/client";
+import { api, Problem, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { Confirm } from "../../shared/parts/feedback";
 
@@ -58,12 +59,28 @@ function describeLoss({ address, kind, name }: Owner): string {
   return t("{name} no longer receives mail for {address}.", { name, address });
 }
 
+function Loss({ owner }: { owner: Owner }): ReactElement {
+  const { id, kind, name, address } = owner;
+  const { data: user } = useQuery({
+    queryKey: ["users", id, "address-owner"],
+    queryFn: () => api("get", "/users/{id}", { at: { id: id! } }),
+    enabled: kind === "user" && name !== address,
+    gcTime: 0,
+  });
+  return (
+    <List.Item>
+      {describeLoss(owner)}
+      {user?.mail === address && ` ${t("{name} gets another primary address.", { name })}`}
+    </List.Item>
+  );
+}
+
 /** States what happens to the accounts that give up an address. */
 export function Losses({ owners }: { owners: Owner[] }): ReactElement {
   return (
     <List size="sm" className="wrap">
       {owners.map((owner) => (
-        <List.Item key={`${owner.address} ${owner.id}`}>{describeLoss(owner)}</List.Item>
+        <Loss key={`${owner.address} ${owner.id}`} owner={owner} />
       ))}
     </List>
   );
