@@ -293,8 +293,9 @@ impl<'a> UserImporter<'a> {
             let max = name::MAX_LOCAL_PART_LEN;
             return Err(format!("{column}: the name is missing or longer than {max} characters"));
         }
-        let normalised = name::local(local)
-            .ok_or_else(|| format!("{column}: {}", invalid_characters_message(local, "")))?;
+        let normalised = name::local(local).ok_or_else(|| {
+            format!("{column}: {}", invalid_characters_message(local, NAME_CHARACTERS))
+        })?;
         let label = if domain == self.domain { normalised.clone() } else { user.name.clone() };
         Ok(RowName { domain, name: normalised, label })
     }
@@ -343,7 +344,10 @@ impl<'a> UserImporter<'a> {
         };
         match is_valid {
             true => Ok(()),
-            false => Err(format!("{column}: {}", invalid_characters_message(address, " + & = '"))),
+            false => Err(format!(
+                "{column}: {}",
+                invalid_characters_message(address, ADDRESS_CHARACTERS)
+            )),
         }
     }
 
@@ -424,11 +428,9 @@ impl<'a> UserImporter<'a> {
     }
 }
 
-/// Formats the error for invalid characters. `extra` lists the characters that are allowed in
-/// addition to those of names.
-fn invalid_characters_message(text: &str, extra: &str) -> String {
-    format!(
-        "{text} is invalid: use only the letters a to z, digits and . _ -{extra}, and do not \
-         begin or end with a dot"
-    )
+const NAME_CHARACTERS: &str = "the letters a to z, digits and . _ -";
+const ADDRESS_CHARACTERS: &str = "letters, digits and . _ - + & = '";
+
+fn invalid_characters_message(text: &str, allowed: &str) -> String {
+    format!("{text} is invalid: use only {allowed}, and do not begin or end with a dot")
 }
