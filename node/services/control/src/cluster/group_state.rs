@@ -128,6 +128,15 @@ pub(super) fn leader_status(group: GroupId, statuses: &NodeStatuses) -> Option<&
     led.max_by_key(|status| (status.quorum, status.term))
 }
 
+/// Returns whether no leader vouches for the membership of a group, and some member counts `node`
+/// as a voter. After a handover, the statuses can show neither a leader nor a lost quorum, and the
+/// [`GroupState`] then has no members at all.
+pub(super) fn may_need_vote(group: GroupId, node: NodeId, statuses: &NodeStatuses) -> bool {
+    let mut replicas = statuses.values().filter_map(|status| status.group(group));
+    leader_status(group, statuses).is_none_or(|leader| !leader.quorum)
+        && replicas.any(|replica| replica.known.voters.contains(&node))
+}
+
 /// Returns whether a group appears to have no leader, but newer statuses would probably show one.
 pub(super) fn is_any_leader_pending(
     statuses: &NodeStatuses,
@@ -242,6 +251,30 @@ mod tests {
             let report = |group| NodeStatus { groups: vec![group], ..NodeStatus::default() };
             let statuses: NodeStatuses = (1..=3).zip(groups.map(report)).collect();
             assert_eq!(is_any_leader_pending(&statuses, |node| node != 3), pending, "{statuses:?}");
+        }
+    }
+
+    #[test]
+    fn vote_may_be_needed_until_a_leader_reports_the_membership() {
+        let lost = |voters: &[u64]| {
+            let voters = voters.iter().copied().map(NodeId).collect();
+            let known = Members { voters, ..Members::default() };
+            GroupStatus { id: STORE, known, ..GroupStatus::default() }
+        };
+        let follows =
+            |node, voters| GroupStatus { leader: Some(NodeId(node)), quorum: true, ..lost(voters) };
+        let leads = GroupStatus { members: vec![MemberStatus::default()], ..follows(1, &[1]) };
+        for (groups, needed) in [
+            // Node 2 has handed over, and its status of node 1 is from before that.
+            ([follows(2, &[1, 2]), follows(1, &[1, 2])], true),
+            ([lost(&[1, 2]), lost(&[1])], true),
+            ([lost(&[1]), lost(&[1])], false),
+            // A removed member need not learn of its removal.
+            ([leads, lost(&[1, 2])], false),
+        ] {
+            let report = |group| NodeStatus { groups: vec![group], ..NodeStatus::default() };
+            let statuses: NodeStatuses = (1..=2).zip(groups.map(report)).collect();
+            assert_eq!(may_need_vote(STORE, NodeId(2), &statuses), needed, "{statuses:?}");
         }
     }
 

@@ -6,7 +6,7 @@ use posthouse_cluster::{NodeId, network::Network, placement};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, MembershipState};
 
-use super::{Cluster, api::to_cluster_error, run_blocking};
+use super::{Cluster, api::to_cluster_error, group_state::may_need_vote, run_blocking};
 use crate::interface::ClusterError;
 
 /// The message that is logged when this node detects its removal.
@@ -59,11 +59,12 @@ impl Cluster {
         if self.own_info().is_some_and(|info| info.state == MembershipState::Active) {
             return self.cancel_leave().await;
         }
-        let view = self.placement_view().await;
+        let statuses = self.node_statuses().await;
+        let view = self.placement_view_from(&statuses);
         let me = NodeId(self.parts.node);
         // The membership of a store without a leader is not authoritative, and the store may still
         // need this node's vote. The node therefore stays until the store has a leader.
-        if view.stores.iter().any(|store| store.leaderless.voters.contains(&me)) {
+        if view.stores.iter().any(|store| may_need_vote(store.id, me, &statuses)) {
             tracing::info!(target: "operation", waits_for = "a store has no leader.",
                 "this node is leaving the cluster");
             return;

@@ -9,8 +9,12 @@ use posthouse_directory::{
 use uuid::Uuid;
 
 use super::{
-    Cluster, api::to_cluster_error, diverged::DivergedAction, group_state::GroupState,
-    recovery::describe_last_change, requests::NodeRequest,
+    Cluster,
+    api::to_cluster_error,
+    diverged::DivergedAction,
+    group_state::{GroupState, may_need_vote},
+    recovery::describe_last_change,
+    requests::NodeRequest,
 };
 use crate::interface::ClusterError;
 
@@ -506,8 +510,15 @@ impl Cluster {
     /// Returns the reasons to refuse the removal of a node, and the steps that the other nodes
     /// would take after the removal.
     async fn effects_of_loss(&self, node: u64) -> (Vec<String>, Vec<String>) {
-        let view = self.placement_view().await;
+        let statuses = self.settled_statuses().await;
+        let view = self.placement_view_from(&statuses);
         let mut objections = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();
+        // A node still votes for a while after the directory has taken its replica away.
+        let former = view.stores.iter().filter(|store| !store.replicas.contains(&NodeId(node)));
+        for store in former.filter(|store| may_need_vote(store.id, NodeId(node), &statuses)) {
+            let id = store.id.0;
+            objections.push(format!("Store {id} has no leader, and may still need node {node}."));
+        }
         objections.extend(super::archive::data_loss_warnings(&self.parts.directory, node));
         let mut steps = Vec::new();
         if view.domain.voters.contains(&NodeId(node)) {
