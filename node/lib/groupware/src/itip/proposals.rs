@@ -170,7 +170,7 @@ mod tests {
             all.into_iter().map(|one| (one.comment, one.is_declined)).collect::<Vec<_>>()
         };
         assert_eq!(
-            receive(&counter, Some(&stored), "stranger@far.test", owner),
+            receive(&counter, Some(&stored), "external@far.test", owner),
             ReceiveResult::Ignored(IgnoreReason::NotInvited)
         );
         let ReceiveResult::Store { object, only_replies: true } =

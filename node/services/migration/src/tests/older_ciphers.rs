@@ -62,7 +62,7 @@ async fn older_ciphers_are_offered_only_to_a_source_with_the_permission() {
             let served = tokio::spawn(offers_old_suite(listener, kind == "starttls"));
             let mut opened = source(kind, port, is_allowed).open(&credentials).unwrap();
             let Err(SourceError::Permanent(text)) = opened.folders().await else {
-                panic!("{kind}: the handshake must fail for good")
+                panic!("{kind}: the handshake must fail permanently")
             };
             assert!(text.contains("cipher suite"), "{kind}: {text}");
             assert_eq!(text.contains("--allow-older-ciphers"), !is_allowed, "{kind}: {text}");
