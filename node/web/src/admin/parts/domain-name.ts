@@ -1,7 +1,7 @@
 // Shows internationalised domains, which are stored in their `xn--` form, as people write them.
 import punycode from "punycode.js";
 
-/** Use this only for hosted domains, because a stranger's can imitate another name in Unicode. */
+/** Use this only for hosted domains, because an external one can imitate another name in Unicode. */
 export function readableDomain(name: string): string {
   try {
     return punycode.toUnicode(name);
