@@ -1,0 +1,4 @@
+//! The configuration file.
+#![forbid(unsafe_code)]
+
+pub mod api;
