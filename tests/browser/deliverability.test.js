@@ -97,7 +97,7 @@ scenario("a Spamhaus key is checked, and then adds the lists", async () => {
   await page.getByText("are now queried with this key").waitFor();
   await expect(field).toHaveValue("");
   await page.getByText("A key is stored.").waitFor();
-  await expect(page.getByRole("cell", { name: "••••••.zen.dq.spamhaus.net", exact: true })).toBeVisible();
+  await expect(page.getByRole("cell", { name: "zen.dq.spamhaus.net", exact: true })).toBeVisible();
   const zones = (await api("GET", "/spam-filter")).lists.map(({ zone }) => zone);
-  assert.deepEqual(zones, [`${key}.zen.dq.spamhaus.net`, `${key}.dbl.dq.spamhaus.net`]);
+  assert.deepEqual(zones, ["zen.dq.spamhaus.net", "dbl.dq.spamhaus.net"]);
 });

@@ -22,6 +22,9 @@ pub struct SpamFilterView {
     pub suggested_lists: Vec<DnsblSuggestion>,
     /// Whether an administrator has decided to use no list.
     pub lists_declined: bool,
+    /// Whether a key for the Spamhaus Data Query Service is stored. No response contains it.
+    #[serde(default)]
+    pub has_spamhaus_key: bool,
     pub training: Vec<SpamTrainingState>,
     /// The number of legitimate messages that a domain's classifier needs before it is used.
     pub required_ham: u32,
@@ -43,7 +46,8 @@ pub struct SpamRuleView {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DnsblEntry {
-    /// The DNS zone, including the access key if the list requires one.
+    /// The DNS zone, including the access key if the list requires one. A zone of the Spamhaus Data
+    /// Query Service is shown without its key, and gets the stored key if it is sent in that form.
     pub zone: String,
     pub kind: DnsblKind,
     pub enabled: bool,
@@ -95,6 +99,7 @@ pub struct SpamFilterPatch {
     pub lists_declined: Option<bool>,
     /// Uses the Spamhaus lists ZEN and DBL with this key for the Data Query Service, or their public
     /// mirrors if it is empty. They replace the Spamhaus zones that were used for these lists before.
+    /// If the service is already in use, a new key adds and enables no list. It is write-only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spamhaus_key: Option<String>,
 }

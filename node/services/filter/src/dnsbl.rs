@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
+use crate::{spam_score::ScoringConfig, spamhaus};
 use return_codes::{Answer, Operator};
 
 /// How long a successful health check remains valid.
@@ -54,6 +55,9 @@ pub struct Listing {
 /// Returns the name of a list without the access key, which is a label in front of a name such as
 /// `zen.spamhaus.org`.
 pub fn public_name(zone: &str) -> &str {
+    if spamhaus::is_dqs_zone(zone) {
+        return spamhaus::without_key(zone);
+    }
     let has_key = zone.matches('.').count() >= 3;
     zone.split_once('.').filter(|_| has_key).map_or(zone, |(_, name)| name)
 }
@@ -287,13 +291,14 @@ impl DnsblClient {
     }
 
     /// Returns the public names of the lists that failed their health check, each with the reason.
-    /// A list that was removed, or has a new key, is no longer checked and is left out.
+    /// A list that was removed or disabled, or has a new key, is no longer checked and is left out.
     pub fn problems(&self, directory: &Directory) -> Vec<(String, String)> {
-        let configured = DnsblKind::ALL.map(|kind| kind.zones(directory)).concat();
+        let scoring = ScoringConfig::load(directory).unwrap_or_default();
+        let enabled = DnsblKind::ALL.map(|kind| scoring.enabled_zones(directory, kind)).concat();
         let cached = self.0.lock();
         cached
             .iter()
-            .filter(|(zone, _)| configured.contains(*zone))
+            .filter(|(zone, _)| enabled.contains(*zone))
             .filter_map(|(zone, (_, reason))| Some((public_name(zone).to_owned(), reason.clone()?)))
             .collect()
     }

@@ -1,4 +1,10 @@
 //! The zones of the Spamhaus block lists, which setup and the admin console recommend.
+//!
+//! The key is stored as the first label of each zone. It is write-only: the API shows a zone without
+//! it, and adds it to a zone that is sent back in that form.
+
+use posthouse_directory::Directory;
+use serde_json::Value;
 
 use crate::dnsbl::DnsblKind;
 
@@ -26,7 +32,8 @@ pub fn zones(key: &str) -> Result<[(DnsblKind, String); 2], InvalidKey> {
     Ok([(DnsblKind::Addresses, zone("zen")), (DnsblKind::Domains, zone("dbl"))])
 }
 
-fn parse_key(text: &str) -> Result<Option<String>, InvalidKey> {
+/// Returns a key in its stored form, or `None` if the text is blank.
+pub fn parse_key(text: &str) -> Result<Option<String>, InvalidKey> {
     let text = text.replace(char::is_whitespace, "").to_ascii_lowercase();
     if text.is_empty() {
         return Ok(None);
@@ -37,6 +44,81 @@ fn parse_key(text: &str) -> Result<Option<String>, InvalidKey> {
     };
     let is_valid = key.len() == KEY_LENGTH && key.bytes().all(|byte| byte.is_ascii_alphanumeric());
     is_valid.then(|| Some(key.to_owned())).ok_or(InvalidKey)
+}
+
+/// Splits a zone of the DQS into its key, if it has one, and the name of the list.
+fn split_zone(zone: &str) -> Option<(Option<&str>, &str)> {
+    let length = zone.to_ascii_lowercase().strip_suffix(DQS_DOMAIN)?.strip_suffix('.')?.len();
+    match zone.get(..length)?.rsplit_once('.') {
+        Some((key, _)) => Some((Some(key), zone.get(key.len() + 1..)?)),
+        None => Some((None, zone)),
+    }
+}
+
+/// Returns whether a zone, with or without a key, belongs to the DQS.
+pub fn is_dqs_zone(zone: &str) -> bool {
+    split_zone(zone).is_some()
+}
+
+/// Returns a zone without its DQS key, such as `zen.dq.spamhaus.net`.
+pub fn without_key(zone: &str) -> &str {
+    split_zone(zone).map_or(zone, |(_, name)| name)
+}
+
+/// Returns a zone of the DQS with this key, or with none. Any other zone is unchanged.
+pub fn with_key(zone: &str, key: Option<&str>) -> String {
+    match key.filter(|_| is_dqs_zone(zone)) {
+        Some(key) => format!("{key}.{}", without_key(zone)),
+        None => without_key(zone).to_owned(),
+    }
+}
+
+fn key_of(zone: &str) -> Option<&str> {
+    split_zone(zone)?.0
+}
+
+/// Adds the key to a zone of the DQS that lacks one: that of the same list among the `configured`
+/// zones, or else that of any other.
+pub fn with_stored_key(zone: &str, configured: &[String]) -> String {
+    let same = configured.iter().filter(|other| without_key(other).eq_ignore_ascii_case(zone));
+    let stored = || same.chain(configured).find_map(|other| key_of(other));
+    with_key(zone, key_of(zone).or_else(stored))
+}
+
+fn configured_zones(directory: &Directory) -> Vec<String> {
+    DnsblKind::ALL.map(|kind| kind.zones(directory)).concat()
+}
+
+/// Returns the DQS key of the configured lists.
+pub fn stored_key(directory: &Directory) -> Option<String> {
+    configured_zones(directory).iter().find_map(|zone| key_of(zone)).map(str::to_owned)
+}
+
+/// Returns whether `text`, in any form that [`zones`] accepts, is the stored key.
+pub fn holds_key(directory: &Directory, text: &str) -> bool {
+    parse_key(text).is_ok_and(|key| key == stored_key(directory))
+}
+
+/// Removes the DQS key from the value of a setting, if that setting names block lists.
+pub fn hide_key_in_setting(name: &str, value: &mut Value) {
+    change_zones(name, value, |zone| without_key(zone).to_owned());
+}
+
+/// Reverses [`hide_key_in_setting`] for a value that is about to be stored.
+pub fn restore_key_in_setting(directory: &Directory, name: &str, value: &mut Value) {
+    change_zones(name, value, |zone| with_stored_key(zone, &configured_zones(directory)));
+}
+
+fn change_zones(name: &str, value: &mut Value, change: impl Fn(&str) -> String) {
+    if let Value::String(list) = value
+        && DnsblKind::ALL.iter().any(|kind| kind.setting() == name)
+    {
+        let change_part = |part: &str| match part.trim() {
+            zone if is_dqs_zone(zone) => part.replacen(zone, &change(zone), 1),
+            _ => part.to_owned(),
+        };
+        *list = list.split(',').map(change_part).collect::<Vec<_>>().join(",");
+    }
 }
 
 #[cfg(test)]
@@ -57,6 +139,21 @@ mod tests {
         let others = [KEY.to_uppercase(), expected[0].clone(), format!("{}.", expected[1])];
         for text in spaced.chain(others) {
             assert_eq!(names(&text).as_ref(), Ok(&expected), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn zone_that_is_shown_without_its_key_gets_it_back() {
+        let configured = ["one.zen.dq.spamhaus.net", "two.dbl.dq.spamhaus.net"].map(String::from);
+        for (sent, shown, stored) in [
+            ("dbl.dq.spamhaus.net", "dbl.dq.spamhaus.net", "two.dbl.dq.spamhaus.net"),
+            ("zrd.dq.spamhaus.net", "zrd.dq.spamhaus.net", "one.zrd.dq.spamhaus.net"),
+            ("new.ZEN.DQ.Spamhaus.net", "ZEN.DQ.Spamhaus.net", "new.ZEN.DQ.Spamhaus.net"),
+            ("zen.spamhaus.org", "zen.spamhaus.org", "zen.spamhaus.org"),
+            ("a.b.xdq.spamhaus.net", "a.b.xdq.spamhaus.net", "a.b.xdq.spamhaus.net"),
+        ] {
+            assert_eq!(with_stored_key(sent, &configured), stored);
+            assert_eq!(without_key(stored), shown);
         }
     }
 

@@ -16,7 +16,7 @@ use posthouse_filter::{
     bayes_training::{Evidence, FolderTraining, TrainingContext},
     dnsbl::{DnsblKind, public_name},
     spam_score::{ListOptions, RuleHit, ScoringConfig, builtin_rules},
-    spamhaus,
+    spamhaus::{self, is_dqs_zone},
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -162,10 +162,16 @@ fn set_lists(
     spamhaus_key: Option<&str>,
 ) -> Result<Vec<Change>, Problem> {
     let mut zones = HashMap::from(DnsblKind::ALL.map(|kind| (kind, kind.zones(directory))));
+    if let Some(key) = spamhaus_key {
+        set_spamhaus_key(config, &mut zones, key)
+            .map_err(|error| Problem::invalid("spamhaus_key", error.to_string()))?;
+    }
+    let configured: Vec<String> = zones.values().flatten().cloned().collect();
     for DnsblEntry { zone, kind, enabled, score, description } in lists {
         let zone = name::domain(&zone).ok_or_else(|| {
             Problem::invalid("lists", "the zone must be a host name such as zen.spamhaus.org")
         })?;
+        let zone = spamhaus::with_stored_key(&zone, &configured);
         let options = ListOptions { disabled: !enabled, score: check_score("lists", score)? };
         config.lists.insert(zone.clone(), options);
         if let Some(text) = description {
@@ -174,13 +180,6 @@ fn set_lists(
         let known = zones.entry(kind).or_default();
         if !known.contains(&zone) {
             known.push(zone);
-        }
-    }
-    if let Some(key) = spamhaus_key {
-        let wanted = spamhaus::zones(key)
-            .map_err(|error| Problem::invalid("spamhaus_key", error.to_string()))?;
-        for (kind, zone) in wanted {
-            replace_spamhaus_zone(config, zones.entry(kind).or_default(), zone);
         }
     }
     config.lists.retain(|zone, _| zones.values().any(|known| known.contains(zone)));
@@ -193,6 +192,35 @@ fn set_lists(
         Change::Set(SettingChange { name: kind.setting().to_owned(), value })
     };
     Ok(changed.map(to_change).collect())
+}
+
+/// Switches ZEN and DBL between the public mirrors and the DQS, and gives all zones of the DQS the
+/// key. Replacing a key leaves the choice of lists and their options as they are.
+fn set_spamhaus_key(
+    config: &mut ScoringConfig,
+    zones: &mut HashMap<DnsblKind, Vec<String>>,
+    text: &str,
+) -> Result<(), spamhaus::InvalidKey> {
+    let key = spamhaus::parse_key(text)?;
+    let stays_on_dqs = key.is_some() && zones.values().flatten().any(|zone| is_dqs_zone(zone));
+    for (kind, zone) in spamhaus::zones(text)? {
+        let known = zones.entry(kind).or_default();
+        let has_mirror = known.iter().any(|old| is_same_list(old, &zone) && !is_dqs_zone(old));
+        if has_mirror || !stays_on_dqs {
+            replace_spamhaus_zone(config, known, zone);
+        }
+    }
+    for zone in zones.values_mut().flatten() {
+        let new = spamhaus::with_key(zone, key.as_deref());
+        let old = std::mem::replace(zone, new);
+        if let Some(options) = config.lists.remove(&old) {
+            config.lists.insert(zone.clone(), options);
+        }
+        if let Some(description) = config.list_descriptions.remove(&old) {
+            config.list_descriptions.insert(zone.clone(), description);
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether two zones serve the same list, regardless of an access key.
@@ -235,6 +263,7 @@ async fn view(directory: &Directory) -> Result<SpamFilterView, Problem> {
         for zone in kind.zones(directory) {
             let ListOptions { disabled, score } = config.options(&zone);
             let description = config.list_descriptions.get(&zone).cloned();
+            let zone = spamhaus::without_key(&zone).to_owned();
             lists.push(DnsblEntry { zone, kind, enabled: !disabled, score, description });
         }
     }
@@ -252,6 +281,7 @@ async fn view(directory: &Directory) -> Result<SpamFilterView, Problem> {
         lists,
         suggested_lists,
         lists_declined: config.lists_declined,
+        has_spamhaus_key: spamhaus::stored_key(directory).is_some(),
         training: training_states(directory).await?,
         required_ham: bayes::MIN_HAM,
         required_spam: bayes::MIN_SPAM,

@@ -135,24 +135,40 @@ async fn spamhaus_key_replaces_the_earlier_zones_and_stays_secret() {
     ]});
     send(&mut admin, "PATCH", "spam-filter", lists, 200).await;
     let [first, second] = ["a", "b"].map(|letter| format!("canary{}", letter.repeat(20)));
-    for key in [first.as_str(), "", second.as_str()] {
-        let view =
-            send(&mut admin, "PATCH", "spam-filter", json!({"spamhaus_key": key}), 200).await;
-        let zone = |list: &str| match key {
-            "" => format!("{list}.spamhaus.org"),
-            _ => format!("{key}.{list}.dq.spamhaus.net"),
-        };
+    let (first, second) = (first.as_str(), second.as_str());
+    let disable = json!({"lists": [
+        {"zone": "zen.dq.spamhaus.net", "kind": "addresses", "enabled": false, "score": 40},
+    ]});
+    for (patch, key, is_enabled) in [
+        (json!({"spamhaus_key": first}), first, true),
+        (json!({"spamhaus_key": ""}), "", true),
+        (json!({"spamhaus_key": first}), first, true),
+        (disable, first, false),
+        (json!({"spamhaus_key": second}), second, false),
+    ] {
+        let view = send(&mut admin, "PATCH", "spam-filter", patch.clone(), 200).await;
+        let parent = if key.is_empty() { "spamhaus.org" } else { "dq.spamhaus.net" };
+        let [zen, dbl] = ["zen", "dbl"].map(|list| format!("{list}.{parent}"));
         let row = |list: &Value| json!([list["zone"], list["enabled"], list["score"]]);
         let found: Value = view["lists"].as_array().unwrap().iter().map(row).collect();
-        let expected =
-            json!([["bl.test", true, null], [zone("zen"), true, 40], [zone("dbl"), true, null]]);
-        assert_eq!(found, expected);
+        let expected = json!([["bl.test", true, null], [zen, is_enabled, 40], [dbl, true, null]]);
+        assert_eq!(found, expected, "{patch}");
+        assert_eq!(view["has_spamhaus_key"], !key.is_empty(), "{patch}");
+        assert!(posthouse_filter::spamhaus::holds_key(&node.context.directory, key), "{patch}");
     }
+    let shown = json!("zen.dq.spamhaus.net, bl.test");
+    let saved =
+        send(&mut admin, "PUT", "settings/filter.dnsbl", json!({"value": shown}), 200).await;
+    assert_eq!(saved["value"], shown);
+    let stored = node.context.directory.text("filter.dnsbl");
+    assert_eq!(stored, format!("{second}.zen.dq.spamhaus.net, bl.test"));
     let error = send(&mut admin, "PATCH", "spam-filter", json!({"spamhaus_key": "canary"}), 422);
     assert!(!error.await.to_string().contains("canary"));
     let mut reader = node.login("reader").await;
     for path in ["audit", "spam-filter", "settings", "status"] {
-        let text = send(&mut reader, "GET", path, Value::Null, 200).await.to_string();
-        assert!(!text.contains("canary"), "{path}: {text}");
+        for client in [&mut reader, &mut admin] {
+            let text = send(client, "GET", path, Value::Null, 200).await.to_string();
+            assert!(!text.contains("canary"), "{path}: {text}");
+        }
     }
 }

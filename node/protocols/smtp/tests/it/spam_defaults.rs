@@ -4,12 +4,13 @@
 use std::{net::SocketAddr, time::Duration};
 
 use hickory_resolver::proto::rr::RecordType;
-use posthouse_directory::{AccountId, key, new_id};
+use posthouse_directory::{AccountId, Change, key, new_id};
 use posthouse_filter::{
     bayes_training::is_known_correspondent,
     dnsbl::reverse_address,
     fuzz::TLS_REPORT,
     rules::{SenderList, set_sender_list},
+    spam_score::{ListOptions, ScoringConfig},
 };
 use posthouse_smtp::session::ListenerMode;
 use posthouse_store::{Flags, Message, NewItem, Request};
@@ -215,6 +216,11 @@ async fn errors_that_begin_between_health_checks_are_no_listings() {
         let (folder, stored) = site.deliver(ORDINARY).await;
         assert!(folder == "INBOX" && !stored.contains("dnsbl-"), "{for_all}: {stored}");
         assert_eq!(site.server.mta.filter_problems()[0].0, "zen.dq.spamhaus.net");
+
+        let lists = [(ZEN.to_owned(), ListOptions { disabled: true, score: None })].into();
+        let scoring = ScoringConfig { lists, ..ScoringConfig::default() };
+        site.server.change(Change::put(Uuid::nil(), &scoring)).await;
+        assert_eq!(site.server.mta.filter_problems(), [], "a disabled list has no problem");
     }
 }
 

@@ -11,7 +11,7 @@ import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { Panel } from "./dashboard/panel";
 import { SpamEvaluationPanel } from "./spam-evaluation";
-import { SpamhausKeyForm, withoutKey } from "./spamhaus-key";
+import { SpamhausKeyForm } from "./spamhaus-key";
 
 type View = Schemas["SpamFilterView"];
 type List = Schemas["DnsblEntry"];
@@ -107,11 +107,11 @@ function BlockLists({ view, save }: SectionProps): ReactElement {
       <Grid headings={[t("DNS zone"), t("Type"), t("Status"), t("Own score"), t("Description")]}>
         {view.lists.map((list) => (
           <Table.Tr key={list.kind + list.zone}>
-            <Table.Td className="wrap">{withoutKey(list.zone)}</Table.Td>
+            <Table.Td className="wrap">{list.zone}</Table.Td>
             <Table.Td>{kinds[list.kind]}</Table.Td>
-            <Table.Td><Switch aria-label={t("Query {name}", { name: withoutKey(list.zone) })} checked={list.enabled} disabled={!mayChange} onChange={(event) => save({ edit: [list, { enabled: event.currentTarget.checked }] })} /></Table.Td>
-            <Table.Td><ScoreInput name={withoutKey(list.zone)} score={list.score ?? null} placeholder={t("By rule")} save={(score) => save({ edit: [list, { score }] })} /></Table.Td>
-            <Table.Td><DescriptionInput name={withoutKey(list.zone)} text={list.description ?? ""} save={(description) => save({ edit: [list, { description }] })} /></Table.Td>
+            <Table.Td><Switch aria-label={t("Query {name}", { name: list.zone })} checked={list.enabled} disabled={!mayChange} onChange={(event) => save({ edit: [list, { enabled: event.currentTarget.checked }] })} /></Table.Td>
+            <Table.Td><ScoreInput name={list.zone} score={list.score ?? null} placeholder={t("By rule")} save={(score) => save({ edit: [list, { score }] })} /></Table.Td>
+            <Table.Td><DescriptionInput name={list.zone} text={list.description ?? ""} save={(description) => save({ edit: [list, { description }] })} /></Table.Td>
           </Table.Tr>
         ))}
         {view.suggested_lists.map(({ zone, kind, website }) => (
@@ -128,7 +128,7 @@ function BlockLists({ view, save }: SectionProps): ReactElement {
         ))}
       </Grid>
       {!view.lists.some((list) => list.enabled) && <Checkbox label={t("This server does not use DNS block lists")} checked={view.lists_declined} disabled={!mayChange} onChange={(event) => save({ lists_declined: event.currentTarget.checked })} />}
-      {mayChange && <SpamhausKeyForm zones={view.lists.map((list) => list.zone)} />}
+      {mayChange && <SpamhausKeyForm hasKey={view.has_spamhaus_key ?? false} />}
     </Panel>
   );
 }

@@ -10,14 +10,7 @@ import { useUnsavedWarning } from "../../shared/parts/form";
 import { useChange } from "../../shared/parts/sharing/home";
 import { SPAMHAUS_KEY_HINT, SpamhausTerms } from "../parts/spamhaus-terms";
 
-const KEY_OF_ZONE = /^[a-z0-9]{26}(?=\.[a-z]+\.dq\.spamhaus\.net$)/iu;
-
-/** A zone's name for display, so that a screenshot does not reveal the key. */
-export function withoutKey(zone: string): string {
-  return zone.replace(KEY_OF_ZONE, "••••••");
-}
-
-export function SpamhausKeyForm({ zones }: { zones: string[] }): ReactElement {
+export function SpamhausKeyForm({ hasKey }: { hasKey: boolean }): ReactElement {
   const [key, setKey] = useState("");
   const save = useChange(
     () => {
@@ -28,7 +21,6 @@ export function SpamhausKeyForm({ zones }: { zones: string[] }): ReactElement {
   );
   // The API takes an empty key as the choice of the public mirrors.
   const isEntered = key.trim() !== "";
-  const hasKey = zones.some((zone) => KEY_OF_ZONE.test(zone));
   const keyError = fieldError(save.error, "spamhaus_key");
   useUnsavedWarning(isEntered);
   return (
@@ -54,7 +46,7 @@ export function SpamhausKeyForm({ zones }: { zones: string[] }): ReactElement {
         {!keyError && <ProblemAlert error={save.error} />}
         {save.isSuccess && !isEntered && (
           <Alert color="green" variant="light" role="status">
-            {t("The Spamhaus lists ZEN and DBL are now queried with this key.")}
+            {t("The enabled Spamhaus lists are now queried with this key.")}
           </Alert>
         )}
         <Group>
