@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    Deliverability, DomainRequirementsView, ProviderResults, RelayTestInput, RelayView,
+    Deliverability, DomainRequirementsView, PauseView, ProviderResults, RelayTestInput, RelayView,
     SenderRequirement, SenderRequirementState, SenderRequirements, format_utc,
 };
 
@@ -112,16 +112,22 @@ fn print_lines(lines: &[String]) {
     }
 }
 
-/// Prints the destinations whose mail is paused, or nothing if the node cannot tell.
-pub(super) async fn print_pauses(session: &CliSession) {
-    if let Ok(overview) = session.get_as::<Deliverability>("deliverability?days=1").await {
-        print_lines(&Vec::from_iter(overview.providers.iter().flat_map(pause_lines)));
-    }
+/// Returns the pauses of all destinations, or `None` after a warning if they cannot be read.
+pub(super) async fn pauses(session: &CliSession) -> Option<Vec<PauseView>> {
+    let overview = session.get_as::<Deliverability>("deliverability?days=1").await;
+    let overview = overview.inspect_err(|error| {
+        eprintln!("The paused destinations cannot be read: {}", sanitized(&format!("{error:#}")));
+    });
+    Some(overview.ok()?.body.providers.into_iter().flat_map(|provider| provider.pauses).collect())
 }
 
-fn pause_lines(provider: &ProviderResults) -> Vec<String> {
+pub(super) fn print_pauses(pauses: &[PauseView]) {
+    print_lines(&pause_lines(pauses));
+}
+
+fn pause_lines(pauses: &[PauseView]) -> Vec<String> {
     let mut lines = Vec::new();
-    for pause in provider.pauses.iter().filter(|pause| !pause.resuming) {
+    for pause in pauses.iter().filter(|pause| !pause.resuming) {
         let until = format_utc(pause.until);
         lines.push(format!("Mail to {} is paused until {until}.", pause.destination));
         lines.push(format!("  Reply: {}", pause.reply));
@@ -146,7 +152,7 @@ fn problem_lines(overview: &Deliverability) -> Vec<String> {
         {
             lines.push(format!("  To use a smart host: posthouse deliverability route {id} HOST"));
         }
-        lines.extend(pause_lines(provider));
+        lines.extend(pause_lines(&provider.pauses));
     }
     for report in &overview.reports {
         lines.extend([report.description.clone(), remedy(&report.remedy)]);

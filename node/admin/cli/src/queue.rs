@@ -125,13 +125,7 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
             session.post("queue/scheduled/cancel", &ScheduledCancellation { ids }).await?;
             session.print_success("The messages were cancelled.", &Value::Null)
         }
-        QueueCommand::Status => {
-            print_sending(session, session.get(SENDING).await?)?;
-            if !session.json {
-                crate::deliverability::print_pauses(session).await;
-            }
-            Ok(())
-        }
+        QueueCommand::Status => status(session).await,
         QueueCommand::Hold => change_sending(session, Some(true), None).await,
         QueueCommand::Release => change_sending(session, Some(false), None).await,
         QueueCommand::Window { schedule, .. } => {
@@ -167,6 +161,18 @@ async fn change_sending(
     schedule: Option<String>,
 ) -> Result<()> {
     print_sending(session, session.patch(SENDING, &SendingPatch { held, schedule }).await?)
+}
+
+async fn status(session: &CliSession) -> Result<()> {
+    let mut status = session.get(SENDING).await?;
+    let pauses = crate::deliverability::pauses(session).await;
+    if session.json {
+        status["pauses"] = json!(pauses);
+        return session.print_object(&status);
+    }
+    print_sending(session, status)?;
+    crate::deliverability::print_pauses(&pauses.unwrap_or_default());
+    Ok(())
 }
 
 fn print_sending(session: &CliSession, json: Value) -> Result<()> {

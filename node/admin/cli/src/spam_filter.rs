@@ -1,5 +1,7 @@
 //! The `spam` commands: rule scores, DNS block lists and training.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 use posthouse_api_types::AlertView;
@@ -7,6 +9,7 @@ use posthouse_filter::{
     api::{DnsblEntry, FolderTrainingResult, SpamFilterPatch, SpamFilterView},
     dnsbl::{DnsblKind, public_name},
     spam_score::format_points,
+    spamhaus::without_key,
 };
 use serde_json::json;
 
@@ -81,12 +84,15 @@ pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<(
     let view = session.get_as::<SpamFilterView>("spam-filter").await?;
     let mut patch = SpamFilterPatch::default();
     match command {
-        SpamCommand::Status | SpamCommand::Rules if session.json => {
-            return session.print_object(&view.json);
-        }
+        SpamCommand::Rules if session.json => return session.print_object(&view.json),
         SpamCommand::Status => {
-            let alerts = session.get_as::<Vec<AlertView>>("alerts").await;
-            print_status(&view, &alerts.map(|alerts| alerts.body).unwrap_or_default());
+            let problems = list_problems(session, &view.lists).await;
+            if session.json {
+                let mut status = view.json;
+                status["list_problems"] = json!(problems);
+                return session.print_object(&status);
+            }
+            print_status(&view, &problems.unwrap_or_default());
             return Ok(());
         }
         SpamCommand::Rules => {
@@ -103,8 +109,9 @@ pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<(
             let lists = view.lists.iter().map(|list| (&list.zone, list.kind));
             let mut known = lists.chain(view.suggested_lists.iter().map(|it| (&it.zone, it.kind)));
             let given = if uribl { DnsblKind::Domains } else { DnsblKind::Addresses };
-            let kind = known.find(|it| it.0.eq_ignore_ascii_case(&zone)).map_or(given, |it| it.1);
-            let stored = view.lists.iter().find(|list| list.zone.eq_ignore_ascii_case(&zone));
+            let shown = without_key(&zone);
+            let kind = known.find(|it| it.0.eq_ignore_ascii_case(shown)).map_or(given, |it| it.1);
+            let stored = view.lists.iter().find(|list| list.zone.eq_ignore_ascii_case(shown));
             let score = score.or(stored.and_then(|list| list.score)).filter(|_| !default_score);
             patch.lists.push(DnsblEntry { zone, kind, enabled: !disable, score, description });
         }
@@ -123,7 +130,25 @@ fn read_key(from_stdin: bool) -> Result<String> {
     Ok(key)
 }
 
-fn print_status(view: &SpamFilterView, alerts: &[AlertView]) {
+/// Returns the problem of each failing list by its zone, or `None` after a warning if the alerts
+/// cannot be read.
+async fn list_problems(
+    session: &CliSession,
+    lists: &[DnsblEntry],
+) -> Option<BTreeMap<String, String>> {
+    let alerts = session.get_as::<Vec<AlertView>>("alerts").await.inspect_err(|error| {
+        eprintln!("The problems of the lists cannot be read: {}", sanitized(&format!("{error:#}")));
+    });
+    let alerts = alerts.ok()?.body;
+    let problem_of = |list: &DnsblEntry| {
+        let (mut all, name) = (alerts.iter().map(|alert| &alert.problem), public_name(&list.zone));
+        let problem = all.find(|it| it.kind == "filter_failed" && it.subject == name)?;
+        Some((list.zone.clone(), problem.message.clone()))
+    };
+    Some(lists.iter().filter_map(problem_of).collect())
+}
+
+fn print_status(view: &SpamFilterView, problems: &BTreeMap<String, String>) {
     for state in &view.training {
         say!("{}: {}", state.name, if state.active { "active" } else { "not active yet" });
         if state.linear_model {
@@ -144,11 +169,8 @@ fn print_status(view: &SpamFilterView, alerts: &[AlertView]) {
         if let Some(description) = &list.description {
             say!("  {}", sanitized(description));
         }
-        let mut problems = alerts.iter().map(|alert| &alert.problem);
-        let name = public_name(&list.zone);
-        if let Some(problem) = problems.find(|it| it.kind == "filter_failed" && it.subject == name)
-        {
-            say!("  {}", sanitized(&problem.message));
+        if let Some(problem) = problems.get(&list.zone) {
+            say!("  {}", sanitized(problem));
         }
     }
     for list in &view.suggested_lists {

@@ -32,6 +32,7 @@ fn lists_need_consent_and_scores_are_validated() -> Result<()> {
         let view = node.json(disable.iter().chain(arguments))?;
         assert_eq!(view["lists"][0]["description"], expected, "{arguments:?}");
     }
+    assert_eq!(node.json(["spam", "status"])?["list_problems"], json!({}));
     node.json(["spam", "no-dnsbl"])?;
     assert_eq!(task()?, "done");
 
@@ -87,6 +88,8 @@ fn stored_mail_trains_once_and_moving_it_out_of_junk_reverses_that() -> Result<(
 fn reply_trains_the_answered_message_as_legitimate() -> Result<()> {
     let node = TestNode::start()?;
     node.json(["queue", "hold"])?;
+    let queue = node.json(["queue", "status"])?;
+    assert_eq!((&queue["held"], &queue["pauses"]), (&json!(true), &json!([])));
     let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
     for id in ["answered", "answered-by-program", "other"] {
         let message = format!("Message-ID: <{id}@partner.test>\r\n\r\nText {id}\r\n");
