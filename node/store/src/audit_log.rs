@@ -53,6 +53,11 @@ impl Actor {
         ACTOR.try_with(Self::clone).unwrap_or_else(|_| Self::server("server"))
     }
 
+    /// Returns the account of the current task's actor, without copying the actor.
+    pub(crate) fn current_account() -> Option<MailboxId> {
+        ACTOR.try_with(|actor| actor.account).ok().flatten()
+    }
+
     /// Reduces each text to one short line, because clients control some of them.
     pub(crate) fn sanitised(self) -> Self {
         Self {

@@ -1,6 +1,6 @@
 //! Derives spam training feedback from user actions in any protocol: moving messages into or out of
-//! the Junk folder, and setting a spam keyword. Deliveries, imports and mailbox moves produce no
-//! feedback.
+//! the Junk folder, and setting a spam keyword. A request produces feedback only if its
+//! [`crate::Actor`] has an account, which excludes rules, retention and migrations.
 
 use crate::{
     EmailChange, EmailEdit, EmailResponse, FlagChange, FolderId, MailboxId, Request, Response, Uid,
@@ -10,6 +10,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SpamFeedback {
     pub mailbox: MailboxId,
+    /// The account of the user who has acted, who need not own the mailbox.
+    pub user: MailboxId,
     pub action: FeedbackAction,
     /// The UIDs of the messages after the action.
     pub uids: Vec<Uid>,
@@ -72,6 +74,7 @@ impl SpamFeedback {
 
     /// Returns the feedback from the edits that succeeded.
     pub(crate) fn from_edits(
+        user: MailboxId,
         (mailbox, verdicts): (MailboxId, Vec<Option<bool>>),
         response: &Response,
     ) -> Vec<Self> {
@@ -92,7 +95,7 @@ impl SpamFeedback {
             for action in moved.into_iter().chain(marked) {
                 match all.iter_mut().find(|known| known.action == action) {
                     Some(known) => known.uids.push(location.uid),
-                    None => all.push(Self { mailbox, action, uids: vec![location.uid] }),
+                    None => all.push(Self { mailbox, user, action, uids: vec![location.uid] }),
                 }
             }
         }
@@ -101,6 +104,7 @@ impl SpamFeedback {
 
     /// Combines an action with the UIDs in its response.
     pub(crate) fn from_response(
+        user: MailboxId,
         (mailbox, action): (MailboxId, FeedbackAction),
         response: &Response,
     ) -> Option<Self> {
@@ -109,6 +113,6 @@ impl SpamFeedback {
             Response::Flagged { changed, .. } => changed.iter().map(|item| item.uid).collect(),
             _ => return None,
         };
-        (!uids.is_empty()).then_some(Self { mailbox, action, uids })
+        (!uids.is_empty()).then_some(Self { mailbox, user, action, uids })
     }
 }

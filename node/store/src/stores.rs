@@ -28,8 +28,8 @@ use posthouse_cluster::{
 use tokio::sync::broadcast;
 
 use crate::{
-    AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, Request, RequestId, Response,
-    SpamFeedback, Store, StoreError,
+    Actor, AttachmentExtractor, Call, Event, MailboxId, Provenance, Refusal, Request, RequestId,
+    Response, SpamFeedback, Store, StoreError,
     archive::MessageOrigin,
     peer::{ChunkedTransfers, PeerClient},
     store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},
@@ -231,10 +231,9 @@ impl Stores {
             return self.call_without_private(call);
         }
         Box::pin(async move {
-            let action = (self.inner.spam_feedback.receiver_count() > 0)
-                .then(|| SpamFeedback::action_for_request(&call.request))
-                .flatten();
-            let verdicts = SpamFeedback::verdicts(&call.request);
+            let user = Actor::current_account();
+            let action = user.and_then(|_| SpamFeedback::action_for_request(&call.request));
+            let verdicts = user.and_then(|_| SpamFeedback::verdicts(&call.request));
             let changed_documents = match &call.request {
                 Request::ChangeDocuments { mailbox, change } if change.notifies() => Some(*mailbox),
                 _ => None,
@@ -243,15 +242,12 @@ impl Stores {
             if let Some(mailbox) = changed_documents {
                 self.inner.documents.invalidate(mailbox);
             }
-            if let (Some(verdicts), Ok(response)) = (verdicts, &response) {
-                for spam_feedback in SpamFeedback::from_edits(verdicts, response) {
+            if let (Some(user), Ok(response)) = (user, &response) {
+                let edited = verdicts.map(|all| SpamFeedback::from_edits(user, all, response));
+                let other = action.and_then(|one| SpamFeedback::from_response(user, one, response));
+                for spam_feedback in edited.into_iter().flatten().chain(other) {
                     let _ = self.inner.spam_feedback.send(spam_feedback);
                 }
-            }
-            if let (Some(action), Ok(response)) = (action, &response)
-                && let Some(spam_feedback) = SpamFeedback::from_response(action, response)
-            {
-                let _ = self.inner.spam_feedback.send(spam_feedback);
             }
             response
         })

@@ -138,8 +138,8 @@ impl TrainingContext {
         found
     }
 
-    /// Returns whether only the owner can change a folder. The store does not record who has filed
-    /// a message, so in any other folder one person could act as a second user.
+    /// Returns whether only the owner can change a folder. A stored message does not show who has
+    /// filed it, so in any other folder one person could act as a second user.
     fn is_personal(&self, owner: AccountId, folder: FolderId) -> bool {
         let is_person = self.directory.account(owner).is_some_and(|account| {
             matches!(account.kind, AccountKind::User(_)) && account.state == AccountState::Enabled
@@ -338,24 +338,24 @@ impl Trainer {
         }
     }
 
-    /// Trains on messages that a user has moved or marked.
+    /// Trains the mailbox's domain on messages that a user has moved or marked. They count as that
+    /// user's in every mailbox, so access to more mailboxes gives no more influence.
     async fn handle_filing(&mut self, event: SpamFeedback) {
-        let user = AccountId(event.mailbox.0);
-        let Some(domain) = self.context.directory.account(user).map(|user| user.domain) else {
-            return;
-        };
+        let (user, directory) = (AccountId(event.user.0), &self.context.directory);
+        let is_person = directory.account(user).is_some_and(|account| {
+            matches!(account.state, AccountState::Enabled | AccountState::LinkedMailbox)
+        });
+        let domain = directory.account(AccountId(event.mailbox.0)).map(|owner| owner.domain);
+        let Some(domain) = domain.filter(|_| is_person) else { return };
         let Some((folder, is_spam)) = self.implied_class(&event).await else { return };
-        let mut uids = event.uids;
         let [ham, spam] = self.markings.entry(domain).or_default();
         let marked = if is_spam { spam } else { ham };
-        *marked = marked.saturating_add(u32::try_from(uids.len()).unwrap_or(u32::MAX));
-        if !self.context.is_personal(user, folder) {
-            return;
-        }
-        uids.truncate(MAX_MESSAGES_PER_EVENT);
-        for message in
-            self.context.fetch_messages(event.mailbox, folder, UidSet::from_uids(uids)).await
-        {
+        *marked = marked.saturating_add(u32::try_from(event.uids.len()).unwrap_or(u32::MAX));
+        // Messages can be large, and the quota admits few of them, so each is read on its own.
+        for uid in event.uids.into_iter().take(MAX_MESSAGES_PER_EVENT) {
+            let uids = UidSet::from_uids([uid]);
+            let found = self.context.fetch_messages(event.mailbox, folder, uids).await.pop();
+            let Some(message) = found else { continue };
             if !self.take_user_quota(domain, user, 0) {
                 return;
             }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    AccountId, Actor, BACKUP_FILE, Directory, DirectoryOptions, init_cluster_from_backup, key,
+    AccountId, AccountKind, AccountState, Actor, BACKUP_FILE, Directory, DirectoryOptions, User,
+    init_cluster_from_backup, key,
 };
 use posthouse_filter::{
     bayes::{self, MIN_HAM, MIN_SPAM},
@@ -13,7 +14,7 @@ use posthouse_filter::{
     fuzz::{DMARC_REPORT, TLS_REPORT},
 };
 use posthouse_mta::{SRS_SECRET, tracking::EventKind};
-use posthouse_store::{Request, Response, UidSet};
+use posthouse_store::{Flags, MailboxId, Message, NewItem, Request, Response, UidSet};
 use posthouse_testkit::{eventually, eventually_within};
 
 use crate::support::{self, NextHop, TestServer, next_hop::WELL_BEHAVED};
@@ -160,6 +161,51 @@ async fn spoofing_is_rejected_bulk_mail_arrives_and_spam_is_explained() {
     }
 }
 
+fn user(account: MailboxId) -> posthouse_store::Actor {
+    posthouse_store::Actor { account: Some(account), ..Default::default() }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moves_in_shared_mailboxes_train_within_the_limit_of_the_acting_user() {
+    let site = site().await;
+    let carl = MailboxId(site.add_user("carl", User::default()).await.0);
+    let received = site.training().env.clock.now();
+    for name in ["info", "sales"] {
+        let kind = AccountKind::User(User::default());
+        let owner = site.add_account(name, kind, AccountState::SharedMailbox).await;
+        site.create_mailbox(owner, None).await;
+        for (folder, count) in [("INBOX", 40), ("Junk", 10)] {
+            let item = |number: u32| NewItem {
+                message: Message(format!("Subject: x\r\n\r\n{name} {folder} {number}\r\n").into()),
+                flags: Flags::default(),
+                received,
+            };
+            let mailbox = site.stores.mailbox(MailboxId(owner.0));
+            mailbox.append(folder, (0..count).map(item).collect()).await.unwrap();
+        }
+    }
+    // The 50 samples that count complete a batch, which is written at once.
+    for (actor, name, from, uids, to) in [
+        (posthouse_store::Actor::server("migration"), "info", "INBOX", (1, 5), "Junk"),
+        (user(site.mailbox("anna")), "info", "INBOX", (6, 20), "Junk"),
+        (user(site.mailbox("anna")), "sales", "INBOX", (1, 15), "Junk"),
+        (user(site.mailbox("ben")), "info", "INBOX", (21, 40), "Junk"),
+        (user(carl), "sales", "Junk", (1, 10), "INBOX"),
+    ] {
+        let mailbox = site.stores.mailbox(site.mailbox(name));
+        let from = mailbox.folder(from).await.unwrap().id;
+        actor.scope(mailbox.move_items(from, UidSet(vec![uids]), to)).await.unwrap();
+    }
+    let domain = site.directory.domains()[0].id;
+    let counts = async || {
+        let totals = site.directory.bayes_totals(domain).await.unwrap();
+        (totals.marked, totals.trained)
+    };
+    let is_complete = |(marked, _): &([u32; 2], [u32; 2])| marked[0] == 10;
+    let found = eventually_within(support::TEST_TIMEOUT * 3, "training", counts, is_complete).await;
+    assert_eq!(found, ([10, 50], [10, 40]), "20 of anna's 30 messages count");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let site = site().await;
@@ -189,7 +235,8 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let inbox = site.stores.request(Request::Folder { mailbox, name: "INBOX".into() }).await;
     let Ok(Response::Folder(inbox)) = inbox else { panic!("{inbox:?}") };
     let (uids, to) = (UidSet(vec![(1, 1)]), "Junk".into());
-    site.stores.request(Request::Move { mailbox, folder: inbox.id, uids, to }).await.unwrap();
+    let moved = site.stores.request(Request::Move { mailbox, folder: inbox.id, uids, to });
+    user(mailbox).scope(moved).await.unwrap();
     let is_trained = |counts: &_| *counts == [MIN_HAM, MIN_SPAM + 1];
     eventually_within(support::TEST_TIMEOUT * 3, "training", &trained_counts, is_trained).await;
     assert_eq!(site.directory.bayes_totals(domain).await.unwrap().marked, [0, 1]);

@@ -142,14 +142,16 @@ fn email_edits_produce_spam_feedback_like_item_changes() {
     let request =
         change(EmailChange::Edit { edits, if_in_state: None, rights: EmailRights::default() });
     let sorted = SpamFeedback::from_edits(
+        ADA,
         SpamFeedback::verdicts(&request).unwrap(),
         &bench.request(request),
     );
     let moved = SpamFeedback {
         mailbox: ADA,
+        user: ADA,
         action: FeedbackAction::Moved { from, to: "Junk".into() },
         uids: vec![1, 2],
     };
     let action = FeedbackAction::Marked { folder: from, is_spam: false };
-    assert_eq!(sorted, [moved, SpamFeedback { mailbox: ADA, action, uids: vec![2] }]);
+    assert_eq!(sorted, [moved, SpamFeedback { mailbox: ADA, user: ADA, action, uids: vec![2] }]);
 }

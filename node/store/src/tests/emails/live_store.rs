@@ -56,11 +56,15 @@ async fn large_mailbox_responds_at_once_and_gets_ids_in_background() {
         let found = emails.query(query(filter)).await.unwrap().value.ids;
         assert_eq!(found.into_iter().map(|(id, _)| id).collect::<Vec<_>>(), expected);
     }
-    emails.edit(vec![(delivered.id, move_edit(junk))], None, EmailRights::default()).await.unwrap();
-    assert_eq!(
-        feedback.recv().await.unwrap().action,
-        FeedbackAction::Moved { from: inbox, to: "Junk".into() }
-    );
+    let move_to_junk = |id| emails.edit(vec![(id, move_edit(junk))], None, EmailRights::default());
+    crate::Actor::server("migration").scope(move_to_junk(created.id)).await.unwrap();
+    assert!(feedback.is_empty(), "only a user's move is feedback");
+    let user = crate::MailboxId(uuid::Uuid::from_u128(77));
+    let delegate = crate::Actor { account: Some(user), ..crate::Actor::default() };
+    delegate.scope(move_to_junk(delivered.id)).await.unwrap();
+    let moved = feedback.recv().await.unwrap();
+    assert_eq!((moved.mailbox, moved.user), (ADA, user));
+    assert_eq!(moved.action, FeedbackAction::Moved { from: inbox, to: "Junk".into() });
     let bytes = Bytes::from(vec![7; 100_000]);
     let body = emails.upload(bytes.clone()).await.unwrap();
     assert_eq!(
