@@ -147,19 +147,6 @@ pub async fn check_spf(
     result.unwrap_or(AuthResult::TempError)
 }
 
-/// Returns the client's forward-confirmed PTR name, or `None` if none is found before `deadline`.
-pub async fn verified_client_name(
-    dns: &TokioResolver,
-    client: IpAddr,
-    deadline: Instant,
-) -> Option<String> {
-    let names =
-        timeout_at(deadline, spf::confirmed_names(dns, client.to_canonical())).await.ok()?;
-    // The client controls its PTR records, which can contain any bytes.
-    let is_host_char = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    names.into_iter().find(|name| name.bytes().all(is_host_char))
-}
-
 /// Runs the SPF, DKIM, DMARC and ARC checks. A check that has not finished at `deadline` yields a
 /// temporary error, which ARC counts as a failure.
 ///

@@ -21,6 +21,7 @@ pub mod notices;
 mod partner_tls;
 pub mod queue;
 mod rate_limit;
+mod reverse_dns;
 mod rule_changes;
 mod sent_ids;
 mod srs_key;

@@ -246,6 +246,30 @@ async fn reverse_name_scores_only_if_dns_denies_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn filter_uses_the_reverse_name_that_was_found_at_rcpt() {
+    let site = Site::start().await;
+    for (mode, host) in [("exists", 31), ("confirmed", 32)] {
+        let client = [192, 0, 2, host];
+        site.server.set(key::SMTP_REVERSE_DNS, &format!("{mode:?}")).await;
+        site.server.dns.sending_server(&format!("{mode}.sender.test"), client);
+        let mut smtp = Client::connect_proxied(site.mx, client).await;
+        smtp.reply().await;
+        smtp.expect("EHLO out.sender.test", 250).await;
+        smtp.expect("MAIL FROM:<a@good.test>", 250).await;
+        smtp.expect(&format!("RCPT TO:<{ANNA}>"), 250).await;
+        site.server.dns.remove(&format!("{host}.2.0.192.in-addr.arpa"));
+        smtp.expect("DATA", 354).await;
+        let date = "Date: Thu, 24 Dec 2026 10:00:00 +0000";
+        let text =
+            format!("From: a@good.test\r\n{date}\r\nMessage-ID: <{mode}@x.test>\r\n\r\nHello");
+        smtp.expect(&format!("{text}\r\n."), 250).await;
+    }
+    for stored in site.server.wait_for_inbox("anna", 2).await {
+        assert!(!stored.contains("no-reverse-name"), "{stored}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_suspicious_strangers_are_greylisted_and_pools_get_through() {
     let site = Site::start().await;
     let server = &site.server;

@@ -220,7 +220,7 @@ impl<N: SpfResolver> SpfEvaluator<'_, N> {
 }
 
 /// Returns the client's forward-confirmed PTR names. A name whose lookup fails is not confirmed.
-pub(super) async fn confirmed_names<N: SpfResolver>(resolver: &N, client: IpAddr) -> Vec<String> {
+async fn confirmed_names<N: SpfResolver>(resolver: &N, client: IpAddr) -> Vec<String> {
     let mut names = Vec::new();
     let all = resolver.lookup_ptr(client).await.unwrap_or_default();
     for name in all.into_iter().take(MAX_HOSTS) {

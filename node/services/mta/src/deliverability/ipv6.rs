@@ -7,10 +7,12 @@ use parking_lot::Mutex;
 use posthouse_cache::Cache;
 use posthouse_filter::{
     addresses::is_public,
-    sender_auth::{AuthResult, check_spf, verified_client_name},
+    sender_auth::{AuthResult, check_spf},
 };
 use posthouse_net::dns::Resolver;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
+
+use crate::reverse_dns::confirmed_name;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const CACHE_TTL: Duration = Duration::from_mins(5);
@@ -36,7 +38,7 @@ pub async fn check_identity(
         (Instant::now() + CHECK_TIMEOUT, UnconfirmedIdentity::ReverseName(address));
     // A private address is translated to one that this node does not know.
     let Some(dns) = resolver.first().filter(|_| is_public(address)) else { return Err(unnamed) };
-    if verified_client_name(&dns, address, deadline).await.is_none() {
+    if !matches!(timeout_at(deadline, confirmed_name(resolver, address)).await, Ok(Ok(_))) {
         return Err(unnamed);
     }
     match check_spf(&dns, address, host, domain, deadline).await {

@@ -2,9 +2,8 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use posthouse_directory::{key, name};
-use posthouse_net::dns::{DnsLookup, NextHops, Resolver, host_name};
+use posthouse_net::dns::NextHops;
 use posthouse_smtp_proto::{Address, Reply};
 use tokio::time::timeout;
 
@@ -12,13 +11,12 @@ use super::Mta;
 use crate::{
     mailboxes::is_local,
     partner_tls::PartnerPolicy,
+    reverse_dns::{ReverseDnsError, ReverseName, confirmed_name},
     transaction::{Peer, Transaction},
 };
 
 /// The timeout for the DNS lookups of one check.
 const DNS_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum number of PTR names that are resolved for one client.
-const MAX_PTR_NAMES: usize = 10;
 
 impl Mta {
     /// Returns the time for which the greeting to a client of the MX listener is delayed.
@@ -106,41 +104,17 @@ impl Mta {
         let resolver = &dns.for_client(client);
         let check = async {
             match mode.as_str() {
-                "confirmed" => confirmed_name(resolver, client).await.map(drop),
-                _ => ptr_names(resolver, client).await.map(drop),
+                "confirmed" => confirmed_name(resolver, client).await.map(ReverseName::Confirmed),
+                _ => ReverseName::claimed(resolver, client).await,
             }
         };
-        timeout(DNS_TIMEOUT, check).await.unwrap_or(Err(Reply::ReverseDnsUnavailable))
+        let result = timeout(DNS_TIMEOUT, check).await.unwrap_or(Err(ReverseDnsError::Unavailable));
+        let name = result.map_err(|error| match error {
+            ReverseDnsError::NoName => Reply::NoReverseDns,
+            ReverseDnsError::Mismatch => Reply::ReverseDnsMismatch,
+            ReverseDnsError::Unavailable => Reply::ReverseDnsUnavailable,
+        })?;
+        self.filter.checked_names.record(client, name, self.env.clock.monotonic());
+        Ok(())
     }
-}
-
-async fn ptr_names(resolver: &Resolver, client: IpAddr) -> Result<Vec<String>, Reply> {
-    let records = match resolver.lookup(&Name::from(client).to_ascii(), RecordType::PTR).await {
-        DnsLookup::Records(records) => records,
-        DnsLookup::NoRecords => Vec::new(),
-        DnsLookup::TempError(_) => return Err(Reply::ReverseDnsUnavailable),
-    };
-    let name = |record: &RData| match record {
-        RData::PTR(name) => Some(host_name(&name.0)),
-        _ => None,
-    };
-    let names: Vec<String> = records.iter().filter_map(name).take(MAX_PTR_NAMES).collect();
-    if names.is_empty() { Err(Reply::NoReverseDns) } else { Ok(names) }
-}
-
-/// Returns the first PTR name that resolves to the client's address (RFC 8601 §3).
-pub(super) async fn confirmed_name(resolver: &Resolver, client: IpAddr) -> Result<String, Reply> {
-    let client = client.to_canonical();
-    let names = ptr_names(resolver, client).await?;
-    let kind = if client.is_ipv4() { RecordType::A } else { RecordType::AAAA };
-    let is_client = |record: &RData| record.ip_addr() == Some(client);
-    let mut failure = Reply::ReverseDnsMismatch;
-    for name in names {
-        match resolver.lookup(&name, kind).await {
-            DnsLookup::Records(records) if records.iter().any(is_client) => return Ok(name),
-            DnsLookup::Records(_) | DnsLookup::NoRecords => {}
-            DnsLookup::TempError(_) => failure = Reply::ReverseDnsUnavailable,
-        }
-    }
-    Err(failure)
 }

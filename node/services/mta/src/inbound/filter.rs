@@ -47,6 +47,7 @@ use crate::{
     folder_selector::MAX_AUTHORS,
     mail_flow::{belongs_to, member_addresses, tested_addresses},
     message::log_id,
+    reverse_dns::CheckedNames,
     transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
     unpack::unpack,
 };
@@ -65,6 +66,7 @@ const MAX_INLINE_BYTES: usize = 256 << 10;
 pub(crate) struct FilterState {
     pub(crate) dnsbl: DnsblClient,
     pub(crate) scanners: super::virus_scan::VirusScanners,
+    pub(super) checked_names: CheckedNames,
     pub(super) bayes_tables: BayesTableCache,
     pub(super) trainer: Option<TrainingQueue>,
     pub(super) greylist_writes: greylist::WriteBudget,

@@ -17,7 +17,6 @@ use posthouse_filter::{
     verdict::{FilterAction, FilterResults, Thresholds, Verdict},
 };
 use posthouse_mime::Header;
-use posthouse_smtp_proto::Reply;
 use tokio::time::{Instant, timeout};
 
 use super::{
@@ -26,7 +25,8 @@ use super::{
 };
 use crate::{
     DnsRouter,
-    inbound::{Mta, client_checks::confirmed_name, collected::CollectedMail},
+    inbound::{Mta, collected::CollectedMail},
+    reverse_dns::ReverseDnsError,
 };
 
 /// The timeout for the DNS checks.
@@ -449,10 +449,13 @@ impl InboundCheck {
     async fn client_name(&self) -> ClientName {
         let is_needed = is_public(self.client) || self.external_filter.is_some();
         let Some(dns) = self.dns.as_ref().filter(|_| is_needed) else { return ClientName::Unknown };
-        let resolver = dns.for_client(self.client);
-        match timeout(NAME_TIMEOUT, confirmed_name(&resolver, self.client)).await {
+        let (resolver, now) = (dns.for_client(self.client), self.env.clock.monotonic());
+        let lookup = self.filter.checked_names.confirmed_name(&resolver, self.client, now);
+        match timeout(NAME_TIMEOUT, lookup).await {
             Ok(Ok(name)) => ClientName::Confirmed(name),
-            Ok(Err(Reply::NoReverseDns | Reply::ReverseDnsMismatch)) if is_public(self.client) => {
+            Ok(Err(ReverseDnsError::NoName | ReverseDnsError::Mismatch))
+                if is_public(self.client) =>
+            {
                 ClientName::Missing
             }
             _ => ClientName::Unknown,
