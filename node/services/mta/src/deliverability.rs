@@ -9,6 +9,7 @@ mod ipv6;
 mod pause;
 mod refusal;
 mod reply;
+pub(crate) mod shared_entries;
 mod shared_table;
 
 pub use destination::{Destination, Provider};

@@ -14,10 +14,7 @@ use posthouse_directory::Directory;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{
-    Destination,
-    shared_table::{SharedTable, stored},
-};
+use super::{Destination, shared_entries, shared_table::SharedTable};
 
 const SPACE: &str = "destination pauses";
 /// The first pause of a provider, as Gmail asks for it.
@@ -56,7 +53,7 @@ impl Pause {
 
 /// Returns the destinations that are paused or resuming.
 pub fn pauses(directory: &Directory) -> Vec<Pause> {
-    let mut all: Vec<Pause> = stored(directory, SPACE);
+    let mut all: Vec<Pause> = shared_entries::all(directory, SPACE);
     all.sort_by(|a, b| a.destination.cmp(&b.destination));
     all
 }

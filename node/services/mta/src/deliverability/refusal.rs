@@ -9,10 +9,7 @@ use posthouse_directory::Directory;
 use posthouse_store::SpoolId;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Destination, Provider, RefusalCause,
-    shared_table::{SharedTable, stored},
-};
+use super::{Destination, Provider, RefusalCause, shared_entries, shared_table::SharedTable};
 
 const SPACE: &str = "destination refusals";
 /// The number of distinct messages that must be refused before a record is published.
@@ -106,7 +103,7 @@ impl Refusal {
 /// Returns the current refusals of all nodes, ordered by destination.
 pub fn refusals(directory: &Directory) -> Vec<Refusal> {
     let now = directory.environment().clock.now();
-    let mut all = stored::<Vec<Refusal>>(directory, SPACE).concat();
+    let mut all = shared_entries::all::<Vec<Refusal>>(directory, SPACE).concat();
     all.retain(|refusal| refusal.is_current(now) && !refusal.is_obsolete(directory));
     all.sort_by(|a, b| (&a.destination, a.since).cmp(&(&b.destination, b.since)));
     all

@@ -8,18 +8,17 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Actor, Change, Directory, Feature};
+use posthouse_directory::Directory;
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::{sync::Notify, time::timeout};
+use tokio::sync::Notify;
 
-use super::Destination;
+use super::{Destination, shared_entries};
 
 /// The number of values at which no further hosts are added. Providers and relay hosts always are.
 const MAX_VALUES: usize = 1_000;
 /// Each round of at most `MAX_WRITES` writes is followed by this interval.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_WRITES: usize = 8;
-const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, PartialEq, Eq)]
 struct Unwritten {
@@ -33,12 +32,6 @@ pub(super) struct SharedTable {
     space: &'static str,
     unwritten: Mutex<HashMap<Destination, Unwritten>>,
     changed: Notify,
-}
-
-/// Returns the values of a table that have reached the directory.
-pub(super) fn stored<T: DeserializeOwned>(directory: &Directory, space: &str) -> Vec<T> {
-    let all = directory.ephemerals(space).into_iter();
-    all.filter_map(|(_, json)| serde_json::from_slice(&json).ok()).collect()
 }
 
 fn key(destination: &Destination) -> Vec<u8> {
@@ -63,10 +56,7 @@ impl SharedTable {
         let own = self.unwritten.lock().get(destination).cloned();
         match own.filter(|own| own.expires > self.now()) {
             Some(own) => serde_json::from_slice(&own.value?).ok(),
-            None => {
-                let json = self.directory.ephemeral(self.space, &key(destination))?;
-                serde_json::from_slice(&json).ok()
-            }
+            None => shared_entries::get(&self.directory, self.space, &key(destination)),
         }
     }
 
@@ -121,13 +111,7 @@ impl SharedTable {
 
     /// Returns whether the directory has the change.
     async fn write(&self, destination: &Destination, change: Unwritten) -> bool {
-        if !self.directory.supports(Feature::DestinationStates) {
-            return false;
-        }
-        let Unwritten { value, expires } = change;
-        let (space, key) = (self.space.to_owned(), key(destination));
-        let change = Change::PutEphemeral { space, key, value, expires, only_new: false };
-        let write = self.directory.change(Actor::System("mail queue".to_owned()), change);
-        matches!(timeout(WRITE_TIMEOUT, write).await, Ok(Ok(())))
+        let (key, Unwritten { value, expires }) = (key(destination), change);
+        shared_entries::put(&self.directory, self.space, key, value, expires).await.is_ok()
     }
 }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::{Requirement, RequirementCheck, StatusError};
-use crate::{DnsRouter, inbound::Mta};
+use crate::{DnsRouter, deliverability::shared_entries, inbound::Mta};
 
 /// The ephemeral space with an [`OwnListing`] for each list and address.
 const SPACE: &str = "own listings";
@@ -105,7 +105,7 @@ impl Survey {
 impl Mta {
     /// Returns the listings that the last checks have found.
     pub fn own_listings(&self) -> Vec<OwnListing> {
-        let mut listings = self.status_entries::<OwnListing>(SPACE);
+        let mut listings = shared_entries::all::<OwnListing>(&self.directory, SPACE);
         listings.sort_by_cached_key(OwnListing::key);
         listings
     }
@@ -174,7 +174,7 @@ impl Mta {
         }
         let listed: Vec<OwnListing> = survey.with_answer(Answer::Listed).cloned().collect();
         for listing in listed {
-            let stored = self.status_entry::<OwnListing>(SPACE, &listing.key());
+            let stored = shared_entries::get::<OwnListing>(&self.directory, SPACE, &listing.key());
             if stored.is_none_or(|stored| now.since(stored.confirmed) >= RENEWAL) {
                 self.put_status_entry(SPACE, listing.key(), Some(listing), now.after(LIFETIME))
                     .await?;

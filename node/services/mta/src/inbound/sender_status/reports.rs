@@ -11,7 +11,10 @@ use posthouse_net::dns::Resolver;
 use serde::{Deserialize, Serialize};
 
 use super::StatusError;
-use crate::inbound::{Mta, dns_records::NodeHosts, report_intake::Reporter};
+use crate::{
+    deliverability::shared_entries,
+    inbound::{Mta, dns_records::NodeHosts, report_intake::Reporter},
+};
 
 /// The ephemeral space with the [`LastReport`] of each reporter, kind and local domain.
 const SPACE: &str = "reported problems";
@@ -245,7 +248,7 @@ impl Mta {
     /// Returns the problems that recent reports show. A problem ends when a later report of the
     /// same reporter shows success, or four days after the reporting period.
     pub fn report_problems(&self) -> Vec<ReportProblem> {
-        let last = self.status_entries::<LastReport>(SPACE).into_iter();
+        let last = shared_entries::all::<LastReport>(&self.directory, SPACE).into_iter();
         let mut problems: Vec<_> = last.filter_map(|last| last.problem).collect();
         problems.retain(|problem| self.directory.domain_by_name(&problem.domain).is_some());
         problems.sort_by_cached_key(|problem| (problem.domain.clone(), problem.description()));
@@ -340,7 +343,7 @@ impl Mta {
         };
         let limit = if problem.is_some() { MAX_ENTRIES } else { MAX_QUIET_ENTRIES };
         let last = LastReport { until: report.until, problem };
-        let is_stored = match self.status_entry::<LastReport>(SPACE, &key) {
+        let is_stored = match shared_entries::get::<LastReport>(&self.directory, SPACE, &key) {
             Some(stored) => last.replaces(&stored),
             None => self.directory.ephemerals(SPACE).len() < limit,
         };
