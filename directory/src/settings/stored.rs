@@ -17,7 +17,7 @@ pub(crate) const REPLACED_DEFAULTS: &[(&str, &str)] = &[
     (key::ANTIVIRUS_ENABLED, "false"),
     // Mail was sent without DANE.
     (key::DNS_RESOLVER, "\"unvalidated\""),
-    // Suspicious mail from strangers was not greylisted.
+    // Suspicious mail from unknown senders was not greylisted.
     (key::FILTER_GREYLIST_SCORE, "0"),
     // Logs with addresses had no age limit.
     (key::LOG_RETENTION_DAYS, "0"),

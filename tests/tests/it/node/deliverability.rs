@@ -198,7 +198,7 @@ fn authenticated_reports_and_our_own_listing_are_findings_and_forged_reports_are
 
     let reports = google_reports()?;
     for (_, message) in &reports {
-        send([203, 0, 113, 9], "dmarc@stranger.test", message)?;
+        send([203, 0, 113, 9], "dmarc@external.test", message)?;
     }
     let view = node.json(["deliverability"])?;
     assert_eq!([&view["reports"], &view["listings"]], [&json!([]); 2]);

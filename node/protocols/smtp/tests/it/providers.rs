@@ -247,24 +247,24 @@ async fn relay_host_ends_a_refusal_by_accepting_mail_and_takes_none_with_a_tls_p
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn stranger_tenant_and_recipient_do_not_pause_a_provider() {
+async fn other_host_tenant_and_recipient_do_not_pause_a_provider() {
     let rcpt = &[
         ("popular", "450 4.2.1 the user is receiving mail at a rate"),
         ("tenant", "451 4.3.2 too many concurrent connections per resource forest"),
     ];
     let (site, providers) = with_google(Script { rcpt, ..WELL_BEHAVED }).await;
     let throttling = Script { greeting: THROTTLE, ..WELL_BEHAVED };
-    let _stranger = NextHop::start("127.0.0.3", site.remote_port, throttling).await;
-    // The provider's preferred host is unreachable, so the stranger's own host replies.
-    site.dns.mx("stranger.test", 5, "down.google.com");
+    let _external = NextHop::start("127.0.0.3", site.remote_port, throttling).await;
+    // The provider's preferred host is unreachable, so the domain's own host replies.
+    site.dns.mx("external.test", 5, "down.google.com");
     site.dns.host("down.google.com", "127.0.0.1");
-    site.dns.domain("stranger.test", "127.0.0.3");
+    site.dns.domain("external.test", "127.0.0.3");
     for tenant in ["one", "two"] {
         let host = format!("{tenant}.mail.protection.outlook.com");
         site.dns.mx(&format!("{tenant}.test"), 10, &host);
         site.dns.host(&host, "127.0.0.2");
     }
-    for to in ["a@stranger.test", "popular@gmail.test", "tenant@one.test"] {
+    for to in ["a@external.test", "popular@gmail.test", "tenant@one.test"] {
         submit(&site, to).await;
     }
     deferred(&site, 3).await;
@@ -273,7 +273,7 @@ async fn stranger_tenant_and_recipient_do_not_pause_a_provider() {
     providers.wait(2).await;
     let paused = wait_for_pauses(&site, |all| all.len() == 2).await;
     let paused = Vec::from_iter(paused.iter().map(|pause| pause.destination.to_string()));
-    assert_eq!(paused, ["mx.stranger.test", "one.mail.protection.outlook.com"]);
+    assert_eq!(paused, ["mx.external.test", "one.mail.protection.outlook.com"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

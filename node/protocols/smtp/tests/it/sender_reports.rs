@@ -42,7 +42,7 @@ async fn site() -> TestServer {
     site.dns.host(HOST, IPV4);
     site.dns.host(HOST, IPV6);
     site.dns.sending_server("out.sender.test", [198, 51, 100, 1]);
-    for domain in ["google.com", "microsoft.com", "partner.test", "stranger.test"] {
+    for domain in ["google.com", "microsoft.com", "partner.test", "external.test"] {
         site.dns.text(domain, "v=spf1 ip4:198.51.100.1 -all");
     }
     site
@@ -158,7 +158,7 @@ async fn dmarc_report_raises_a_problem_until_a_later_one_shows_success() {
         ("an earlier period", GOOGLE, dmarc(GOOGLE, OURS, older, &[(IPV6, 30, 0)])),
         ("another reporter", MICROSOFT, dmarc(MICROSOFT, OURS, new, &[(IPV6, 30, 0)])),
         ("other sources", GOOGLE, dmarc(GOOGLE, OURS, new, &[("203.0.113.9", 30, 0)])),
-        ("a forgery", "dmarc@stranger.test", dmarc(GOOGLE, OURS, new, &[(IPV6, 30, 0)])),
+        ("a forgery", "dmarc@external.test", dmarc(GOOGLE, OURS, new, &[(IPV6, 30, 0)])),
     ] {
         send(&site, from, &report).await;
         assert_eq!(descriptions(&site), expected, "{case}");
@@ -183,15 +183,15 @@ async fn forged_and_harmless_reports_raise_no_problem() {
 
     let (recent, old) = (hours_ago(&site, 2), hours_ago(&site, 5 * 24));
     let failing = |contact: &str| dmarc(contact, OURS, recent, &[(IPV4, 0, 1200)]);
-    let (stranger, partner) = ("dmarc@stranger.test", "dmarc@partner.test");
-    let both = format!("{stranger}, {GOOGLE}");
+    let (external, partner) = ("dmarc@external.test", "dmarc@partner.test");
+    let both = format!("{external}, {GOOGLE}");
     let claimed = format!("X-Posthouse-Proven: google.com\r\n{}", failing(GOOGLE));
     for (case, from) in [("not authenticated", GOOGLE), ("two authors", both.as_str())] {
-        send_as(&site, stranger, from, &claimed).await;
+        send_as(&site, external, from, &claimed).await;
         assert_eq!(site.mta.report_problems(), [], "{case}");
     }
     for (case, from, report) in [
-        ("a stranger", stranger, failing(stranger)),
+        ("an unknown sender", external, failing(external)),
         ("another address of a provider", "files@google.com", failing(GOOGLE)),
         ("a partner's user", "pal@partner.test", failing(partner)),
         ("in another's name", partner, failing(GOOGLE)),

@@ -50,7 +50,7 @@ struct Mail<'a> {
     rest: &'a str,
 }
 
-/// An authenticated message from a stranger, which scores nothing.
+/// An authenticated message from an unknown sender, which scores nothing.
 const ORDINARY: Mail<'static> = Mail {
     client: CLEAN,
     helo: "out.sender.test",
@@ -270,7 +270,7 @@ async fn filter_uses_the_reverse_name_that_was_found_at_rcpt() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_suspicious_strangers_are_greylisted_and_pools_get_through() {
+async fn only_suspicious_unknown_senders_are_greylisted_and_pools_get_through() {
     let site = Site::start().await;
     let server = &site.server;
     server.set(key::SMTP_TRUSTED_NETWORKS, "\"198.51.100.25\"").await;
@@ -302,7 +302,7 @@ async fn only_suspicious_strangers_are_greylisted_and_pools_get_through() {
         ("both", nameless, Deferred),
         ("a device", Mail { client: PRIVATE, ..suspicious }, Accepted),
         ("a gateway", Mail { client: GATEWAY, rest: &relayed, ..UNPROVEN }, Accepted),
-        ("an authenticated stranger", Mail { rest: FALSE_LINK, ..ORDINARY }, Deferred),
+        ("an authenticated unknown sender", Mail { rest: FALSE_LINK, ..ORDINARY }, Deferred),
         ("allowed", Mail { from: "friend@good.test", rest: FALSE_LINK, ..ORDINARY }, Accepted),
         ("a report", Mail { to: "mail-reports@example.test", rest: &tls, ..nameless }, Accepted),
         ("a bounce", Mail { sender: "", rest: &genuine, ..nameless }, Accepted),

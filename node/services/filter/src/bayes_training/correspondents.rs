@@ -1,5 +1,5 @@
 //! Records the recipients of the mail in users' Sent folders as correspondents, so that a company's
-//! customers are not strangers after a migration.
+//! customers are not unknown senders after a migration.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 

@@ -159,7 +159,7 @@ mod tests {
             ("mx-ha02.web.de", Some(Provider::Gmx)),
             ("mx00.emig.gmx.net", Some(Provider::Gmx)),
             ("mx.myweb.de", None),
-            ("google.com.stranger.test", None),
+            ("google.com.external.test", None),
         ] {
             assert_eq!(Provider::of_host(host), expected, "{host}");
         }

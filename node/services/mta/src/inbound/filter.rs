@@ -130,7 +130,7 @@ struct FilterResult {
     /// The message without the attachments that were removed, if there are any.
     modified: Option<Vec<u8>>,
     /// The sender, if the message can be greylisted.
-    greylist_source: Option<greylist::Stranger>,
+    greylist_source: Option<greylist::UnknownSender>,
 }
 
 impl FilterResult {
@@ -173,8 +173,8 @@ impl Mta {
         // A message that is deferred because no scanner was available has no verdict to record.
         let is_decided = rejection.is_none() || result.verdict.action == FilterAction::Reject;
         let is_greylisted = match &result.greylist_source {
-            Some(stranger) if rejection.is_none() && !self.is_exempt_client(mail.peer.address) => {
-                self.is_greylisted(stranger, &result.verdict, transaction).await
+            Some(sender) if rejection.is_none() && !self.is_exempt_client(mail.peer.address) => {
+                self.is_greylisted(sender, &result.verdict, transaction).await
             }
             _ => false,
         };

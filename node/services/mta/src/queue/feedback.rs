@@ -16,7 +16,7 @@ use super::{
 use crate::deliverability::{Destination, Refusal, ReplyClass, Throttle, Wait};
 
 /// Returns the author's domain if the message originated here. Only then does a refusal of its
-/// authentication say something about our records, because a stranger can write any `From`.
+/// authentication say something about our records, because anybody can write any `From`.
 pub(super) fn own_domain(directory: &Directory, message: &[u8], is_post: bool) -> Option<String> {
     let header = Header::parse(message);
     let host = header.addresses("From").find_map(|author| author.host)?.to_ascii_lowercase();

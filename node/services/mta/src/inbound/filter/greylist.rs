@@ -40,7 +40,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_WRITES_PER_MINUTE: u32 = 60;
 
 /// A sender who is not an authenticated correspondent.
-pub(super) struct Stranger {
+pub(super) struct UnknownSender {
     source: Source,
     client: IpAddr,
     /// The `From` addresses and the envelope sender.
@@ -48,7 +48,7 @@ pub(super) struct Stranger {
     authenticated_domain: Option<String>,
 }
 
-impl Stranger {
+impl UnknownSender {
     pub(super) fn new(
         client: IpAddr,
         client_name: Option<&str>,
@@ -126,14 +126,14 @@ impl Mta {
     /// Returns whether a message is to be deferred. It never is unless its retry can be recognised.
     pub(super) async fn is_greylisted(
         &self,
-        stranger: &Stranger,
+        unknown: &UnknownSender,
         verdict: &Verdict,
         transaction: &Transaction,
     ) -> bool {
-        if !self.is_suspicious(verdict) || self.is_expected(stranger, transaction).await {
+        if !self.is_suspicious(verdict) || self.is_expected(unknown, transaction).await {
             return false;
         }
-        let source = &stranger.source;
+        let source = &unknown.source;
         // Some bulk senders change the local part with each attempt, and would never be accepted.
         let domain = transaction.sender().map_or("", |address| address.domain());
         let pass = source.key(&[domain]);
@@ -169,13 +169,13 @@ impl Mta {
     }
 
     /// Returns whether the recipients want the message whatever its score.
-    async fn is_expected(&self, stranger: &Stranger, transaction: &Transaction) -> bool {
+    async fn is_expected(&self, unknown: &UnknownSender, transaction: &Transaction) -> bool {
         let is_service = |to: &Recipient| {
             let local = to.address.local();
             name::is_role(local) || local.eq_ignore_ascii_case(REPORT_LOCAL_PART)
         };
         let is_wanted = transaction.recipients.iter().all(is_service)
-            || self.is_allowed_by_recipient(stranger, transaction).await;
+            || self.is_allowed_by_recipient(unknown, transaction).await;
         is_wanted || self.is_bounce_of_own_mail(transaction).await
     }
 
@@ -183,13 +183,13 @@ impl Mta {
     /// A user's list that cannot be read may allow the sender.
     async fn is_allowed_by_recipient(
         &self,
-        stranger: &Stranger,
+        unknown: &UnknownSender,
         transaction: &Transaction,
     ) -> bool {
         let who = SenderIdentity {
-            client: stranger.client,
-            addresses: &stranger.addresses,
-            authenticated_domain: stranger.authenticated_domain.as_deref(),
+            client: unknown.client,
+            addresses: &unknown.addresses,
+            authenticated_domain: unknown.authenticated_domain.as_deref(),
         };
         let is_allowed_in_domain = self.recipient_domains(transaction).iter().any(|(id, _)| {
             let list = resolved_sender_list(&self.directory, id.0);

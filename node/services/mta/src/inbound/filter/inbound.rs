@@ -264,7 +264,7 @@ impl InboundCheck {
         let (verdict, fields) = self.combined_verdict(checked, &opinions);
         let train_as_spam =
             is_certain_spam(&reputation, &sender, self.hit_spam_trap, verdict.action);
-        // A failure of DNS must not turn a correspondent into a stranger.
+        // A failure of DNS must not turn a correspondent into an unknown sender.
         let is_undecided =
             [sender.spf.outcome, sender.dmarc.outcome].contains(&AuthResult::TempError);
         let may_be_known =
@@ -272,7 +272,12 @@ impl InboundCheck {
         // A gateway would retry even spam, and a printer on the local network may never retry.
         let may_be_delayed = self.is_direct && is_public(client) && !may_be_known;
         let greylist_source = may_be_delayed.then(|| {
-            greylist::Stranger::new(client, client_name.confirmed(), &sender, self.authors.clone())
+            greylist::UnknownSender::new(
+                client,
+                client_name.confirmed(),
+                &sender,
+                self.authors.clone(),
+            )
         });
         FilterResult {
             verdict,
