@@ -163,7 +163,7 @@ Example, with two nodes of which the first is lost:
         confirm: ConfirmOptions,
     },
     /// Skip a log entry that no replica can apply, and restart the nodes that have a replica.
-    /// `posthouse status` shows the group and the index.
+    /// `posthouse alert list` shows the group and the index.
     SkipEntry {
         /// Number of the store, or 0 for the configuration database.
         group: u64,

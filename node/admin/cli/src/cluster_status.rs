@@ -6,19 +6,24 @@ use posthouse_api_types::{
     ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore,
 };
 
+pub(super) use super::units::format_size;
 use super::{
     format_utc,
+    layout::hanging,
     output::{sanitized, table},
+    units::format_duration,
 };
 
 /// The placeholder for a value that no node reported.
 const UNKNOWN: &str = "?";
-const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
 /// Renders the complete status report.
 pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     let mut lines = header_lines(status);
+    let warnings = status.warnings.iter().flat_map(|text| hanging("  ! ", text)).collect();
+    push_section(&mut lines, "Needs attention", warnings);
     push_section(&mut lines, "", table(&node_rows(status)));
+    push_section(&mut lines, "", table(&node_detail_rows(status)));
     push_section(&mut lines, "", stores(status));
     if status.nodes.iter().filter(|node| is_member(node)).count() > 1 {
         push_section(
@@ -31,18 +36,16 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     let moves = status.moves.iter().map(|one| {
         let share = format_progress(one.bytes_done, one.bytes);
         format!(
-            "  {}: store {} → {}, {share}{}",
+            "{}: store {} → {}, {share}{}",
             one.name,
             one.from,
             one.to,
             problem_suffix(&one.problem)
         )
     });
-    push_section(&mut lines, "Mailbox moves", moves.collect());
-    let planned = status.planned.iter().map(|one| format!("  {} ({})", one.action, one.reason));
-    push_section(&mut lines, "Planned automatic actions", planned.collect());
-    let warnings = status.warnings.iter().map(|text| format!("  ! {text}")).collect();
-    push_section(&mut lines, "Needs attention", warnings);
+    push_section(&mut lines, "Mailbox moves", indented(moves));
+    let planned = status.planned.iter().map(|one| format!("{} ({})", one.action, one.reason));
+    push_section(&mut lines, "Planned automatic actions", indented(planned));
     lines.into_iter().map(|line| sanitized(&line)).collect()
 }
 
@@ -52,21 +55,6 @@ pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
     let mut rows = vec![to_strings(&heading)];
     rows.extend(status.stores.iter().map(|store| store_row(status, store)));
     table(&rows)
-}
-
-/// Formats a number of bytes with a binary unit.
-pub(super) fn format_size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let mut value = bytes as f64;
-    let mut unit = UNITS[0];
-    for next in &UNITS[1..] {
-        if value < 1024.0 {
-            break;
-        }
-        value /= 1024.0;
-        unit = next;
-    }
-    if unit == UNITS[0] { format!("{bytes} B") } else { format!("{value:.1} {unit}") }
 }
 
 fn to_strings(cells: &[&str]) -> Vec<String> {
@@ -82,6 +70,10 @@ fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>) {
         lines.push(title.to_owned());
     }
     lines.extend(body);
+}
+
+fn indented(sentences: impl Iterator<Item = String>) -> Vec<String> {
+    sentences.flat_map(|text| hanging("  ", &text)).collect()
 }
 
 fn is_member(node: &ClusterNode) -> bool {
@@ -123,65 +115,47 @@ fn header_lines(status: &ClusterStatus) -> Vec<String> {
         false if is_elsewhere => "quorum in an unreachable site",
         false => "NO QUORUM",
     };
-    let mut lines = vec![
-        format!("Cluster {}, seen from node {} ({host})", status.name, status.this_node),
-        format!(
-            "Configuration database: {leader}, voters {}, learners {}, {majority}, level {}",
-            format_node_ids(&group.voters),
-            format_node_ids(&group.learners),
-            group.level
-        ),
-        if status.settings_writable {
-            "Settings: writable".to_owned()
-        } else {
-            format!("Settings: READ-ONLY: {}", status.read_only_reason)
-        },
-    ];
+    let mut lines =
+        vec![format!("Cluster {}, seen from node {} ({host})", status.name, status.this_node)];
+    let (voters, learners) = (format_node_ids(&group.voters), format_node_ids(&group.learners));
+    let level = group.level;
+    let database =
+        format!("{majority}, {leader}, voters {voters}, learners {learners}, level {level}");
+    lines.extend(hanging("Configuration database: ", &database));
+    let settings = match status.settings_writable {
+        true => "writable".to_owned(),
+        false => format!("READ-ONLY: {}", status.read_only_reason),
+    };
+    lines.extend(hanging("Settings: ", &settings));
     if status.nodes.iter().filter(|node| is_member(node)).count() == 2 {
         lines.push("Failover: automatic failover after a crash needs a third node".to_owned());
     }
     let authority = &status.authority;
     if !authority.fingerprint.is_empty() {
-        lines.push(format!(
-            "CA: SHA-256 {}, {} days left",
-            authority.fingerprint,
-            format_optional(authority.days)
-        ));
+        let days = format_optional(authority.days);
+        lines.push(format!("CA: SHA-256 {}", authority.fingerprint));
+        lines.push(format!("    {days} days left"));
     }
     if !authority.next_fingerprint.is_empty() {
-        lines.push(format!(
-            "    is being replaced by {}; nodes still without a new certificate: {}",
+        let rotation = format!(
+            "is being replaced by {}; nodes still without a new certificate: {}",
             authority.next_fingerprint,
             format_node_ids(&authority.waiting_for)
-        ));
+        );
+        lines.extend(hanging("    ", &rotation));
     }
     lines
 }
 
 fn node_rows(status: &ClusterStatus) -> Vec<Vec<String>> {
-    let heading = [
-        "NODE",
-        "HOST",
-        "SITE",
-        "STATE",
-        "VERSION",
-        "LEVEL",
-        "CERTIFICATE",
-        "CLOCK",
-        "DISK FREE",
-        "UPTIME",
-        "LAG",
-        "LEADS",
-        "HOLDS",
-    ];
-    let mut rows = vec![to_strings(&heading)];
+    let mut rows = vec![to_strings(&["NODE", "HOST", "SITE", "STATE", "UPTIME", "DISK FREE"])];
     rows.extend(status.nodes.iter().map(node_row));
     rows
 }
 
 fn node_row(node: &ClusterNode) -> Vec<String> {
+    let mut row = vec![node.id.to_string(), node.host.clone(), node.site.clone()];
     if !is_member(node) {
-        let mut row = vec![node.id.to_string(), node.host.clone(), node.site.clone()];
         row.push("removed".to_owned());
         return row;
     }
@@ -195,38 +169,33 @@ fn node_row(node: &ClusterNode) -> Vec<String> {
         (Some(free), None) => format_size(free),
         _ => UNKNOWN.to_owned(),
     };
-    let unit = |value: Option<String>, unit: &str| {
-        value.map_or_else(|| UNKNOWN.to_owned(), |value| format!("{value} {unit}"))
-    };
-    vec![
-        node.id.to_string(),
-        node.host.clone(),
-        node.site.clone(),
-        state.to_owned(),
-        node.version.clone(),
-        node.level.to_string(),
-        unit(node.certificate_days.map(|days| days.to_string()), "days"),
-        unit(node.clock_difference_ms.map(|difference| format!("{difference:+}")), "ms"),
-        disk,
-        node.uptime.map_or_else(|| UNKNOWN.to_owned(), format_uptime),
-        match node.domain_last_change {
-            Some(at) => {
-                format!("{}, current as of {}", format_optional(node.domain_lag), format_utc(at))
-            }
-            None => format_optional(node.domain_lag),
-        },
-        format_node_ids(&node.stores_led),
-        format_node_ids(&node.stores_held),
-    ]
+    row.extend([state.to_owned(), format_optional(node.uptime.map(format_duration)), disk]);
+    row
 }
 
-fn format_uptime(seconds: u64) -> String {
-    match seconds {
-        0..60 => format!("{seconds} s"),
-        60..3_600 => format!("{} min", seconds / 60),
-        3_600..SECONDS_PER_DAY => format!("{} h", seconds / 3_600),
-        _ => format!("{} d", seconds / SECONDS_PER_DAY),
-    }
+/// The columns that would make the table of nodes wider than a terminal.
+fn node_detail_rows(status: &ClusterStatus) -> Vec<Vec<String>> {
+    let heading = ["NODE", "VERSION", "LEVEL", "CERTIFICATE", "CLOCK", "LEADS", "HOLDS", "LAG"];
+    let mut rows = vec![to_strings(&heading)];
+    rows.extend(status.nodes.iter().filter(|node| is_member(node)).map(node_detail_row));
+    rows
+}
+
+fn node_detail_row(node: &ClusterNode) -> Vec<String> {
+    let lag = format_optional(node.domain_lag);
+    vec![
+        node.id.to_string(),
+        node.version.clone(),
+        node.level.to_string(),
+        format_optional(node.certificate_days.map(|days| format!("{days} days"))),
+        format_optional(node.clock_difference_ms.map(|difference| format!("{difference:+} ms"))),
+        format_node_ids(&node.stores_led),
+        format_node_ids(&node.stores_held),
+        match node.domain_last_change {
+            Some(at) => format!("{lag}, current as of {}", format_utc(at)),
+            None => lag,
+        },
+    ]
 }
 
 fn store_row(status: &ClusterStatus, store: &ClusterStore) -> Vec<String> {
@@ -313,13 +282,12 @@ fn link(status: &ClusterStatus, from: u64, to: u64) -> String {
 fn failure_impact_lines(status: &ClusterStatus) -> Vec<String> {
     let affected =
         status.nodes.iter().filter(|node| is_member(node) && !node.what_if_lost.is_empty());
-    let lost = affected.map(|node| format!("  {} ({}): {}", node.id, node.host, node.what_if_lost));
+    let lost = affected.map(|node| format!("{} ({}): {}", node.id, node.host, node.what_if_lost));
     let with_problems =
         status.nodes.iter().filter(|node| is_member(node) && !node.problem.is_empty());
     let with_problems =
         with_problems.filter(|node| !status.unreachable_sites.nodes.contains(&node.id));
-    lost.chain(with_problems.map(|node| format!("  ! node {}: {}", node.id, node.problem)))
-        .collect()
+    indented(lost.chain(with_problems.map(|node| format!("! node {}: {}", node.id, node.problem))))
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ mod cluster_operation;
 mod cluster_status;
 mod collection;
 mod command;
+mod config;
 mod connections;
 mod contacts;
 mod credentials;
@@ -65,6 +66,7 @@ mod input_file;
 mod internet_calendars;
 mod jobs;
 mod journaling;
+mod layout;
 mod leavers;
 mod log;
 mod lookup;
@@ -128,6 +130,7 @@ use posthouse_datadir::client::AdminClient;
 pub use self::{
     backup_target::TARGET_HELP,
     command::{ApiCommand, dispatch},
+    config::{Changed, apply_unattended},
     output::sanitize_char,
     source_preview::source_preview_lines,
     target::Target,

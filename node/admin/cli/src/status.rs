@@ -1,74 +1,69 @@
-//! `posthouse status`: the status of the node.
+//! `posthouse status`: the state of the server on one screen.
+
+mod findings;
+mod parts;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
 
 use anyhow::Result;
-use posthouse_api_types::Status;
-use serde_json::{Value, json};
+use posthouse_api_types::{ClusterStatus, MailStatistics, SourceView, Status};
+use serde::de::DeserializeOwned;
 
-use super::{CliSession, cluster_status::format_size, output::field_lines};
+use super::CliSession;
+
+/// The lines of a standard terminal, less one for the next prompt.
+const MAX_LINES: usize = 23;
+/// The width of the column of labels.
+const MARGIN: usize = 13;
+/// The width of the text beside the labels.
+const TEXT_COLUMNS: usize = crate::layout::COLUMNS - MARGIN;
+/// The timeout of an additional request. The cluster status waits up to 3 seconds for a leader.
+const DETAIL_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The response to an additional request, or the reason why there is none.
+type Detail<T> = Result<T, String>;
+
+/// Everything that the screen shows.
+struct Overview {
+    status: Status,
+    cluster: Detail<ClusterStatus>,
+    sources: Detail<Vec<SourceView>>,
+    today: Detail<MailStatistics>,
+}
 
 pub(super) async fn status(session: &CliSession) -> Result<()> {
-    let mut status = session.get_as::<Status>("status").await?;
+    // This request goes first and alone, so that a wrong token is presented only once.
+    let status = session.get_as::<Status>("status").await?;
     if session.json {
         return session.print_object(&status.json);
     }
-    status.json["disk_free"] = json!(status.disk_free.map(format_size));
-    for line in status_lines(status.json) {
+    let (cluster, sources, today) = tokio::join!(
+        detail(session, "cluster"),
+        detail(session, "sources"),
+        detail(session, "messages/statistics?by=day&days=1"),
+    );
+    for line in screen(&Overview { status: status.body, cluster, sources, today }) {
         say!("{line}");
     }
     Ok(())
 }
 
-/// Renders the status with the problems and open go-live tasks first, and the Raft counters last.
-fn status_lines(mut status: Value) -> Vec<String> {
-    let mut problems = status["problems"].take();
-    if problems.as_array().is_none_or(Vec::is_empty) {
-        problems = json!("none");
+/// Requests a detail. The status is needed most during an outage, so this never fails the command.
+async fn detail<T: DeserializeOwned>(session: &CliSession, path: &str) -> Detail<T> {
+    match tokio::time::timeout(DETAIL_TIMEOUT, session.get_as::<T>(path)).await {
+        Ok(Ok(response)) => Ok(response.body),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!("no response in {} seconds", DETAIL_TIMEOUT.as_secs())),
     }
-    let groups = status["groups"].take();
-    let checklist = status["checklist"].take();
-    let open_tasks: Vec<Value> = checklist
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|item| item["state"] != "done")
-        .map(|item| json!({ "task": item["task"], "state": item["state"] }))
-        .collect();
-    let sections = [
-        json!({ "problems": problems }),
-        json!({ "go_live_checklist": open_tasks }),
-        status,
-        json!({ "raft_groups": groups }),
-    ];
-    sections.iter().flat_map(|section| field_lines(section, 0)).collect()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn problems_come_first_and_raft_counters_last() {
-        let status = json!({
-            "groups": [{ "term": 7 }], "host": "n1", "problems": [{ "message": "disk full" }],
-        });
-        assert_eq!(
-            status_lines(status),
-            ["problems:", "  message: disk full", "", "host: n1", "raft_groups:", "  term: 7", ""]
-        );
-    }
-
-    #[test]
-    fn only_open_go_live_tasks_are_listed() {
-        let checklist = json!([
-            { "task": "Add users", "state": "done" }, { "task": "Run a backup", "state": "open" },
-        ]);
-        let text = status_lines(json!({ "problems": [], "checklist": checklist })).join("\n");
-        assert!(text.starts_with("problems: none\ngo_live_checklist:\n"), "{text}");
-        assert!(text.contains("task: Run a backup") && !text.contains("Add users"), "{text}");
-    }
-
-    #[test]
-    fn absence_of_problems_is_stated() {
-        assert_eq!(status_lines(json!({ "problems": [] })), ["problems: none"]);
-    }
+/// Renders the screen. The other parts have a bounded height, and the findings get the rest.
+fn screen(overview: &Overview) -> Vec<String> {
+    let parts = parts::lines(overview);
+    let mut lines = findings::lines(overview, MAX_LINES - 1 - parts.len());
+    lines.push(String::new());
+    lines.extend(parts);
+    lines
 }

@@ -7,6 +7,14 @@ use jiff::{
 };
 pub use posthouse_api_types::format_utc;
 
+use crate::units::format_duration;
+
+/// Formats the time `at` relative to `now`. Both are in milliseconds since the Unix epoch.
+pub(crate) fn format_age(at: u64, now: u64) -> String {
+    let distance = format_duration(at.abs_diff(now) / 1000);
+    if at > now { format!("in {distance}") } else { format!("{distance} ago") }
+}
+
 /// Parses an absolute time. Without an offset, it is in the system's time zone.
 pub(crate) fn parse_instant(text: &str) -> Result<Timestamp, &'static str> {
     let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();

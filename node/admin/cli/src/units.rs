@@ -1,6 +1,8 @@
-//! Parses sizes and durations with units, such as `5GB` and `2h`.
+//! Parses and formats sizes and durations with units, such as `5GB` and `2h`.
 //!
 //! As in the admin console, sizes are binary: 1 KB is 1,024 bytes.
+
+use std::fmt::Display;
 
 use anyhow::{Result, anyhow};
 use serde_json::{Value, json};
@@ -98,6 +100,11 @@ impl Unit {
         value.filter(|value| *value <= self.max).ok_or_else(too_large)
     }
 
+    /// Formats a number of this unit.
+    fn format(self, number: u64) -> String {
+        format_count(number, self.name.trim_end_matches('s'), self.name)
+    }
+
     /// Parses the value of an option. The unit's maximum must fit in 32 bits.
     fn parse_u32(self, text: &str) -> Result<u32, String> {
         u32::try_from(self.parse(text)?).map_err(|error| error.to_string())
@@ -131,6 +138,56 @@ pub(super) fn parse_hours(text: &str) -> Result<u32, String> {
 
 pub(super) fn parse_days(text: &str) -> Result<u32, String> {
     DAYS.parse_u32(text)
+}
+
+/// Formats a number of bytes with a binary unit.
+pub(super) fn format_size(bytes: u64) -> String {
+    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+    let mut value = bytes as f64;
+    let mut unit = UNITS[0];
+    for next in &UNITS[1..] {
+        if value < 1024.0 {
+            break;
+        }
+        value /= 1024.0;
+        unit = next;
+    }
+    if unit == UNITS[0] { format!("{bytes} B") } else { format!("{value:.1} {unit}") }
+}
+
+/// Formats a number with the singular or the plural of a noun.
+pub(super) fn format_count<N>(number: N, one: &str, many: &str) -> String
+where
+    N: Display + PartialEq + From<u8>,
+{
+    format!("{number} {}", if number == N::from(1_u8) { one } else { many })
+}
+
+/// Formats an age or uptime in one unit, rounded down.
+pub(super) fn format_duration(seconds: u64) -> String {
+    let unit = match seconds {
+        0..120 => SECONDS,
+        120..7_200 => MINUTES,
+        7_200..172_800 => HOURS,
+        _ => DAYS,
+    };
+    unit.format(seconds / unit.scale)
+}
+
+/// Formats the value of the field or setting `name`, if it is a number and the name ends with a
+/// unit. A duration is exact, in the largest unit that divides it.
+pub(super) fn format_value(name: &str, value: &Value) -> Option<String> {
+    let (unit, number) = (Unit::of(&format!("_{name}"))?, value.as_u64()?);
+    if unit.name == BYTES.name {
+        return Some(format_size(number));
+    }
+    if unit.name == BYTES_PER_SECOND.name {
+        return Some(format!("{}/s", format_size(number)));
+    }
+    let seconds = number.checked_mul(unit.scale)?;
+    let divides = |larger: &Unit| seconds > 0 && seconds.is_multiple_of(larger.scale);
+    let largest = [DAYS, HOURS, MINUTES].into_iter().find(divides).unwrap_or(unit);
+    Some(largest.format(seconds / largest.scale))
 }
 
 #[cfg(test)]
@@ -198,6 +255,50 @@ mod tests {
         assert_eq!(parse_minutes("1d"), Ok(1440));
         assert_eq!(parse_hours("2d"), Ok(48));
         assert_eq!(parse_days("48h"), Ok(2));
+    }
+
+    #[test]
+    fn sizes_use_binary_units() {
+        for (bytes, text) in [
+            (0, "0 B"),
+            (1023, "1023 B"),
+            (1536, "1.5 KiB"),
+            (5 << 30, "5.0 GiB"),
+            (u64::MAX, "16777216.0 TiB"),
+        ] {
+            assert_eq!(format_size(bytes), text);
+        }
+    }
+
+    #[test]
+    fn ages_are_rounded_down_to_one_unit() {
+        for (seconds, text) in [
+            (1, "1 second"),
+            (119, "119 seconds"),
+            (7_199, "119 minutes"),
+            (172_799, "47 hours"),
+            (172_800, "2 days"),
+        ] {
+            assert_eq!(format_duration(seconds), text);
+        }
+    }
+
+    #[test]
+    fn formatted_values_have_a_unit_and_can_be_entered_again() {
+        for (name, number, text) in [
+            ("quota_bytes", 5_u64 << 30, "5.0 GiB"),
+            ("cluster.move_bytes_per_second", 20 << 20, "20.0 MiB/s"),
+            ("auth.lockout.seconds", 90, "90 seconds"),
+            ("auth.lockout.seconds", 3_600, "1 hour"),
+            ("queue.lifetime_hours", 120, "5 days"),
+            ("every_minutes", 0, "0 minutes"),
+        ] {
+            assert_eq!(format_value(name, &json!(number)).as_deref(), Some(text));
+            assert_eq!(parse_value(name, text).unwrap(), json!(number), "{text}");
+        }
+        assert_eq!(format_value("bytes", &json!(1536)).as_deref(), Some("1.5 KiB"));
+        assert_eq!(format_value("holidays", &json!(3)), None);
+        assert_eq!(format_value("quota_bytes", &Value::Null), None);
     }
 
     proptest! {

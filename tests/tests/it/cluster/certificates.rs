@@ -52,7 +52,10 @@ fn run_ok(cluster: &TestCluster, number: usize, args: &[&str]) -> Result<String>
 fn check_client_host_name(cluster: &TestCluster, ca_path: &Path) -> Result<()> {
     const NAME: &str = "post.example.test";
     let node = cluster.node(2);
-    let has_finding = || anyhow::Ok(run_ok(cluster, 2, &["status"])?.contains("client host name"));
+    let has_finding = || {
+        let problems = node.json(["status"])?["problems"].to_string();
+        anyhow::Ok(problems.contains("client host name"))
+    };
     let over_http = |path: &str| {
         let url = format!("http://{}{path}", node.port("http"));
         let output = Command::new("curl").args(["--silent", "--include", &url]).output()?;

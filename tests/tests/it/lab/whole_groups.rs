@@ -50,7 +50,7 @@ fn recipients(node: &TestNode, name: &str) -> Result<Vec<String>> {
 }
 
 fn findings(node: &TestNode) -> Result<String> {
-    Ok(output_to_string(&node.command(["status"])?))
+    Ok(node.json(["status"])?["problems"].to_string())
 }
 
 fn group(name: &str, members: &[&str]) -> AdminOp {

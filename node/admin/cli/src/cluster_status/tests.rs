@@ -77,12 +77,12 @@ fn status_shows_leaders_lag_and_connectivity() {
     let text = lines(&two_nodes()).join("\n");
     for wanted in [
         "Cluster example.test, seen from node 1 (n1.example.test)",
-        "Configuration database: led by node 1, voters 1, learners 2, quorum OK, level 2",
+        "Configuration database: quorum OK, led by node 1, voters 1, learners 2, level 2",
         "Settings: writable",
         "89 days",
         "-3 ms",
         "5.0 GiB",
-        "2 h",
+        "2 hours",
         "1, 2 [learner, 40 %, 12 behind, 3 bodies missing] (target: 2)",
         "1.5 KiB",
         "north (independent branch)",
@@ -116,6 +116,7 @@ fn status_highlights_unreachable_and_removed_nodes() {
     ] {
         assert!(text.contains(wanted), "{wanted} is missing in:\n{text}");
     }
+    assert!(text.find("Needs attention") < text.find("NODE"), "{text}");
     assert!(!text.contains("Round-trip times"), "one node has nobody to reach");
 }
 
@@ -141,19 +142,6 @@ fn status_without_leader_shows_last_change_of_each_replica() {
         "1 [unreachable], 2 [learner, current as of 2023-11-14T22:14:20Z]",
     ] {
         assert!(text.contains(wanted), "{wanted} is missing in:\n{text}");
-    }
-}
-
-#[test]
-fn sizes_use_binary_units() {
-    for (bytes, text) in [
-        (0, "0 B"),
-        (1023, "1023 B"),
-        (1536, "1.5 KiB"),
-        (5 << 30, "5.0 GiB"),
-        (u64::MAX, "16777216.0 TiB"),
-    ] {
-        assert_eq!(format_size(bytes), text);
     }
 }
 

@@ -21,6 +21,7 @@ const MIRROR: &str = "systemd-run --quiet --unit=mirror systemd-socket-activate 
 const PROXY: &str = "systemd-run --quiet --unit=proxy systemd-socket-activate --accept --inetd \
     --listen=127.0.0.1:3128 /bin/sh -c \
     'sed /^.$/q >/var/tmp/connect; cat /var/tmp/tunnel; sed -n /^.$/q; cat /var/tmp/response'";
+const LIST_FINDINGS: &str = "posthouse status --json";
 /// Only loopback clients can read the metrics without signing in.
 const GET_METRICS: &str = "printf 'GET /metrics HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' \
     | openssl s_client -quiet -ignore_unexpected_eof -connect 127.0.0.1:4040";
@@ -103,7 +104,7 @@ impl Server {
 
 fn mail_is_accepted_and_switch_is_refused_without_clamav(server: &Server) {
     server.assert_reply("no-engine", "first-test-marker", "250");
-    for output in ["posthouse status", "! posthouse antivirus enable"].map(|it| server.shell(it)) {
+    for output in [LIST_FINDINGS, "! posthouse antivirus enable"].map(|it| server.shell(it)) {
         assert!(output.contains("ClamAV is not installed"), "{output}");
         assert!(output.contains("apt install clamav-daemon"), "{output}");
     }
@@ -115,7 +116,7 @@ fn first_download_defers_mail_only_if_the_scanner_is_required(server: &Server) {
     server.0.restore_clamav().unwrap();
     let status = server.wait_for(|status| status["update_error"].is_string());
     assert_eq!((&status["builtin"], server.clamd()), (&"no_signatures".into(), String::new()));
-    let problems = server.shell("posthouse status");
+    let problems = server.shell(LIST_FINDINGS);
     assert!(problems.contains("accepts mail without a virus scan"), "{problems}");
     assert!(problems.contains("limits the rate"), "{problems}");
     server.assert_reply("no-signatures", "first-test-marker", "250");
@@ -199,7 +200,7 @@ fn builtin_scanner_rejects_viruses_and_loses_no_mail_when_clamd_fails() {
     assert_eq!([&status["messages_scanned"], &status["viruses_found"]], [5, 3]);
     assert_eq!([&status["attachments_checked"], &status["failures"]], [9, 2]);
     assert!(status["engine_version"].is_string() && status["checked_at"].is_u64(), "{status}");
-    assert!(!server.shell("posthouse status").contains("virus"));
+    assert!(!server.shell(LIST_FINDINGS).contains("virus"));
     let metrics = server.shell(GET_METRICS);
     for sample in ["posthouse_antivirus_up{} 1", "posthouse_antivirus_signature_age_seconds{} "] {
         assert!(metrics.contains(sample), "{metrics}");
