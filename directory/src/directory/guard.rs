@@ -2,7 +2,7 @@
 //! change is made. Every change by an administrator has an audit entry, so an unchanged audit log
 //! proves that the check still holds.
 
-use std::cell::Cell;
+use std::{cell::Cell, future, pin::pin, task::Poll};
 
 use super::Directory;
 use crate::{Change, ChangeError, ChangeRefusedError, Feature, machine::last_audit_sequence};
@@ -17,6 +17,8 @@ enum State {
 
 tokio::task_local! {
     static STATE: Cell<State>;
+    /// In a rehearsal, whether the work has reached its first change.
+    static HAS_REACHED_CHANGE: Cell<bool>;
 }
 
 /// A point in the history of the configuration.
@@ -34,6 +36,23 @@ impl ChangeGuard {
             (STATE.with(Cell::get) != State::Overtaken).then_some(result)
         };
         STATE.scope(Cell::new(self.0), guarded).await
+    }
+
+    /// Runs `work` up to its first change, which is not proposed, and returns `None` if it gets that
+    /// far. The work is dropped there and sees no error, so it cannot fall back on another way to
+    /// make the change. Other effects, and the tasks that it spawns, are not held back.
+    pub async fn rehearse<T>(work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        let watched = future::poll_fn(move |context| match work.as_mut().poll(context) {
+            _ if HAS_REACHED_CHANGE.with(Cell::get) => Poll::Ready(None),
+            poll => poll.map(Some),
+        });
+        HAS_REACHED_CHANGE.scope(Cell::new(false), watched).await
+    }
+
+    /// Returns whether the current task runs within [`Self::rehearse`].
+    pub fn is_rehearsal() -> bool {
+        HAS_REACHED_CHANGE.try_with(|_| ()).is_ok()
     }
 }
 
@@ -64,6 +83,9 @@ pub(super) async fn guarded<T, F: Future<Output = Result<T, ChangeError>>>(
     change: Change,
     submit: impl FnOnce(Change) -> F,
 ) -> Result<T, ChangeError> {
+    if HAS_REACHED_CHANGE.try_with(|has_reached| has_reached.set(true)).is_ok() {
+        return future::pending().await;
+    }
     let last = match STATE.try_with(Cell::get) {
         Ok(State::Armed(last)) => last,
         Ok(State::Overtaken) => return Err(ChangeRefusedError::ConcurrentModification.into()),
