@@ -1,5 +1,7 @@
 //! The backup target of a plan: its secret, the connection to it, and the repository on it.
 
+mod stored_secrets;
+
 use std::sync::Arc;
 
 use posthouse_remote_storage::{RemoteStorage, StorageLocation};
