@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{API_TOKEN_PREFIX, ApiTokenError, Step};
+use posthouse_auth::{API_TOKEN_PREFIX, ApiTokenError, Identity, Step};
 use posthouse_directory::{Rights, key};
 use posthouse_http::{Peer, login::audit_actor};
 use zeroize::Zeroizing;
@@ -19,6 +19,16 @@ use crate::{
     Caller, HttpContext, Operation, Permission, Problem, admin_factor, api, caller::session_token,
     csrf, help_desk,
 };
+
+/// Marks a request that the node makes to itself for a caller whom it has authenticated. It is an
+/// extension, so no header or body can set it.
+#[derive(Clone)]
+pub(crate) enum InProcess {
+    /// The request changes nothing, and runs with the rights that the caller had at the start.
+    Authenticated(Caller),
+    /// The request has the caller's credentials, which must still be valid.
+    Revalidate(Caller),
+}
 
 /// Authenticates and authorises a request before its handler runs. An operation that is not
 /// declared is rejected.
@@ -54,12 +64,7 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
             )
         })?;
     let permission = operation.need;
-    // Check the origin before any password, because browsers resend Basic credentials on requests
-    // that other sites trigger.
-    if credentials(request, "bearer").is_none() {
-        csrf::check_same_origin(&request.method, &request.uri, &request.headers)?;
-    }
-    let caller = authenticate(context, request).await?;
+    let caller = identify(context, request).await?;
     let account = caller.as_ref().and_then(|caller| caller.account.as_ref());
     if let (Some(peer), Some(account)) = (request.extensions.get::<Peer>(), account) {
         peer.mark_authenticated(account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));
@@ -103,6 +108,22 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         context.auth.touch_session(token, peer.address());
     }
     Ok(Some(caller))
+}
+
+async fn identify(context: &HttpContext, request: &Parts) -> Result<Option<Caller>, Problem> {
+    match request.extensions.get::<InProcess>() {
+        Some(InProcess::Authenticated(caller)) => return Ok(Some(caller.clone())),
+        Some(InProcess::Revalidate(Caller { basic_login: Some(identity), .. })) => {
+            return revalidate_basic(context, request, identity).map(Some);
+        }
+        // A token or a session is checked without a slow hash.
+        Some(InProcess::Revalidate(_)) => {}
+        None if credentials(request, "bearer").is_some() => {}
+        // Check the origin before any password, because browsers resend Basic credentials on
+        // requests that other sites trigger.
+        None => csrf::check_same_origin(&request.method, &request.uri, &request.headers)?,
+    }
+    authenticate(context, request).await
 }
 
 /// Returns the error for a new credential after a login that may have used the previous password.
@@ -177,15 +198,35 @@ async fn authenticate_basic(
     // Invalid Base64 is rejected and recorded like any other malformed message.
     let message = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
     match exchange.step(&message).await {
-        Step::Done { identity, .. } => {
-            let is_app_password = identity.credential().is_some();
-            let caller = Caller::from_identity(context, identity, peer, headers);
-            let rights = if is_app_password { Rights::None } else { caller.rights };
-            Ok(Caller { rights, uses_app_password: is_app_password, ..caller })
-        }
+        Step::Done { identity, .. } => Ok(basic_caller(context, identity, peer, headers)),
         Step::Failed(reason) => Err(refused(reason)),
         Step::Challenge(_) => Err(Problem::unauthenticated()),
     }
+}
+
+fn revalidate_basic(
+    context: &HttpContext,
+    request: &Parts,
+    identity: &Identity,
+) -> Result<Caller, Problem> {
+    require_current_configuration(context)?;
+    let peer = request.extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
+    let identity = context.auth.revalidate(identity.clone(), &peer.origin());
+    let identity = identity.map_err(|_| Problem::unauthenticated())?;
+    Ok(basic_caller(context, identity, &peer, &request.headers))
+}
+
+fn basic_caller(
+    context: &HttpContext,
+    identity: Identity,
+    peer: &Peer,
+    headers: &HeaderMap,
+) -> Caller {
+    let uses_app_password = identity.credential().is_some();
+    let basic_login = Some(Arc::new(identity.clone()));
+    let caller = Caller::from_identity(context, identity, peer, headers);
+    let rights = if uses_app_password { Rights::None } else { caller.rights };
+    Caller { rights, uses_app_password, basic_login, ..caller }
 }
 
 /// Returns the credentials in the `Authorization` header if it uses `scheme`, ignoring case.

@@ -19,6 +19,8 @@ mod client_certificates;
 mod clock;
 mod cluster;
 mod collection;
+mod config;
+mod config_history;
 mod connections;
 mod contacts;
 mod credentials;

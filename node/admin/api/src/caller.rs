@@ -89,6 +89,8 @@ pub struct Caller {
     pub(crate) needs_second_factor: bool,
     /// The rights for repairs, while an outage keeps the caller from setting up a second factor.
     pub(crate) repair_rights: Rights,
+    /// The login with Basic credentials, which a long request checks again without the password.
+    pub(crate) basic_login: Option<Arc<Identity>>,
 }
 
 impl Caller {
@@ -108,6 +110,7 @@ impl Caller {
             needs_second_factor: false,
             repair_rights: Rights::None,
             admin_rights_expired: false,
+            basic_login: None,
         }
     }
 
@@ -143,6 +146,7 @@ impl Caller {
             address: Some(address),
             outside_admin_networks: is_outside,
             admin_rights_expired: false,
+            basic_login: None,
         }
     }
 
@@ -169,6 +173,7 @@ impl Caller {
             address: Some(address),
             outside_admin_networks: is_outside,
             admin_rights_expired: false,
+            basic_login: None,
         }
     }
 

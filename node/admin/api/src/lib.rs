@@ -11,6 +11,7 @@ mod admin_factor;
 mod admin_networks;
 mod api;
 mod caller;
+mod configuration;
 mod context;
 mod cookie;
 mod csrf;
@@ -42,6 +43,12 @@ pub use web_ui::with_web_ui;
 #[doc(hidden)]
 pub mod stored {
     pub use posthouse_api_types::Template;
+}
+
+/// The operations behind the configuration file, which are exported only for the tests.
+#[doc(hidden)]
+pub mod in_process {
+    pub use crate::configuration::{Operations, model, rehearsal::REHEARSED};
 }
 
 use std::sync::Arc;

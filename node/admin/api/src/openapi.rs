@@ -10,7 +10,11 @@ use crate::{Problem, api::schema_limits, operations};
     info(
         title = "Posthouse administration",
         description = "The API that the admin console, webmail and the command line use. Errors \
-            are problem documents (RFC 9457).",
+            are problem documents (RFC 9457).\n\n\
+            A change with the header `If-Match` fails with status 412 unless the header has the \
+            `ETag` that reading the object, or else its list, returns now. A POST request that is \
+            repeated within 15 minutes with the same `Idempotency-Key` header and body does not \
+            run again. It gets the first response, or status 409 if that is no longer known.",
         license(name = "AGPL-3.0-or-later", identifier = "AGPL-3.0-or-later"),
     ),
     servers((url = "/api/v1")),
@@ -18,9 +22,14 @@ use crate::{Problem, api::schema_limits, operations};
 )]
 struct Preamble;
 
-/// Returns the OpenAPI document as JSON. Every operation states its required permission (`x-need`)
-/// and its error format.
+/// Returns the OpenAPI document as JSON.
 pub fn openapi() -> String {
+    serde_json::to_string_pretty(&document()).unwrap_or_default() + "\n"
+}
+
+/// Builds the OpenAPI document. Every operation states its required permission (`x-need`) and its
+/// error format.
+pub(crate) fn document() -> Value {
     let mut document = document_from_types();
     let problem = json!({
         "description": "The request failed. The problem document gives the cause and the remedy.",
@@ -32,7 +41,7 @@ pub fn openapi() -> String {
         entry["responses"]["default"] = problem.clone();
     }
     schema_limits::add(&mut document);
-    serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"
+    document
 }
 
 fn document_from_types() -> Value {

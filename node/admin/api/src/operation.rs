@@ -19,7 +19,7 @@ use utoipa::{
     openapi::OpenApi,
 };
 
-use crate::{HttpContext, Permission, Problem};
+use crate::{HttpContext, Permission, Problem, configuration::rehearsal};
 
 /// The paths at which a signed-in caller creates a credential.
 const CREDENTIAL_PATHS: &[&str] = &[
@@ -138,7 +138,7 @@ impl Handler<(), Arc<HttpContext>> for ErasedHandler {
     type Future = BoxFuture<'static, Response>;
 
     fn call(self, request: Request, context: Arc<HttpContext>) -> Self::Future {
-        self.0(request, context)
+        rehearsal::substitute(&request).unwrap_or(self).0(request, context)
     }
 }
 

@@ -20,7 +20,7 @@ struct Document {
 }
 
 static DOCUMENT: LazyLock<Document> = LazyLock::new(|| {
-    let mut document: Value = serde_json::from_str(&crate::openapi()).unwrap_or_default();
+    let mut document = crate::openapi::document();
     let bodies = |operation: &&'static Operation| {
         let (item, method) = (&document["paths"][operation.path], operation.method.to_lowercase());
         let schema = |body: &str| {

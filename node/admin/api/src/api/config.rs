@@ -1,0 +1,86 @@
+//! Exports, compares and applies the configuration as one file.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::request::Parts};
+use posthouse_api_macros::operation;
+use posthouse_config::{
+    MAX_FILE_BYTES,
+    api::{ConfigExport, ConfigInput, ConfigOutcome, ConfigPlan},
+};
+use serde_json::Value;
+
+use crate::{
+    HttpContext, Input, Problem,
+    configuration::{Operations, Turn, model},
+};
+
+/// JSON escapes every quote and line break of the file.
+const MAX_REQUEST_BYTES: usize = 2 * MAX_FILE_BYTES;
+/// How much larger than other content of its size a parsed file is.
+const PARSED_FACTOR: usize = 4;
+
+/// Waits for the memory to work on the file.
+async fn accept(input: Result<Input<ConfigInput>, Problem>) -> Result<ConfigInput, Problem> {
+    match input {
+        Ok(Input(input)) => {
+            posthouse_memory::charge(input.text.len() * PARSED_FACTOR).await;
+            Ok(input)
+        }
+        // The JSON parser quotes a value of the wrong type, such as a password of digits.
+        Err(problem) if problem.message.contains(": secrets") => Err(Problem::invalid(
+            "secrets",
+            "the secrets must be an object whose values are strings",
+        )),
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Returns the configuration as a TOML file. Secrets appear only as references.
+#[operation(GET "/config", Read, tag = "config")]
+async fn export_config(
+    State(context): State<Arc<HttpContext>>,
+    _turn: Turn,
+    parts: Parts,
+) -> Result<Json<ConfigExport>, Problem> {
+    let operations = Operations::for_request(context, &parts);
+    Ok(Json(ConfigExport { text: model().export(&operations).await? }))
+}
+
+/// Returns the JSON Schema of the configuration file, for editors.
+#[operation(GET "/config/schema", SeeAccounts, tag = "config",
+    responses((status = 200, description = "JSON Schema")))]
+async fn config_schema() -> Json<Value> {
+    Json(model().json_schema())
+}
+
+/// Validates a configuration file and lists the changes that applying it would make. It changes
+/// nothing. Secrets are compared only for a caller who could set them.
+#[operation(POST "/config/plan", SeeAccounts, max_body = MAX_REQUEST_BYTES, tag = "config",
+    request_body = ConfigInput)]
+async fn plan_config(
+    State(context): State<Arc<HttpContext>>,
+    _turn: Turn,
+    parts: Parts,
+    input: Result<Input<ConfigInput>, Problem>,
+) -> Result<Json<ConfigPlan>, Problem> {
+    let input = accept(input).await?;
+    let operations = Operations::for_request(context, &parts);
+    Ok(Json(model().plan(&operations, &input).await?))
+}
+
+/// Applies a configuration file through the single operations, each with its own permission and
+/// audit entry. A long plan takes several requests: repeat this one with `next_plan` as its `plan`.
+/// It fails with status 412 if `plan` is stale.
+#[operation(POST "/config/apply", ChangeAccounts, max_body = MAX_REQUEST_BYTES, tag = "config",
+    request_body = ConfigInput)]
+async fn apply_config(
+    State(context): State<Arc<HttpContext>>,
+    _turn: Turn,
+    parts: Parts,
+    input: Result<Input<ConfigInput>, Problem>,
+) -> Result<Json<ConfigOutcome>, Problem> {
+    let input = accept(input).await?;
+    let operations = Operations::for_request(context, &parts);
+    Ok(Json(model().apply(&operations, &input).await?))
+}
