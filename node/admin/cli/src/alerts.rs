@@ -3,8 +3,8 @@
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use posthouse_alerts::api::{
-    AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertSeverity,
-    AlertSilenceInput, AlertSilenceView,
+    AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertEventKind,
+    AlertSeverity, AlertSilenceInput, AlertSilenceView,
 };
 use posthouse_api_types::AlertView;
 use serde_json::json;
@@ -31,6 +31,7 @@ const CHANNEL_COLUMNS: &[TableColumn<AlertChannelView>] = &[
     ("KIND", |channel| json!(channel.kind)),
     ("MIN SEVERITY", |channel| json!(channel.min_severity)),
     ("ADDRESSES", |channel| json!(channel.addresses)),
+    ("EVENTS", |channel| json!(describe_events(channel))),
     ("ENABLED", |channel| json!(!channel.disabled)),
     ("LAST ATTEMPT", |channel| json!(channel.last_result.as_ref().map(|last| format_utc(last.at)))),
     ("ACCEPTED", |channel| json!(channel.last_result.as_ref().map(|last| last.accepted))),
@@ -84,6 +85,42 @@ pub struct ChannelOptions {
     /// Read the URL of a webhook or heartbeat from standard input.
     #[arg(long)]
     url_stdin: bool,
+    /// The events that a JSON webhook receives, separated by commas: account.created,
+    /// account.disabled, account.enabled, account.removed, role.changed, permission.changed,
+    /// backup.succeeded, backup.failed. Or all, or none, which is the default.
+    #[arg(long, value_name = "EVENTS", value_parser = parse_events)]
+    events: Option<EventList>,
+    /// Read the signing secret of a JSON webhook from standard input, after the URL. A new channel
+    /// otherwise gets a generated one.
+    #[arg(long)]
+    signing_secret_stdin: bool,
+}
+
+#[derive(Clone, Debug)]
+struct EventList(Vec<AlertEventKind>);
+
+fn parse_events(text: &str) -> Result<EventList, String> {
+    let parse = |name: &str| {
+        serde_json::from_value::<AlertEventKind>(json!(name.trim()))
+            .map_err(|error| error.to_string().replace("variant", "event"))
+    };
+    match text {
+        "all" => Ok(EventList(AlertEventKind::ALL.to_vec())),
+        "none" => Ok(EventList(Vec::new())),
+        _ => text.split(',').map(parse).collect::<Result<_, _>>().map(EventList),
+    }
+}
+
+fn describe_events(channel: &AlertChannelView) -> String {
+    let kinds = match channel.events.len() {
+        0 => return String::new(),
+        count if count == AlertEventKind::ALL.len() => "all".to_owned(),
+        count => format!("{count} of {}", AlertEventKind::ALL.len()),
+    };
+    match channel.waiting_events {
+        0 => kinds,
+        waiting => format!("{kinds}, {waiting} waiting"),
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -93,7 +130,8 @@ pub enum ChannelCommand {
     /// Add a channel. The URL of a webhook or heartbeat is a secret, so it is prompted for.
     #[command(after_help = "Examples:\n  posthouse alert channel add on-call --kind mail --to \
                             oncall@example.net\n  posthouse alert channel add operations --kind \
-                            teams --min-severity critical")]
+                            teams --min-severity critical\n  posthouse alert channel add \
+                            inventory --kind json --events account.created,account.removed")]
     Add {
         /// A unique name.
         name: String,
@@ -115,6 +153,14 @@ pub enum ChannelCommand {
     },
     /// Send a test message, and report whether the receiving server accepted it.
     Test {
+        /// Name or id of the channel.
+        channel: String,
+        /// Send a signed event to a JSON webhook instead of an alert.
+        #[arg(long)]
+        event: bool,
+    },
+    /// Replace the signing secret of a JSON webhook with a generated one, and show it once.
+    ReplaceSecret {
         /// Name or id of the channel.
         channel: String,
     },
@@ -171,18 +217,35 @@ async fn channel(session: &CliSession, command: ChannelCommand) -> Result<()> {
         }
         ChannelCommand::Add { name, kind, options } => add(session, name, kind, options).await,
         ChannelCommand::Set { channel, options, enabled } => {
-            let AlertChannelView { id, name, kind, min_severity, addresses, disabled, .. } =
-                find(session, &channel).await?;
+            let AlertChannelView {
+                id, name, kind, min_severity, addresses, disabled, events, ..
+            } = find(session, &channel).await?;
             let disabled = enabled.map_or(disabled, |enabled| !enabled);
-            let input =
-                AlertChannelInput { name, kind, min_severity, addresses, url: None, disabled };
+            let (url, signing_secret) = (None, None);
+            let input = AlertChannelInput {
+                name,
+                kind,
+                min_severity,
+                addresses,
+                url,
+                disabled,
+                events,
+                signing_secret,
+            };
             let path = format!("alerts/channels/{id}");
             session.client.use_list_version(&path);
             let saved = session.put_as::<AlertChannelView>(&path, &options.apply(input)?).await?;
-            session.print_success("The channel was changed.", &saved.json)
+            session.print_success(&with_secret("The channel was changed.", &saved), &saved.json)
         }
-        ChannelCommand::Test { channel } => {
-            let path = format!("alerts/channels/{}/test", find(session, &channel).await?.id);
+        ChannelCommand::ReplaceSecret { channel } => {
+            let id = find(session, &channel).await?.id;
+            let path = format!("alerts/channels/{id}/signing-secret");
+            let saved = session.post_as::<AlertChannelView>(&path, &json!({})).await?;
+            session.print_success(&with_secret("The secret was replaced.", &saved), &saved.json)
+        }
+        ChannelCommand::Test { channel, event } => {
+            let test = if event { "test-event" } else { "test" };
+            let path = format!("alerts/channels/{}/{test}", find(session, &channel).await?.id);
             let result = session.post_as::<AlertDeliveryResult>(&path, &json!({})).await?;
             if result.accepted || session.json {
                 let text = "The test was accepted. Check that it arrives.";
@@ -211,9 +274,16 @@ async fn add(
         KindArgument::Json => AlertChannelKind::Json,
         KindArgument::Heartbeat => AlertChannelKind::Heartbeat,
     };
-    let (min_severity, addresses) = (AlertSeverity::default(), Vec::new());
-    let input =
-        AlertChannelInput { name, kind, min_severity, addresses, url: None, disabled: false };
+    let input = AlertChannelInput {
+        name,
+        kind,
+        min_severity: AlertSeverity::default(),
+        addresses: Vec::new(),
+        url: None,
+        disabled: false,
+        events: Vec::new(),
+        signing_secret: None,
+    };
     let mut input = options.apply(input)?;
     if kind != AlertChannelKind::Mail && input.url.is_none() {
         let url = rpassword::prompt_password("URL: ");
@@ -222,7 +292,15 @@ async fn add(
     }
     let created = session.post_as::<AlertChannelView>("alerts/channels", &input).await?;
     let text = "The channel was added. Test it with posthouse alert channel test.";
-    session.print_success(text, &created.json)
+    session.print_success(&with_secret(text, &created), &created.json)
+}
+
+/// Appends the signing secret to a message if the server has just generated it.
+fn with_secret(text: &str, channel: &AlertChannelView) -> String {
+    match &channel.new_signing_secret {
+        Some(secret) => format!("{text}\nSigning secret, shown only once: {}", sanitized(secret)),
+        None => text.to_owned(),
+    }
 }
 
 impl ChannelOptions {
@@ -238,6 +316,14 @@ impl ChannelOptions {
         };
         if self.url_stdin {
             input.url = Some(password(&input.name, true)?);
+        }
+        if self.signing_secret_stdin {
+            let secret = password(&input.name, true)?;
+            ensure!(!secret.trim().is_empty(), "standard input contains no signing secret");
+            input.signing_secret = Some(secret);
+        }
+        if let Some(EventList(events)) = self.events {
+            input.events = events;
         }
         Ok(input)
     }

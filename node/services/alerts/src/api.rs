@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 pub use crate::{
     ChannelKind as AlertChannelKind, DeliveryResult as AlertDeliveryResult,
-    Severity as AlertSeverity,
+    EventKind as AlertEventKind, Severity as AlertSeverity,
 };
 
 /// A destination for alerts or heartbeats. Its URL is a secret and is never returned.
@@ -24,6 +24,18 @@ pub struct AlertChannelView {
     pub addresses: Vec<String>,
     /// Whether the channel is disabled.
     pub disabled: bool,
+    /// The events that a JSON webhook receives.
+    #[serde(default)]
+    pub events: Vec<AlertEventKind>,
+    /// The number of events that the receiver has not accepted yet.
+    #[serde(default)]
+    pub waiting_events: u64,
+    /// Whether the requests are signed.
+    #[serde(default)]
+    pub signed: bool,
+    /// The signing secret, only in the response to the request that generated it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_signing_secret: Option<String>,
     /// Whether this is the built-in channel, which can be changed and disabled but not removed.
     pub built_in: bool,
     /// The result of the last attempt on any node; null if there was none in the last 30 days.
@@ -49,6 +61,12 @@ pub struct AlertChannelInput {
     /// Whether the channel is disabled.
     #[serde(default)]
     pub disabled: bool,
+    /// The events that a JSON webhook receives, from now on.
+    #[serde(default)]
+    pub events: Vec<AlertEventKind>,
+    /// The secret with which a JSON webhook's requests are signed: `whsec_`, then 24 to 64 random
+    /// bytes in Base64. If it is omitted, the stored one is kept, or one is generated.
+    pub signing_secret: Option<String>,
 }
 
 /// A silence, which suppresses matching alerts until it expires.

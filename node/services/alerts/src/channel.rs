@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{Finding, Severity};
+use crate::{EventKind, Finding, Severity};
 
 /// How a channel delivers alerts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -40,6 +40,12 @@ pub struct Channel {
     pub sealed_url: Vec<u8>,
     #[serde(default)]
     pub disabled: bool,
+    /// The events that a JSON webhook receives. The directory reads this field and the next.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<EventKind>,
+    /// The secret of a [`crate::SigningKey`], encrypted by the vault; empty if nothing is signed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sealed_signing_secret: Vec<u8>,
 }
 
 impl Document for Channel {
@@ -52,6 +58,8 @@ impl Channel {
     pub const BUILT_IN: Uuid = Uuid::nil();
     /// The context under which the vault encrypts [`Self::sealed_url`].
     pub const SECRET_CONTEXT: &'static str = "alert_channel.url";
+    /// The context under which the vault encrypts [`Self::sealed_signing_secret`].
+    pub const SIGNING_CONTEXT: &'static str = "alert_channel.signing_secret";
 
     pub(crate) fn built_in() -> Self {
         Self {
@@ -61,6 +69,8 @@ impl Channel {
             addresses: Vec::new(),
             sealed_url: Vec::new(),
             disabled: false,
+            events: Vec::new(),
+            sealed_signing_secret: Vec::new(),
         }
     }
 
@@ -89,11 +99,25 @@ impl Channel {
             key: format!("{id}/{}/", address.map_or("", String::as_str)),
             address: address.cloned(),
             channel: self.clone(),
+            event_queue: None,
         };
         match self.addresses.is_empty() {
             true => vec![destination(None)],
             false => self.addresses.iter().map(Some).map(destination).collect(),
         }
+    }
+
+    /// Returns the destination of the channel's events, which do not hold up its alerts.
+    pub(crate) fn event_destination(&self, id: Uuid) -> Destination {
+        let key = format!("{id}/events/");
+        Destination { key, address: None, channel: self.clone(), event_queue: Some(id) }
+    }
+
+    /// Returns the destinations of alerts and, if the channel subscribes to any, that of events.
+    pub(crate) fn all_destinations(&self, id: Uuid) -> Vec<Destination> {
+        let mut all = self.destinations(id);
+        all.extend((!self.events.is_empty()).then(|| self.event_destination(id)));
+        all
     }
 }
 
@@ -105,6 +129,8 @@ pub(crate) struct Destination {
     pub(crate) key: String,
     pub(crate) address: Option<String>,
     pub(crate) channel: Channel,
+    /// The id of the channel, if the destination receives its events instead of alerts.
+    pub(crate) event_queue: Option<Uuid>,
 }
 
 /// The result of an attempt to send through a channel.

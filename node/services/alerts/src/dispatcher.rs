@@ -58,13 +58,15 @@ impl Dispatcher {
         if !self.has_withdrawn_restart && observation.has_quorum {
             self.has_withdrawn_restart = restart::withdraw(&directory, self.alerts.node()).await;
         }
+        let sends_events =
+            observation.is_leader && observation.has_quorum && !directory.is_on_standby();
         let node_down_delay = Duration::from_secs(directory.integer(key::ALERT_NODE_DOWN));
         self.policy.observe(observation, node_down_delay, &restart::restarting_nodes(&directory));
         while let Some(finished) = self.deliveries.try_join_next_with_id() {
             self.record(finished, uptime);
         }
         self.load_destinations();
-        self.start_due(uptime, public_url);
+        self.start_due(uptime, sends_events, public_url);
         self.flush.try_join_next();
         if self.flush.is_empty() && self.alerts.ledger.has_pending() {
             let ledger = self.alerts.ledger.clone();
@@ -80,7 +82,7 @@ impl Dispatcher {
     fn load_destinations(&mut self) {
         let channels = self.alerts.channels().into_iter().filter(|(_, channel)| !channel.disabled);
         let mut previous = std::mem::take(&mut self.senders);
-        for destination in channels.flat_map(|(id, channel)| channel.destinations(id)) {
+        for destination in channels.flat_map(|(id, channel)| channel.all_destinations(id)) {
             let sender = match previous.remove(&destination.key) {
                 Some(sender) if sender.destination == destination => sender,
                 // The backoff starts again, because the change may have fixed the channel.
@@ -93,10 +95,18 @@ impl Dispatcher {
         }
     }
 
-    fn start_due(&mut self, uptime: Duration, public_url: &str) {
+    fn start_due(&mut self, uptime: Duration, sends_events: bool, public_url: &str) {
         let silences: Vec<_> = self.alerts.silences().into_iter().map(|(_, one)| one).collect();
         for sender in self.senders.values_mut() {
             if sender.running.is_some() || uptime < sender.not_before {
+                continue;
+            }
+            if let Some(id) = sender.destination.event_queue {
+                if sends_events && self.alerts.waiting_events(id) > 0 {
+                    let (alerts, destination) = (self.alerts.clone(), sender.destination.clone());
+                    let delivery = async move { alerts.deliver_events(id, &destination).await };
+                    sender.running = Some(self.deliveries.spawn(delivery).id());
+                }
                 continue;
             }
             let Some(due) = due(&self.alerts, &self.policy, &sender.destination, &silences) else {

@@ -265,10 +265,18 @@ kinds! {
         Warning, Shared, HOUR, &[];
     ALERTS_LOCAL_ONLY: "alerts_local_only", "Alerts reach only local mailboxes", "/alerts",
         Warning, Shared, DAY, &[];
+    EVENTS_DELAYED: "events_delayed", "Events are not delivered", "/alerts",
+        Warning, Shared, AT_ONCE, &[NO_QUORUM];
+    EVENTS_LOST: "events_lost", "Events were lost", "/alerts",
+        Critical, Shared, AT_ONCE, &[];
+    CONFIG_DRIFT: "config_drift", "Configuration differs from the pinned file", "/configuration",
+        Warning, Shared, QUARTER_HOUR, &[];
     NOT_CHECKED: "not_checked", "A check could not run", "/cluster",
         Warning, Local, DAY, LOST_NODE;
     JOB_FAILED: "job_failed", "Background job keeps failing", "/jobs",
         Warning, Local, FIVE_MINUTES, LOST_NODE_OR_DISK;
+    INITIAL_CONFIGURATION_FAILED: "initial_configuration_failed", "Initial configuration failed", "/log",
+        Warning, Local, AT_ONCE, &[];
     LOG_ENTRY_FAILED: "log_entry_failed", "Log entry cannot be applied", "/cluster",
         Critical, Shared, AT_ONCE, &[];
     DEVICE_LOOPING: "device_looping", "Mobile device is in a loop", "/devices",

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use crate::{
-    Channel, ChannelKind, DeliveryResult, Severity, Silence,
+    Channel, ChannelKind, DeliveryResult, Severity, SigningKey, Silence,
     channel::Destination,
     finding::truncate,
     format::Message,
@@ -82,10 +82,10 @@ impl Alerts {
         all
     }
 
-    /// Returns the result of the last attempt on any node. If the channel has several addresses, a
+    /// Returns the result of the last attempt on any node. If the channel has several destinations, a
     /// failure takes precedence.
     pub fn last_result(&self, id: Uuid, channel: &Channel) -> Option<DeliveryResult> {
-        let destinations = channel.destinations(id);
+        let destinations = channel.all_destinations(id);
         let results = destinations.iter().filter_map(|one| self.result_of(one));
         results.max_by_key(|result| (!result.accepted, result.at))
     }
@@ -179,17 +179,28 @@ impl Alerts {
         alerts: &[Alert],
         public_url: &str,
     ) -> Result<(), SendError> {
-        let (at, cluster) = (self.now().0, self.context.directory.cluster_name());
+        let (at, cluster) = (self.now(), self.context.directory.cluster_name());
         let message = Message { cluster: &cluster, host: &self.context.host, public_url, alerts };
         let result = self.send(destination, &message).await;
+        self.record_result(destination, at, &result);
+        result
+    }
+
+    /// Puts the result of an attempt into the ledger, and logs a failure.
+    pub(crate) fn record_result(
+        &self,
+        destination: &Destination,
+        at: Timestamp,
+        result: &Result<(), SendError>,
+    ) -> DeliveryResult {
         let error = result.as_ref().err().map_or("", |it| truncate(&it.reason, MAX_ERROR_LEN));
         if result.is_err() {
             tracing::warn!(target: "warning", channel = destination.channel.name,
                 "cannot send to the alert channel: {error}");
         }
-        let last = DeliveryResult { at, accepted: result.is_ok(), error: error.to_owned() };
+        let last = DeliveryResult { at: at.0, accepted: result.is_ok(), error: error.to_owned() };
         self.ledger.put(format!("result/{}", destination.key), &last);
-        result
+        last
     }
 
     async fn send(
@@ -211,11 +222,37 @@ impl Alerts {
                 None
             }
         };
-        let url =
-            self.context.auth.unseal(Channel::SECRET_CONTEXT, &destination.channel.sealed_url);
-        let url = url.and_then(|url| String::from_utf8(url).ok()).map(Zeroizing::new);
+        self.request(&destination.channel, &self.random_id("msg"), body).await
+    }
+
+    /// Sends the message `id` to the URL of a channel, and signs it if the channel has a secret.
+    pub(crate) async fn request(
+        &self,
+        channel: &Channel,
+        id: &str,
+        body: Option<Value>,
+    ) -> Result<(), SendError> {
+        let url = self.unseal(Channel::SECRET_CONTEXT, &channel.sealed_url);
         let url = url.ok_or("the stored URL cannot be decrypted: enter it again".to_owned())?;
-        webhook::send(&url, body, self.now()).await
+        let key = self.signing_key(channel)?;
+        webhook::send(&url, body, key.as_ref().map(|key| (key, id)), self.now()).await
+    }
+
+    fn signing_key(&self, channel: &Channel) -> Result<Option<SigningKey>, String> {
+        if channel.sealed_signing_secret.is_empty() {
+            return Ok(None);
+        }
+        let secret = self.unseal(Channel::SIGNING_CONTEXT, &channel.sealed_signing_secret);
+        let secret = secret.ok_or("the signing secret cannot be decrypted: replace it")?;
+        Ok(Some(SigningKey::parse(&secret)?))
+    }
+
+    fn unseal(&self, context: &str, sealed: &[u8]) -> Option<Zeroizing<String>> {
+        String::from_utf8(self.context.auth.unseal(context, sealed)?).ok().map(Zeroizing::new)
+    }
+
+    pub(crate) fn random_id(&self, prefix: &str) -> String {
+        format!("{prefix}_{:032x}", self.context.directory.environment().random.u128())
     }
 
     /// Checks that a quorum still writes to disk, which is what a heartbeat vouches for.

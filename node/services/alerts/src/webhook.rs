@@ -10,6 +10,8 @@ use posthouse_net::fetch::{self, FetchError};
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::SigningKey;
+
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_URL_LEN: usize = 2048;
 /// A longer `Retry-After` is shortened, so that a faulty server cannot disable a channel.
@@ -41,11 +43,16 @@ pub fn validate_url(text: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Posts `body` or, if there is none, sends a GET request.
-pub(crate) async fn send(url: &str, body: Option<Value>, now: Timestamp) -> Result<(), SendError> {
+/// Posts `body` or, if there is none, sends a GET request. `signer` has the id of the message.
+pub(crate) async fn send(
+    url: &str,
+    body: Option<Value>,
+    signer: Option<(&SigningKey, &str)>,
+    now: Timestamp,
+) -> Result<(), SendError> {
     let url: Uri = url.parse().map_err(|_| "the stored URL is invalid".to_owned())?;
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let response = match timeout(REQUEST_TIMEOUT, request(&url, body)).await {
+    let response = match timeout(REQUEST_TIMEOUT, request(&url, body, signer, now)).await {
         Ok(Ok(response)) => response,
         // A certificate error names the host.
         Ok(Err(error)) => {
@@ -67,11 +74,22 @@ pub(crate) async fn send(url: &str, body: Option<Value>, now: Timestamp) -> Resu
     Err(SendError { reason, retry_after: retry_after.unwrap_or_default() })
 }
 
-async fn request(url: &Uri, body: Option<Value>) -> Result<Response<Incoming>, FetchError> {
+async fn request(
+    url: &Uri,
+    body: Option<Value>,
+    signer: Option<(&SigningKey, &str)>,
+    now: Timestamp,
+) -> Result<Response<Incoming>, FetchError> {
     let request = match body {
-        Some(body) => Request::post(url)
-            .header(header::CONTENT_TYPE, "application/json")
-            .body(body.to_string())?,
+        Some(body) => {
+            let body = body.to_string();
+            let mut request = Request::post(url).header(header::CONTENT_TYPE, "application/json");
+            let signature = signer.map(|(key, id)| key.headers(id, now, &body));
+            for (name, value) in signature.into_iter().flatten() {
+                request = request.header(name, value);
+            }
+            request.body(body)?
+        }
         None => Request::get(url).body(String::new())?,
     };
     fetch::send(request, "").await

@@ -134,7 +134,8 @@ impl BackupRunner {
             is_finished = work => is_finished,
             () = self.watch(plan, &progress) => false,
         };
-        if is_finished && let Err(error) = self.plans.save_state(plan.id, &state).await {
+        let end = state.backup_end(plan).filter(|_| job == BackupJob::Backup);
+        if is_finished && let Err(error) = self.plans.save_state(plan.id, &state, end).await {
             tracing::warn!(target: "warning", plan = plan.name, %error, "cannot save the result of the backup job");
             // Without a delay, the job would be repeated immediately.
             self.parts.env.clock.sleep(POLL_INTERVAL * 20).await;

@@ -79,8 +79,13 @@ fn smtp_session(mut stream: BufReader<TcpStream>) -> Result<String> {
 
 impl Mock<(String, Value)> {
     fn add_channel(&self, node: &TestNode, name: &str, kind: &str) {
+        self.save_channel(node, name, &["add", name, "--kind", kind]);
+    }
+
+    /// Runs an `alert channel` command with a URL whose path begins with `name`.
+    fn save_channel(&self, node: &TestNode, name: &str, arguments: &[&str]) {
         let mut command = Command::new(server_binary());
-        command.args(["alert", "channel", "add", name, "--kind", kind, "--url-stdin", "--data"]);
+        command.args(["alert", "channel"]).args(arguments).args(["--url-stdin", "--data"]);
         let mut child = command.arg(node.data()).stdin(Stdio::piped()).spawn().unwrap();
         writeln!(child.stdin.take().unwrap(), "http://{}/{name}/{TOKEN}", self.address).unwrap();
         assert!(child.wait().unwrap().success());
@@ -203,6 +208,38 @@ fn lost_node_and_lost_quorum_are_reported_once_and_resolved() {
     for number in 1..=3 {
         assert!(!cluster.node(number).log().contains(TOKEN));
     }
+}
+
+#[test]
+fn refused_event_keeps_its_id_and_place_through_a_failover() {
+    let web = Mock::start(http_session);
+    let mut cluster = TestCluster::start(3).unwrap();
+    let leader = cluster.wait_for_leader(1, 0, |_| true).unwrap();
+    let other = leader % 3 + 1;
+    let add = ["add", "inventory", "--kind", "json", "--events", "account.created"];
+    web.save_channel(cluster.node(other), "moved", &add);
+    let events = |path: &str, count: usize| {
+        wait(TIMEOUT, || {
+            let mut all = web.requests(path);
+            all.retain(|body| body["type"] == "account.created");
+            ensure!(all.len() >= count, "{all:?}");
+            Ok(all)
+        })
+        .unwrap()
+    };
+    run(cluster.node(other), "group add first");
+    let refused = events("moved", 1).remove(0);
+
+    cluster.kill(leader).unwrap();
+    cluster.wait_for_leader(other, 0, |new| new != leader).unwrap();
+    run(cluster.node(other), "group add second");
+    web.save_channel(cluster.node(other), "repaired", &["set", "inventory"]);
+    let accepted = events("repaired", 2);
+    assert_eq!(accepted[0], refused);
+    assert!(accepted[1]["data"]["account"]["name"].as_str().unwrap().starts_with("second@"));
+    expect_entry(cluster.node(other), "alert channel list", |it| {
+        it["name"] == "inventory" && it["waiting_events"] == 0
+    });
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::account::actor_name;
 use posthouse_alerts::{
-    Channel, ChannelKind, Finding, Silence,
+    Channel, ChannelKind, EventKind, Finding, SigningKey, Silence,
     api::{
         AlertChannelInput, AlertChannelView, AlertDeliveryResult, AlertSilenceInput,
         AlertSilenceView,
@@ -13,7 +14,7 @@ use posthouse_alerts::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::AlertView;
-use posthouse_directory::{Change, name, new_id};
+use posthouse_directory::{Change, Feature, name, new_id};
 use posthouse_health::findings::findings_of_cluster;
 use uuid::Uuid;
 
@@ -52,6 +53,10 @@ fn channel_view(context: &HttpContext, (id, channel): (Uuid, Channel)) -> AlertC
         id,
         last_result: context.alerts.last_result(id, &channel),
         built_in: id == Channel::BUILT_IN,
+        waiting_events: context.alerts.waiting_events(id),
+        signed: !channel.sealed_signing_secret.is_empty(),
+        new_signing_secret: None,
+        events: channel.events,
         name: channel.name,
         kind: channel.kind,
         min_severity: channel.min_severity,
@@ -87,7 +92,7 @@ fn validate_addresses(input: &AlertChannelInput) -> Result<Vec<String>, Problem>
 fn sealed_url(
     context: &HttpContext,
     input: &AlertChannelInput,
-    before: Option<Channel>,
+    before: Option<&Channel>,
 ) -> Result<Vec<u8>, Problem> {
     let url = input.url.as_deref().map(str::trim).filter(|url| !url.is_empty());
     match (input.kind, url, before) {
@@ -95,13 +100,50 @@ fn sealed_url(
         (ChannelKind::Mail, Some(_), _) => {
             Err(Problem::invalid("url", "a mail channel has no URL"))
         }
-        (_, Some(url), _) => {
+        (_, Some(url), before) => {
             validate_url(url).map_err(|error| Problem::invalid("url", error))?;
-            Ok(context.auth.seal(Channel::SECRET_CONTEXT, url.as_bytes()))
+            Ok(seal(context, Channel::SECRET_CONTEXT, url, before.map(|it| &it.sealed_url)))
         }
-        (_, None, Some(before)) => Ok(before.sealed_url),
+        (_, None, Some(before)) => Ok(before.sealed_url.clone()),
         (_, None, None) => Err(Problem::invalid("url", "a URL is required")),
     }
+}
+
+fn require_json_webhook(kind: ChannelKind, field: &'static str) -> Result<(), Problem> {
+    match kind {
+        ChannelKind::Json => Ok(()),
+        _ => Err(Problem::invalid(field, "only a JSON webhook has events and a signing secret")),
+    }
+}
+
+/// Gives the channel a new signing secret, and returns it.
+fn generate_secret(context: &HttpContext, channel: &mut Channel) -> String {
+    let secret = SigningKey::generate_secret(&*context.env.random);
+    channel.sealed_signing_secret = context.auth.seal(Channel::SIGNING_CONTEXT, secret.as_bytes());
+    secret
+}
+
+/// Validates and encrypts the signing secret, or returns the stored one if none is given.
+fn sealed_signing_secret(
+    context: &HttpContext,
+    input: &AlertChannelInput,
+    before: Option<&Channel>,
+) -> Result<Vec<u8>, Problem> {
+    let secret = input.signing_secret.as_deref().map(str::trim).filter(|text| !text.is_empty());
+    let Some(secret) = secret else {
+        return Ok(before.map(|before| before.sealed_signing_secret.clone()).unwrap_or_default());
+    };
+    require_json_webhook(input.kind, "signing_secret")?;
+    SigningKey::parse(secret).map_err(|error| Problem::invalid("signing_secret", error))?;
+    Ok(seal(context, Channel::SIGNING_CONTEXT, secret, before.map(|it| &it.sealed_signing_secret)))
+}
+
+/// Encrypts a secret. An unchanged one keeps its ciphertext, so that saving it changes nothing.
+fn seal(context: &HttpContext, purpose: &str, secret: &str, stored: Option<&Vec<u8>>) -> Vec<u8> {
+    let is_same = |sealed: &&Vec<u8>| {
+        context.auth.unseal(purpose, sealed).is_some_and(|plain| plain == secret.as_bytes())
+    };
+    stored.filter(is_same).cloned().unwrap_or_else(|| context.auth.seal(purpose, secret.as_bytes()))
 }
 
 async fn put_channel(
@@ -121,18 +163,29 @@ async fn put_channel(
     if before.as_ref().is_some_and(|before| before.kind != input.kind) {
         return Err(Problem::invalid("kind", "the kind cannot be changed: add another channel"));
     }
-    let channel = Channel {
+    if !input.events.is_empty() {
+        require_json_webhook(input.kind, "events")?;
+    }
+    let mut channel = Channel {
         name,
         kind: input.kind,
         min_severity: input.min_severity,
         addresses: validate_addresses(&input)?,
-        sealed_url: sealed_url(context, &input, before)?,
+        sealed_url: sealed_url(context, &input, before.as_ref())?,
         disabled: input.disabled,
+        events: EventKind::ALL.into_iter().filter(|kind| input.events.contains(kind)).collect(),
+        sealed_signing_secret: sealed_signing_secret(context, &input, before.as_ref())?,
     };
+    // A channel of an earlier release gets its secret with its first events.
+    let is_new = before.is_none() && context.directory.supports(Feature::Events);
+    let needs_secret = channel.kind == ChannelKind::Json
+        && channel.sealed_signing_secret.is_empty()
+        && (is_new || !channel.events.is_empty());
+    let new_signing_secret = needs_secret.then(|| generate_secret(context, &mut channel));
     let state = if channel.disabled { "disabled" } else { "enabled" };
     let text = format!("saved the alert channel {} ({state})", channel.name);
     apply_audited(context, caller, Change::put(id, &channel), text).await?;
-    Ok(Json(channel_view(context, (id, channel))))
+    Ok(Json(AlertChannelView { new_signing_secret, ..channel_view(context, (id, channel)) }))
 }
 
 /// Lists the alert channels, each with the result of its last attempt.
@@ -195,6 +248,36 @@ async fn test_alert_channel(
 ) -> Result<Json<AlertDeliveryResult>, Problem> {
     let channel = find_channel(&context, id)?;
     Ok(Json(context.alerts.test(id, &channel, &context.public_url()).await))
+}
+
+/// Sends a signed event of the type `test` from this node to a JSON webhook, and reports whether
+/// the receiver accepted it.
+#[operation(POST "/alerts/channels/{id}/test-event", Full, without_quorum, tag = "status")]
+async fn send_test_event(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<AlertDeliveryResult>, Problem> {
+    let channel = find_channel(&context, id)?;
+    require_json_webhook(channel.kind, "id")?;
+    let actor = actor_name(&context.directory, &caller.actor);
+    Ok(Json(context.alerts.test_event(id, &channel, &actor).await))
+}
+
+/// Replaces the signing secret of a JSON webhook with a generated one, which only this response
+/// contains.
+#[operation(POST "/alerts/channels/{id}/signing-secret", Full, tag = "status")]
+async fn replace_signing_secret(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<AlertChannelView>, Problem> {
+    let mut channel = find_channel(&context, id)?;
+    require_json_webhook(channel.kind, "id")?;
+    let new_signing_secret = Some(generate_secret(&context, &mut channel));
+    let text = format!("replaced the signing secret of the alert channel {}", channel.name);
+    apply_audited(&context, caller, Change::put(id, &channel), text).await?;
+    Ok(Json(AlertChannelView { new_signing_secret, ..channel_view(&context, (id, channel)) }))
 }
 
 fn silence_view((id, silence): (Uuid, Silence)) -> AlertSilenceView {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Actor, Change};
+use posthouse_directory::{Actor, BackupEnd, Change, Feature};
 use serde::{
     Deserialize, Serialize,
     de::{DeserializeOwned, IgnoredAny},
@@ -74,6 +74,14 @@ impl PlanState {
     /// Returns the report of the last run if that run did not produce a complete restore point.
     pub(super) fn failure(&self) -> Option<&BackupReport> {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
+    }
+
+    /// Describes the last run for the subscribers of events.
+    pub(crate) fn backup_end(&self, plan: &BackupPlan) -> Option<BackupEnd> {
+        let restore_point = self.last.as_ref()?.point.as_ref().map(|point| point.id);
+        let incomplete = || "the restore point is incomplete".to_owned();
+        let error = self.failure().map(|run| run.error.clone().unwrap_or_else(incomplete));
+        Some(BackupEnd { job: plan.name.clone(), restore_point, error })
     }
 
     /// Returns whether damage is known and no backup has run since the last restore test.
@@ -180,12 +188,18 @@ impl BackupPlans {
         self.change(actor(), vec![self.put_change(plan, PROGRESS_KEY, Some(progress))]).await
     }
 
-    /// Saves the state at the end of a job and clears the progress.
-    pub(crate) async fn save_state(&self, plan: Uuid, state: &PlanState) -> Result<()> {
-        let all = vec![
+    /// Saves the state at the end of a job and clears the progress. `end` becomes an event.
+    pub(crate) async fn save_state(
+        &self,
+        plan: Uuid,
+        state: &PlanState,
+        end: Option<BackupEnd>,
+    ) -> Result<()> {
+        let mut all = vec![
             self.put_change(plan, STATE_KEY, Some(state)),
             self.put_change::<()>(plan, PROGRESS_KEY, None),
         ];
+        all.extend(end.filter(|_| self.directory.supports(Feature::Events)).map(Change::EndBackup));
         self.change(actor(), all).await
     }
 

@@ -43,7 +43,7 @@ async fn interrupted_run_keeps_points_usable_and_uploads_nothing_twice() {
             fail_after: Some(cut),
             ..FakeTargetState::default()
         };
-        fixture.plans.save_state(fixture.plan, &state).await.unwrap();
+        fixture.plans.save_state(fixture.plan, &state, None).await.unwrap();
         let report = fixture.try_to_back_up().await;
         let was_interrupted = std::mem::take(&mut fixture.target.0.lock().is_unavailable);
         fixture.target.0.lock().fail_after = None;
@@ -136,7 +136,7 @@ async fn deleted_file_is_reported_and_uploaded_again() {
     for deleted in singles.chain(["lists/", "bodies/", "points/", ""]) {
         let rest = files.clone().into_iter().filter(|file| !file.0.starts_with(deleted)).collect();
         fixture.target.0.lock().files = rest;
-        fixture.plans.save_state(fixture.plan, &state).await.unwrap();
+        fixture.plans.save_state(fixture.plan, &state, None).await.unwrap();
         let is_single = files.contains_key(deleted);
         if is_single {
             let left = saved_items(&fixture.repository(), first).await.len();
