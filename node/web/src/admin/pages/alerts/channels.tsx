@@ -13,6 +13,7 @@ import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { EventFields, type EventKind, NewSecret } from "./events";
 
 type Channel = Schemas["AlertChannelView"];
 type Kind = Schemas["AlertChannelKind"];
@@ -30,6 +31,7 @@ const SEVERITIES: Record<Severity, string> = { warning: t("All alerts"), critica
 
 function receives(channel: Channel): string {
   if (channel.disabled) return t("disabled");
+  if (channel.events?.length) return t("{alerts}, and events (waiting: {waiting})", { alerts: SEVERITIES[channel.min_severity], waiting: channel.waiting_events ?? 0 });
   return channel.kind === "heartbeat" ? t("One request per minute") : SEVERITIES[channel.min_severity];
 }
 
@@ -89,16 +91,22 @@ function ChannelEditor({ before, close }: { before?: Channel; close: () => void 
   const [addresses, setAddresses] = useState(before?.addresses.join("\n") ?? "");
   const [url, setUrl] = useState("");
   const [disabled, setDisabled] = useState(before?.disabled ?? false);
+  const [events, setEvents] = useState<EventKind[]>(before?.events ?? []);
+  const [secret, setSecret] = useState("");
   const save = useMutation({
     mutationFn: () => {
-      const body = { name, kind, min_severity: severity, disabled, ...(kind === "mail" ? { addresses: lines(addresses) } : { url }) };
+      const body = { name, kind, min_severity: severity, disabled, ...(kind === "mail" ? { addresses: lines(addresses) } : { url }), ...(kind === "json" && { events, signing_secret: secret }) };
       return before ? api("put", "/alerts/channels/{id}", { at: { id: before.id }, body, base }) : api("post", "/alerts/channels", { body });
     },
-    onSuccess: async () => {
-      close();
+    onSuccess: async (saved) => {
+      if (!saved.new_signing_secret) close();
       await queries.invalidateQueries();
     },
+    gcTime: 0,
   });
+  if (save.data?.new_signing_secret) {
+    return <Editor title={save.data.name} opened onClose={close} keep><NewSecret value={save.data.new_signing_secret} /></Editor>;
+  }
   const remove = before && !before.built_in && (
     <RemoveButton what={before.name} consequence={t("Nothing more will be sent to this channel.")} onRemoved={close} remove={() => api("delete", "/alerts/channels/{id}", { at: { id: before.id } })} />
   );
@@ -118,6 +126,7 @@ function ChannelEditor({ before, close }: { before?: Channel; close: () => void 
         <NativeSelect label={t("Receives")} value={severity} onChange={(e) => setSeverity(e.currentTarget.value as Severity)}
           data={Object.entries(SEVERITIES).map(([value, label]) => ({ value, label }))} />
       )}
+      {kind === "json" && <EventFields before={before} events={events} setEvents={setEvents} secret={secret} setSecret={setSecret} error={save.error} />}
       <Switch label={t("Enabled")} checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
     </Editor>
   );
