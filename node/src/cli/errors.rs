@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use posthouse_cli::Changed;
 use posthouse_datadir::client::ApiError;
 use serde::Serialize;
 use serde_json::json;
@@ -48,6 +49,9 @@ fn usage_report(error: &clap::Error) -> ErrorReport {
 
 /// Prints the error of a command and returns the exit code.
 pub(crate) fn report(error: &anyhow::Error, json: bool) -> ExitCode {
+    if error.is::<Changed>() {
+        return ExitCode::from(Changed::EXIT_CODE);
+    }
     if json {
         eprintln!("{}", json!(command_report(error)));
     } else {

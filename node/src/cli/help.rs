@@ -93,6 +93,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "run",
             "setup",
             "setting",
+            "config",
             "certificate",
             "clock",
             "service",

@@ -215,6 +215,9 @@ pub enum ApiCommand {
     /// Manage cluster-wide settings.
     #[command(subcommand)]
     Setting(settings::SettingCommand),
+    /// Export, compare and apply the configuration as one file, and see its history.
+    #[command(subcommand)]
+    Config(crate::config::ConfigCommand),
     /// Show the cluster status, and add, remove or replace nodes.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
@@ -331,6 +334,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
             crate::deliverability::deliverability(&session()?, arguments).await
         }
         ApiCommand::Setting(command) => settings::setting(&session()?, command).await,
+        ApiCommand::Config(command) => crate::config::run(&session()?, command).await,
         ApiCommand::Cluster(cluster::ClusterCommand::Recover(order)) => {
             let data = target.local_data()?;
             recover::recover(&session()?, data, order).await
