@@ -146,7 +146,9 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
             posthouse_cli::updates(&CliSession::new(&target, json)?, command).await
         }
         Command::Console => posthouse_appliance::console(data()?),
-        Command::Appliance(command) => posthouse_appliance::command(data()?, &command),
+        Command::Appliance(command) => {
+            posthouse_appliance::command(data()?, &command, crate::setup::check_configuration)
+        }
         Command::ExtractText => crate::text_extraction::command(),
         Command::Api(command) => posthouse_cli::dispatch(&target, command, json).await,
         Command::Openapi => {

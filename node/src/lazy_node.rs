@@ -8,7 +8,9 @@ use posthouse_control::{
     identity,
     start::{OpenNode, open},
 };
-use posthouse_datadir::{DataDirectory, NodeConfig};
+use posthouse_datadir::{
+    DataDirectory, NodeConfig, notice::PENDING_CONFIGURATION_FILE, write_file,
+};
 use posthouse_jobs::NodeState;
 use posthouse_provisioning::NodeOpener;
 use tokio::sync::Mutex;
@@ -58,5 +60,10 @@ impl NodeOpener for SetupOpener {
     fn open(&self, host: &str, site: &str) -> BoxFuture<Result<NodeState, String>> {
         let (this, host, site) = (self.0.clone(), host.to_owned(), site.to_owned());
         Box::pin(async move { this.get(&host, &site).await.map_err(|error| format!("{error:#}")) })
+    }
+
+    fn store_configuration(&self, sealed: &[u8]) -> Result<(), String> {
+        let path = self.0.layout.data.join(PENDING_CONFIGURATION_FILE);
+        write_file(&path, sealed, true).map_err(|error| format!("{error:#}"))
     }
 }

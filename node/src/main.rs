@@ -4,6 +4,7 @@ mod allocator;
 mod cli;
 #[cfg(test)]
 mod golden;
+mod initial_configuration;
 mod join;
 mod lazy_node;
 mod privileges;

@@ -4,8 +4,11 @@ use std::{net::SocketAddr, path::Path, sync::Arc};
 
 use anyhow::{Context, Result};
 use posthouse_cli::say;
+use posthouse_config::{Model, api::ConfigError};
 use posthouse_datadir::{NodeConfig, Port};
-use posthouse_provisioning::{Answers, ClusterJoiner, PreflightChecker, SetupOutcome, apply};
+use posthouse_provisioning::{
+    Answers, ClusterJoiner, IncludedFiles, PreflightChecker, SetupOutcome, apply,
+};
 use posthouse_text::{Encoding, Guess};
 
 use crate::lazy_node::{LazyNode, SetupOpener};
@@ -25,13 +28,24 @@ pub(crate) fn system_hostname() -> String {
     nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default()
 }
 
-/// Reads an answers file, and names its charset if that was guessed.
+/// Returns the errors of a configuration file that can be found before the node is set up.
+pub(crate) fn check_configuration(text: &str) -> Vec<ConfigError> {
+    let openapi = serde_json::from_str(&posthouse_api::openapi()).unwrap_or_default();
+    Model::new(&openapi).check(text)
+}
+
+/// Reads an answers file with the configuration that it includes, and names its charset if that was
+/// guessed.
 pub(crate) fn read_answers(path: &Path, charset: Option<&'static Encoding>) -> Result<Answers> {
     let unreadable = || format!("the answers file {} cannot be read", path.display());
     let bytes = std::fs::read(path).with_context(unreadable)?;
     let decoded = posthouse_text::decode(&bytes, charset, "");
     let guessed = decoded.is_guessed.then_some(decoded.charset);
-    let answers = Answers::from_toml(&decoded.into_text().with_context(unreadable)?)?;
+    let mut answers = Answers::from_toml(&decoded.into_text().with_context(unreadable)?)?;
+    if let Some(configuration) = &mut answers.configuration {
+        let files = IncludedFiles::RelativeTo(path.parent().unwrap_or(Path::new("")));
+        configuration.load(files, check_configuration)?;
+    }
     if let Some(charset) = guessed {
         let guess = Guess::new(charset.name(), answers.names());
         eprintln!(

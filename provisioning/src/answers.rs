@@ -1,13 +1,17 @@
 //! The input that setup requires, and its validation.
 
+mod configuration;
+
 use std::path::PathBuf;
 
 use posthouse_cluster::join::InviteCode;
+use posthouse_config::MAX_FILE_BYTES;
 use posthouse_directory::name;
 use posthouse_filter::spamhaus;
 use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 
+pub use self::configuration::{ConfigurationAnswers, ConfigurationCheck, IncludedFiles};
 use crate::Password;
 
 /// All input to setup. Every front end fills in this structure.
@@ -58,6 +62,9 @@ pub struct Answers {
     /// The aliases to create.
     #[serde(default)]
     pub aliases: Vec<AliasAnswers>,
+    /// The configuration file to apply afterwards (answers file only).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configuration: Option<ConfigurationAnswers>,
 }
 
 /// A local user.
@@ -242,6 +249,9 @@ pub enum AnswersError {
     /// A file to which the answers refer cannot be read.
     #[error("{0} cannot be read: {1}")]
     File(PathBuf, std::io::Error),
+    /// The included configuration cannot be read, has errors or lacks secrets.
+    #[error("the configuration cannot be used:\n{0}")]
+    Configuration(String),
 }
 
 /// Returns the line of a syntax error, and names the characters in it that an editor does not show.
@@ -278,8 +288,12 @@ impl Answers {
 
     /// Parses an answers file, and reads the CA and password files to which it refers.
     pub fn from_toml(text: &str) -> Result<Self, AnswersError> {
-        if text.len() > Self::MAX_FILE_SIZE {
-            return Err(AnswersError::Syntax("the file is larger than 1 MiB".to_owned()));
+        // The appliance passes the configuration on as a quoted text in the answers.
+        let included = if text.contains("[configuration]") { 2 * MAX_FILE_BYTES } else { 0 };
+        let limit = Self::MAX_FILE_SIZE + included;
+        if text.len() > limit {
+            let message = format!("the file is larger than {} MiB", limit >> 20);
+            return Err(AnswersError::Syntax(message));
         }
         // The error must not quote the line: it may hold a password.
         let mut answers: Self = toml::from_str(text).map_err(|error| {
@@ -383,6 +397,7 @@ impl Answers {
         check("users", self.users.is_empty(), from_cluster);
         check("groups", self.groups.is_empty(), from_cluster);
         check("aliases", self.aliases.is_empty(), from_cluster);
+        check("configuration", self.configuration.is_none(), from_cluster);
         problems
     }
 

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::{
     Answers, DirectoryAnswers, DirectoryJoinError, DirectoryKind, GroupAnswers, InvalidAnswer,
-    NodeState, Password, UserAnswers, directory,
+    NodeState, Password, PendingConfiguration, UserAnswers, directory,
 };
 
 /// Opens this node's components as a new single-node cluster. It is called after the answers have
@@ -24,6 +24,11 @@ use crate::{
 pub trait NodeOpener: Send + Sync + 'static {
     /// Opens the components for a node that clients reach as `host`.
     fn open(&self, host: &str, site: &str) -> BoxFuture<Result<NodeState, String>>;
+
+    /// Stores a sealed [`PendingConfiguration`] where the running node finds it.
+    fn store_configuration(&self, _sealed: &[u8]) -> Result<(), String> {
+        Err("this kind of setup cannot include a configuration".to_owned())
+    }
 }
 
 /// A generated password, which is shown once.
@@ -103,6 +108,14 @@ pub async fn apply_with_progress(
     }
     let mut builder = DomainBuilder::new(&parts);
     builder.add_all(answers).await;
+    // It is stored before the domain exists, so that a power cut cannot lose it.
+    if let Some(configuration) = &answers.configuration {
+        let (domain, awaits_directory) = (builder.domain, answers.directory.is_some());
+        let pending =
+            PendingConfiguration { domain, awaits_directory, file: configuration.to_file() };
+        let sealed = pending.seal(&parts.auth).map_err(|e| ApplyError::File(e.to_string()))?;
+        opener.store_configuration(&sealed).map_err(ApplyError::File)?;
+    }
     let DomainBuilder { changes, outcome, users, .. } = builder;
     let mut outcome = outcome;
     let actor = || Actor::System("setup".to_owned());

@@ -11,16 +11,19 @@
 mod answers;
 mod apply;
 mod check;
+pub mod config_file;
 mod directory;
 mod hostname;
 mod join;
 mod password;
+mod pending;
 pub mod terminal;
 pub mod web;
 
 pub use answers::{
-    AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
-    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers, error_location, parse_invite_code,
+    AliasAnswers, Answers, AnswersError, ConfigurationAnswers, ConfigurationCheck,
+    DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind, DirectoryTls, GroupAnswers,
+    IncludedFiles, InvalidAnswer, UserAnswers, error_location, parse_invite_code,
 };
 pub use apply::{
     ApplyError, GeneratedPassword, NodeOpener, SetupOutcome, apply, apply_with_progress,
@@ -30,4 +33,5 @@ pub use check::{CheckOutcome, PreflightCheck, PreflightChecker};
 pub use directory::{DirectoryJoinError, DirectoryPreview, preview_directory};
 pub use join::{ClusterJoiner, JoinOutcome, join};
 pub use password::Password;
+pub use pending::PendingConfiguration;
 pub use posthouse_jobs::NodeState;

@@ -97,6 +97,9 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     }
     say!("{} is set up.", answers.host);
     print_outcome(&outcome);
+    if answers.configuration.is_some() {
+        say!("The configuration will be applied when the node runs.");
+    }
     print_start_hint(&layout);
     // Nobody reads the warnings of a script.
     let joins = answers.directory.as_ref().is_some_and(DirectoryAnswers::creates_machine_account);

@@ -165,6 +165,7 @@ fn start_local_jobs(
         stores.index_attachments(Arc::new(ChildProcessExtractor))
     });
     tasks.spawn_job("log-retention", parts, log_retention::run);
+    tasks.spawn_job("config-history", api, posthouse_api::watch_configuration);
     if components.resolver.builtin().is_some() {
         let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);
         tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
@@ -216,6 +217,7 @@ fn start_jobs(
     let id = parts.node;
     tasks.spawn_job("collection", collector, move |collector| collector.run_schedules(id));
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
+    crate::initial_configuration::start(node.layout, parts, tasks);
     cluster.start(nodes, tasks);
     updates.start(tasks);
 }

@@ -28,6 +28,7 @@ use anyhow::{Result, ensure};
 use clap::Subcommand;
 use nix::fcntl::{Flock, FlockArg};
 use posthouse_datadir::{MAX_UNTRUSTED_BYTES, NodeConfig};
+use posthouse_provisioning::ConfigurationCheck;
 
 /// The systemd unit of the node.
 const NODE_UNIT: &str = "posthouse.service";
@@ -76,9 +77,9 @@ pub enum ApplianceCommand {
 }
 
 /// Runs a command for a systemd unit.
-pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
+pub fn command(data: &Path, command: &ApplianceCommand, check: ConfigurationCheck) -> Result<()> {
     match command {
-        ApplianceCommand::Start => start(data),
+        ApplianceCommand::Start => start(data, check),
         ApplianceCommand::Firewall => firewall::apply(data),
         ApplianceCommand::FollowPorts => firewall::follow(data),
         ApplianceCommand::Encrypt { device } => encryption::encrypt(device),
@@ -87,14 +88,14 @@ pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
     }
 }
 
-fn start(data: &Path) -> Result<()> {
+fn start(data: &Path, check: ConfigurationCheck) -> Result<()> {
     // The machine still needs its network and console if the disk is missing.
     if let Err(error) = data_disk::attach(data) {
         eprintln!("{error:#}");
     }
     // A failure here is not fatal: a node without answers or with its old settings is better than
     // one that does not boot.
-    match provision::import_answers(data) {
+    match provision::import_answers(data, check) {
         Ok(Some(found)) => println!("imported the answers file from {found}"),
         Ok(None) => {}
         Err(error) => {

@@ -4,7 +4,8 @@
 //! The sources are tried in this order: the systemd credential `posthouse.node` (SMBIOS or fw_cfg
 //! from a hypervisor), a volume labelled `POSTHOUSE`, a cloud-init NoCloud volume, and the boot
 //! partition (which can be edited on any PC after flashing). If the source is writable, the file is
-//! overwritten and deleted afterwards because it may contain passwords.
+//! overwritten and deleted afterwards because it may contain passwords, and so are the files with
+//! the secrets of its configuration.
 
 use std::{
     fs,
@@ -17,7 +18,9 @@ use std::{
 use anyhow::{Context, Result};
 use data_encoding::HEXLOWER;
 use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
-use posthouse_provisioning::{Answers, error_location};
+use posthouse_provisioning::{
+    Answers, ConfigurationAnswers, ConfigurationCheck, IncludedFiles, error_location,
+};
 use posthouse_text::Guess;
 
 use super::{
@@ -45,8 +48,16 @@ struct AnswersSource {
     file: Option<PathBuf>,
 }
 
+impl AnswersSource {
+    fn included_files(&self) -> IncludedFiles<'_> {
+        let path = self.wipe.as_ref().map(|(_, path)| path).or(self.file.as_ref());
+        path.and_then(|path| path.parent())
+            .map_or(IncludedFiles::Unavailable, IncludedFiles::Within)
+    }
+}
+
 /// Imports an answers file if the node is not set up. Returns a description of its source.
-pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
+pub(super) fn import_answers(data: &Path, check: ConfigurationCheck) -> Result<Option<String>> {
     let done = Path::new(STATE_DIR).join("provisioned");
     let set_up = super::node_config(data).is_ok_and(|config| !config.host.is_empty());
     if set_up || Path::new(super::NO_DATA_MARKER).exists() {
@@ -57,7 +68,9 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     };
     let source = found.source.clone();
     let named = || format!("answers file from {source}");
-    let validated = validate(&found.text).with_context(named)?;
+    let mut validated = validate(&found.text).with_context(named)?;
+    let secret_files =
+        validated.include_configuration(found.included_files(), check).with_context(named)?;
     if validated.wants_encryption(encryption::can_encrypt_disk()).with_context(named)?
         && encryption::device().is_none()
     {
@@ -72,8 +85,8 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     }
     apply(data, validated).with_context(named)?;
     write_file(&done, content_hash(&found.text).as_bytes(), true)?;
-    if let Err(error) = wipe(&found) {
-        println!("cannot delete the answers file from its source: {error:#}");
+    if let Err(error) = wipe(&found, &secret_files) {
+        println!("cannot delete the answers or their secrets from the source: {error:#}");
     }
     Ok(Some(source))
 }
@@ -179,6 +192,22 @@ struct ValidatedAnswers {
 }
 
 impl ValidatedAnswers {
+    /// Copies the configuration and its secrets into the answers, because the node cannot read their
+    /// source. Returns the files from which secrets were read.
+    fn include_configuration(
+        &mut self,
+        files: IncludedFiles<'_>,
+        check: ConfigurationCheck,
+    ) -> Result<Vec<PathBuf>> {
+        let mut table: toml::Table = toml::from_str(self.node.as_deref().unwrap_or_default())?;
+        let Some(section) = table.get_mut("configuration") else { return Ok(Vec::new()) };
+        let mut configuration: ConfigurationAnswers = section.clone().try_into()?;
+        let secret_files = configuration.load(files, check)?;
+        *section = toml::Value::try_from(&configuration)?;
+        self.node = Some(toml::to_string(&table)?);
+        Ok(secret_files)
+    }
+
     /// Fails if the answers would set up the node without deciding on an encryption that is
     /// possible now, and never again.
     fn wants_encryption(&self, is_possible: bool) -> Result<bool> {
@@ -192,6 +221,7 @@ impl ValidatedAnswers {
 }
 
 fn validate(text: &str) -> Result<ValidatedAnswers> {
+    anyhow::ensure!(text.len() <= Answers::MAX_FILE_SIZE, "the file is larger than 1 MiB");
     // Errors give the line and key but never quote the text, which may contain a password.
     let mut table: toml::Table = toml::from_str(text).map_err(|error| {
         anyhow::anyhow!("{}: {}", error_location(text, &error), redact_values(error.message()))
@@ -291,7 +321,7 @@ fn users_without_password(answers: &Answers) -> impl Iterator<Item = String> {
     all.filter(move |(_, user)| !joins && user.password.is_none()).map(|(field, _)| field)
 }
 
-fn wipe(found: &AnswersSource) -> Result<()> {
+fn wipe(found: &AnswersSource, secret_files: &[PathBuf]) -> Result<()> {
     let path = match (&found.wipe, &found.file) {
         (Some((volume, path)), _) => {
             volume.make_writable().context("the volume cannot be written")?;
@@ -300,9 +330,10 @@ fn wipe(found: &AnswersSource) -> Result<()> {
         (None, Some(path)) => path,
         (None, None) => return Ok(()),
     };
-    erase(path)?;
+    // One failure must not spare the other files.
+    let results: Vec<_> = secret_files.iter().chain([path]).map(|path| erase(path)).collect();
     nix::unistd::sync();
-    Ok(())
+    results.into_iter().collect()
 }
 
 #[cfg(test)]
@@ -383,6 +414,28 @@ mod tests {
         }
         let joining = Answers { join: Some(Default::default()), ..Answers::default() };
         assert_eq!(users_without_password(&joining).next(), None);
+    }
+
+    #[test]
+    fn node_receives_a_large_configuration_with_its_secrets() {
+        let volume = tempfile::tempdir().unwrap();
+        let padding = "# \"a\" '''\r\n".repeat(Answers::MAX_FILE_SIZE / 10);
+        let text = format!("[relay]\npassword = {{ file = 'secret' }}\n{padding}");
+        fs::write(volume.path().join("mail.toml"), &text).unwrap();
+        fs::write(volume.path().join("secret"), "geheim\n").unwrap();
+        let mut answers = validate(
+            "host = 'a.example.test'\ndomain = 'example.test'\n\
+             administrator = { name = 'a', password = 'a good Passphrase 26' }\n\
+             configuration = { file = 'mail.toml' }",
+        )
+        .unwrap();
+        let files = IncludedFiles::Within(volume.path());
+        let to_wipe = answers.include_configuration(files, |_| Vec::new()).unwrap();
+        assert_eq!(to_wipe, [volume.path().join("secret").canonicalize().unwrap()]);
+        let received = Answers::from_toml(&answers.node.unwrap()).unwrap().configuration.unwrap();
+        assert!(received.text == text && received.file.is_none());
+        assert_eq!(received.name.as_deref(), Some("mail.toml"));
+        assert_eq!(received.secrets["file:secret"].expose(), "geheim");
     }
 
     #[test]

@@ -23,6 +23,10 @@ const NOT_READY_FILE: &str = "not-ready";
 pub const ANSWERS_FILE: &str = "answers.toml";
 /// The file that explains why the answers were rejected.
 pub const ANSWERS_ERROR_FILE: &str = "answers-problem.txt";
+/// The encrypted configuration of the answers, until the running node has applied it.
+pub const PENDING_CONFIGURATION_FILE: &str = "configuration-pending";
+/// The file that explains why that configuration could not be applied.
+pub const CONFIGURATION_ERROR_FILE: &str = "configuration-problem.txt";
 
 /// The information that the node gives the console while it waits for set-up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,6 +12,7 @@ mod devices;
 mod directory;
 mod floating_address;
 mod host;
+mod initial_configuration;
 mod jobs;
 mod mail_flow;
 mod mailboxes;
@@ -101,6 +102,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(mailboxes::findings(health));
     all.extend(health.checks.account_rules.lock().clone());
     all.extend(local_alerts(health));
+    all.extend(crate::pinned_file::findings(&health.directory));
     all.extend(unreadable_documents(health));
     all.extend(expiry_paused(health));
     all.extend(host::clock(health));
@@ -113,6 +115,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(mail_flow::unlisted_devices(health));
     all.extend(mail_flow::tracking_replaced(health));
     all.extend(jobs::findings(health));
+    all.extend(initial_configuration::finding(health));
     let check = health.updates.last_check();
     all.extend(releases::findings(&check, &health.host, health.node));
     all.extend(devices::findings(health));

@@ -6,7 +6,7 @@ use nix::sys::statvfs::statvfs;
 use posthouse_cluster::placement::PlacementRules;
 use posthouse_datadir::{
     DataDirectory, Port, addresses, nearly_full,
-    notice::{self, ANSWERS_ERROR_FILE, ANSWERS_FILE, SetupNotice},
+    notice::{self, ANSWERS_ERROR_FILE, ANSWERS_FILE, CONFIGURATION_ERROR_FILE, SetupNotice},
     read_untrusted, tls, url,
 };
 use ring::digest;
@@ -172,7 +172,8 @@ fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
         all.extend(warning.map(str::to_owned));
     }
     // These files explain why the provided answers were rejected.
-    let problems = [problem_file(), data.join(ANSWERS_ERROR_FILE)];
+    let problems =
+        [problem_file(), data.join(ANSWERS_ERROR_FILE), data.join(CONFIGURATION_ERROR_FILE)];
     all.extend(problems.iter().flat_map(|path| sanitise_lines(read_untrusted(path))));
     let reasons = sanitise_lines(notice::read_not_ready());
     all.extend(reasons.iter().map(|reason| format!("The node is not ready: {reason}")));
