@@ -11,6 +11,7 @@ mod cli;
 pub(crate) mod clock;
 pub(crate) mod compatibility;
 mod compromised_account;
+mod configuration_file;
 mod conversations;
 mod deleted_groups;
 pub(crate) mod deliverability;
