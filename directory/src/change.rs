@@ -232,6 +232,10 @@ pub enum Change {
     /// Halves the counts of each class, ham and spam, that then keeps at least `keep` messages. It
     /// has no effect until [`crate::BayesTable::HALF_LIFE`] has passed since the previous time.
     FadeTraining { domain: DomainId, keep: [u32; 2] },
+
+    /// A condition that fails the enclosing [`Change::All`] with [`ChangeRefusedError::NoEffect`] if
+    /// the preceding changes have only stored what was there. See [`crate::observe_writes`].
+    IfAltered,
 }
 
 impl Change {
@@ -427,6 +431,12 @@ pub enum ChangeRefusedError {
     /// The account or document has been modified since the caller read it.
     #[error("this item was modified by another request in the meantime")]
     ConcurrentModification,
+    /// The result of [`Change::IfAltered`], which [`crate::Directory`] reports as a success.
+    #[error("the change has no effect")]
+    NoEffect,
+    /// Another object of the same kind has this name.
+    #[error("the {kind} {name:?} already exists")]
+    NameTaken { kind: String, name: String },
 }
 
 /// The reason why a change was refused or its outcome is unknown.

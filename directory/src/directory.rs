@@ -20,6 +20,7 @@ pub(crate) mod proxies;
 mod routes;
 mod sharing;
 mod sites;
+pub(crate) mod writes;
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -207,7 +208,7 @@ impl Directory {
         change: Change,
     ) -> Result<ChangeOutcome, ChangeError> {
         let change = self.with_user_limits(change)?;
-        Box::pin(guard::guarded(change, |change| self.submit_change(actor, change))).await
+        Box::pin(guard::guarded(change, |change| self.submit_observed(actor, change))).await
     }
 
     async fn submit_change(

@@ -28,11 +28,13 @@ pub enum Feature {
     CertificateIssuer,
     /// The guarded time records how far it has run ahead.
     ClockGain,
+    /// The history of the configuration, and the pinned file.
+    ConfigHistory,
     /// The pauses, refusals and reports of the destinations of outgoing mail are shared.
     DestinationStates,
     /// The devices of a user stay with a [`crate::DeletedDeviceUser`].
     DevicesOutliveUser,
-    /// [`Change::IfDocument`] and [`Change::IfLastAudit`].
+    /// [`Change::IfDocument`], [`Change::IfLastAudit`] and [`Change::IfAltered`].
     DocumentConditions,
     /// A store skips the numbers that it may have used while it seemed to be down.
     DowntimeSkip,
@@ -92,6 +94,8 @@ pub enum Feature {
     TrustedArcSealers,
     /// The setting `tls.trusted_cas`.
     TrustedCas,
+    /// Rules, templates, jobs and similar objects have unique names.
+    UniqueNames,
     /// Mail that is held in the quarantine because no virus scanner has responded.
     UnscannedHold,
     /// An [`UpdateConfig`] without a URL, which turns off the check of the publisher's index.
@@ -136,7 +140,9 @@ impl Change {
             | Self::SetRuleAddressing { .. } => Some(Feature::AddressOwners),
             Self::Merge(_) | Self::MakeLocal(_) => Some(Feature::AccountLinks),
             Self::TrainByUsers(_) | Self::FadeTraining { .. } => Some(Feature::TrainingLimits),
-            Self::IfDocument { .. } | Self::IfLastAudit(_) => Some(Feature::DocumentConditions),
+            Self::IfDocument { .. } | Self::IfLastAudit(_) | Self::IfAltered => {
+                Some(Feature::DocumentConditions)
+            }
             Self::PutDocument { space: DocumentSpace::UpdateConfig, value: Some(json), .. } => {
                 let config: UpdateConfig = serde_json::from_str(json).ok()?;
                 config.index_url.is_empty().then_some(Feature::UpdateChecksOff)
@@ -175,6 +181,7 @@ impl DocumentSpace {
             Self::RuleExceptions | Self::RetentionHistory => Some(Feature::AccountRules),
             Self::SupersededRules => Some(Feature::AccountRules),
             Self::Standby => Some(Feature::Standby),
+            Self::ConfigHistory | Self::ConfigPin => Some(Feature::ConfigHistory),
             Self::LeaverSteps | Self::LeaverExemption | Self::Departure => {
                 Some(Feature::LeaverSteps)
             }

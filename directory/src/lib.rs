@@ -109,6 +109,7 @@ pub use departure::{
     LeaverSteps, Presence,
 };
 pub use directory::guard::ChangeGuard;
+pub use directory::writes::{Writes, is_observing_writes, note_write, observe_writes};
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery,
     copied_shares::{Adoption, ShareHistory},

@@ -36,6 +36,7 @@ mod stores;
 mod sync;
 #[cfg(test)]
 mod tests;
+mod unique_names;
 mod validate;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
@@ -303,6 +304,7 @@ impl CommandContext<'_> {
                 self.check_document(space, &key, value.as_deref())
             }
             Change::IfLastAudit(sequence) => self.check_last_audit(sequence),
+            Change::IfAltered => self.check_altered(),
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
@@ -337,6 +339,14 @@ impl CommandContext<'_> {
         match last_audit_sequence(self.db)? == expected {
             true => Ok(()),
             false => Err(ChangeRefusedError::ConcurrentModification.into()),
+        }
+    }
+
+    fn check_altered(&self) -> CommandResult<()> {
+        let CommandEffect { is_altered, accounts, ephemerals, .. } = &*self.effect;
+        match *is_altered || !accounts.is_empty() || !ephemerals.is_empty() {
+            true => Ok(()),
+            false => Err(ChangeRefusedError::NoEffect.into()),
         }
     }
 
@@ -419,6 +429,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::IfUnchanged { .. }
         | Change::IfDocument { .. }
         | Change::IfLastAudit(_)
+        | Change::IfAltered
         | Change::IfWatermark { .. }
         | Change::IfUsersAtMost { .. }
         | Change::Audit(_)

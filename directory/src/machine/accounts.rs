@@ -210,18 +210,19 @@ impl CommandContext<'_> {
     fn put_photo(&mut self, account: &mut Account) -> CommandResult<()> {
         let id = account.id.0;
         let Some(person) = account.person_mut() else { return Ok(()) };
-        match person.photo.take() {
-            None => {}
+        let written = match person.photo.take() {
+            None => 0,
             Some(jpeg) if jpeg.is_empty() => {
                 let sql = "delete from photo where account = ?";
-                self.db.prepare_cached(sql)?.execute([id.as_bytes()])?;
+                self.db.prepare_cached(sql)?.execute([id.as_bytes()])?
             }
             Some(jpeg) => {
                 let sql = "insert into photo (account, jpeg) values (?, ?) on conflict (account)
                            do update set jpeg = excluded.jpeg where jpeg <> excluded.jpeg";
-                self.db.prepare_cached(sql)?.execute(params![id.as_bytes(), jpeg])?;
+                self.db.prepare_cached(sql)?.execute(params![id.as_bytes(), jpeg])?
             }
-        }
+        };
+        self.effect.is_altered |= written > 0;
         Ok(())
     }
 

@@ -129,6 +129,7 @@ impl CommandContext<'_> {
     pub(super) fn update_claims(&mut self, account: &Account) -> CommandResult<()> {
         let wanted = self.wanted_claims(account)?;
         let present = self.claims_of(account.id)?;
+        self.effect.is_altered |= present != wanted;
         self.note_owners(present.symmetric_difference(&wanted))?;
         for stale in present.difference(&wanted) {
             let sql = "delete from claim where space = ? and key = ?";

@@ -33,6 +33,7 @@ impl CommandContext<'_> {
         let old = rows::setting(self.db, key)?;
         let new = change.value.map(|value| spec.validate(&value)).transpose();
         let new = new.map_err(ChangeRefusedError::Invalid)?;
+        self.effect.is_altered |= old != new;
         let text = match &new {
             None => {
                 self.db.execute("delete from setting where name = ?", [key])?;
@@ -81,6 +82,8 @@ impl CommandContext<'_> {
             .into());
         }
         let before = rows::source(self.db, source.id)?;
+        self.check_source_name(before.as_ref(), &source)?;
+        self.effect.is_altered |= before.as_ref() != Some(&source);
         let verb = if before.is_some() { "changed" } else { "created" };
         let text = format!("{verb} directory connection {}", source.name);
         self.audit_object(text, &source.name, [before.as_ref(), Some(&source)])?;

@@ -58,6 +58,9 @@ pub(crate) struct CommandEffect {
     /// Whether a name or address became free. If so, the degraded accounts (mapped accounts that
     /// were stored without a conflicting name or address) are retried.
     pub(crate) claims_released: bool,
+    /// Whether something other than `accounts` and `ephemerals` differs from what was stored. Only
+    /// the changes that [`crate::Change::IfAltered`] can follow maintain it.
+    pub(crate) is_altered: bool,
     pub(crate) addresses: AddressChanges,
     pub(crate) audit_entries: Vec<AuditDraft>,
 }

@@ -38,6 +38,7 @@ impl CommandContext<'_> {
         self.audit_document(space, &key, value.as_deref())?;
         match value {
             Some(text) => {
+                self.check_document_name(space, &key, &text)?;
                 if !present {
                     self.check_capacity(space)?;
                     if let (DocumentSpace::MailingList, Some(group)) =
@@ -81,15 +82,17 @@ impl CommandContext<'_> {
         key: Vec<u8>,
         value: Option<String>,
     ) -> CommandResult<()> {
-        if let Some(text) = value {
+        let written = if let Some(text) = value {
             let sql = "insert into document (space, key, value) values (?, ?, ?)
-                       on conflict (space, key) do update set value = excluded.value";
-            self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
+                       on conflict (space, key) do update set value = excluded.value
+                       where value <> excluded.value";
+            self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?
         } else {
             let sql = "delete from document where space = ? and key = ?";
-            self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
-        }
-        if space == DocumentSpace::DynamicGroup {
+            self.db.prepare_cached(sql)?.execute(params![space.key(), key])?
+        };
+        self.effect.is_altered |= written > 0;
+        if space == DocumentSpace::DynamicGroup && written > 0 {
             // The group is indexed again, because the condition replaces its stored members.
             self.effect.accounts.extend(AccountId::decode(&key));
         }

@@ -44,6 +44,7 @@ impl CommandContext<'_> {
         }
         domain.aliases = aliases;
         self.choose_primary(before.as_ref(), &mut domain)?;
+        self.effect.is_altered |= before.as_ref() != Some(&domain);
         self.put_domain_names(&domain)?;
         if let Some(before) = &before {
             self.note_domain_names(before, Some(&domain))?;

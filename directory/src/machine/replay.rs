@@ -3,6 +3,7 @@
 //! A log entry must have the result that it had when it was committed, so nothing here may change.
 
 mod audit_text;
+mod duplicates;
 mod first_bayes_model;
 mod migrations;
 

@@ -140,6 +140,7 @@ impl CommandContext<'_> {
             }
             if wanted != store.wanted {
                 let id = store.id.0;
+                self.effect.is_altered = true;
                 self.audit(format!("store {id} in site {site} has a replica target of {wanted}"));
                 self.write_store(&StoreInfo { wanted, ..store })?;
             }

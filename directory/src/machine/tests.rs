@@ -15,6 +15,7 @@ mod bayes;
 mod bayes_limits;
 mod cluster;
 mod conflicts;
+mod duplicates;
 mod groups;
 mod links;
 mod moves;

@@ -38,6 +38,10 @@ impl CommandContext<'_> {
             self.migrate_scim_states()?;
             self.migrate_disconnected_states()?;
         }
+        if gains(Feature::UniqueNames) {
+            // Aliases have no claims yet, so removing one releases no address.
+            self.merge_duplicates()?;
+        }
         if gains(Feature::AddressOwners) {
             self.migrate_alias_claims()?;
             self.migrate_former_domain_names()?;

@@ -136,8 +136,6 @@ fn earlier_conflicts_keep_their_delivery_and_are_listed() {
         alias(12, "anna", &["anna", "ben"]),
         alias(13, "dora", &["dora", "ben"]),
         group(14, "desk", &["desk"], &[11]),
-        alias(15, "orders", &["ben"]),
-        alias(16, "orders", &["eva"]),
         alias(17, "alone", &["eva"]),
     ];
     accounts.iter().for_each(|account| _ = fixture.put(account.clone()));
@@ -153,7 +151,6 @@ fn earlier_conflicts_keep_their_delivery_and_are_listed() {
         ("anna", ["anna", "ben"]),
         ("desk", ["ben", "eva"]),
         ("dora", ["ben", "dora"]),
-        ("orders", ["ben", "eva"]),
     ];
     assert_eq!(shared.len(), expected.len());
     for (owners, (local, targets)) in shared.iter().zip(expected) {

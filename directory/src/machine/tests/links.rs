@@ -195,7 +195,7 @@ fn same_entry_in_a_new_source_enables_its_account_again() {
     let blocked = AccountState::Disabled("blocked".into());
     fixture.ok(Change::SetState { account: id(21), state: blocked.clone() });
     let new = SourceId(Uuid::from_u128(99));
-    fixture.ok(Change::PutSource(Box::new(SourceSpec { id: new, ..source() })));
+    fixture.ok(Change::PutSource(Box::new(SourceSpec { id: new, name: "new".into(), ..source() })));
     let sync = |number, name, key| {
         let origin = AccountOrigin::Mapped { source: new, key: vec![key], dn: String::new() };
         let (upserts, disables) = (vec![Account { origin, ..user(number, name, &[]) }], Vec::new());
@@ -283,7 +283,7 @@ fn account_is_reconnected_although_a_twin_of_its_own_entry_was_merged() {
     let mut fixture = TestDirectory::new().with_source();
     fixture.sync(vec![entry(20, "anna", &[])], &[]);
     let new = SourceId(Uuid::from_u128(99));
-    fixture.ok(Change::PutSource(Box::new(SourceSpec { id: new, ..source() })));
+    fixture.ok(Change::PutSource(Box::new(SourceSpec { id: new, name: "new".into(), ..source() })));
     let sync = |number| {
         let origin = AccountOrigin::Mapped { source: new, key: vec![20], dn: String::new() };
         let upserts = vec![Account { origin, ..user(number, "anna", &[]) }];

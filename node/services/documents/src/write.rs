@@ -2,9 +2,9 @@
 
 use futures_util::future::BoxFuture;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Actor, Change, DocumentSpace};
+use posthouse_directory::{Actor, Change, DocumentSpace, Writes, is_observing_writes, note_write};
 use posthouse_store::{
-    CallError, CallResult, DocumentChange, DocumentEdit, ModSeq, Quota, Refusal,
+    CallError, CallResult, DocumentChange, DocumentEdit, DocumentKeys, ModSeq, Quota, Refusal,
 };
 
 use crate::{
@@ -49,6 +49,10 @@ impl<'a> MailboxDocuments<'a> {
             }
             let mut batch = Batch::default();
             self.add(&mut batch, change)?;
+            if is_observing_writes() && self.is_stored(&batch.edits).await? {
+                note_write(Writes::Unchanged);
+                return Ok(());
+            }
             let pending = self.pending_audit(actor, std::mem::take(&mut batch.audit)).await?;
             if let Some((key, entries)) = &pending {
                 self.add(&mut batch, Change::put(key.clone(), entries))?;
@@ -64,6 +68,19 @@ impl<'a> MailboxDocuments<'a> {
             }
             Ok(())
         })
+    }
+
+    /// Returns whether there are edits, and the mailbox already has the result of each.
+    async fn is_stored(self, edits: &[DocumentEdit]) -> CallResult<bool> {
+        for edit in edits {
+            let Some(space) = DocumentSpace::from_key(&edit.space) else { return Ok(false) };
+            let stored = self.select(space, DocumentKeys::Exact(edit.key.clone())).await?;
+            let text = stored.iter().next().map(|(_, document)| &*document.text);
+            if text != edit.value.as_deref() {
+                return Ok(false);
+            }
+        }
+        Ok(!edits.is_empty())
     }
 
     /// Returns whether the write took effect. The owner must have a mailbox.
@@ -135,6 +152,7 @@ impl<'a> MailboxDocuments<'a> {
 
     /// Sends a change, and creates the mailbox of a new account if that has not happened yet.
     pub(crate) async fn send(self, change: DocumentChange) -> CallResult<()> {
+        note_write(Writes::Changed);
         let client = self.stores.mailbox(self.mailbox());
         let result = client.change_documents(change.clone()).await;
         if let Err(CallError::Refused(Refusal::NoSuchMailbox(_))) = result

@@ -397,6 +397,7 @@ async fn local_accounts_and_first_source_win_name_collisions() -> Result<()> {
     // When a second source has the same users, the first source keeps the names and addresses.
     let second = FakeLdap::start(people()).await?;
     let mut other = spec(&second, fixture.domain);
+    other.name = "second".into();
     other.directory_domain = "second.test".into();
     let id = other.id;
     fixture.directory.change(actor(), Change::PutSource(Box::new(other))).await?;

@@ -59,10 +59,14 @@ impl Fixture {
 
     pub(crate) async fn add_source(&self) -> Client {
         let source = SourceId(new_id());
+        let name = match self.directory.sources().len() {
+            0 => "Entra ID".to_owned(),
+            others => format!("Entra ID {}", others + 1),
+        };
         let spec = SourceSpec {
             directory_domain: "example.test".into(),
             removal_threshold_percent: 100,
-            ..SourceSpec::new(source, self.domain, "Entra ID", SourceKind::Scim)
+            ..SourceSpec::new(source, self.domain, name, SourceKind::Scim)
         };
         let (token, hash) = TokenHash::generate(&self.directory);
         let changes = vec![Change::PutSource(Box::new(spec)), Change::put(source, &hash)];
