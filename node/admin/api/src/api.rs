@@ -115,7 +115,9 @@ use std::sync::Arc;
 use axum::{Router, middleware};
 use posthouse_api_types::API_PREFIX;
 
-use crate::{HttpContext, access, operation, repetition, unknown_fields, versions};
+use crate::{
+    HttpContext, access, changes, operation, repeatable, repetition, unknown_fields, versions,
+};
 
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
@@ -129,6 +131,8 @@ pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let repetitions = repetition::Repetitions::new(context.clone());
     let routes = operation::routes()
         .route_layer(middleware::from_fn_with_state(context.clone(), versions::check))
+        .route_layer(middleware::from_fn_with_state(context.clone(), repeatable::answer_existing))
+        .route_layer(middleware::from_fn_with_state(context.clone(), changes::report))
         .route_layer(middleware::from_fn(unknown_fields::refuse))
         .route_layer(middleware::from_fn_with_state(repetitions, repetition::answer_once))
         .route_layer(middleware::from_fn(operation::limit_body));

@@ -86,6 +86,17 @@ impl HttpContext {
         MailboxDocuments::new(&self.directory, &self.stores, owner)
     }
 
+    /// Encrypts a secret, or returns `stored` if that holds the same one. Each encryption has another
+    /// result, which would count as a change.
+    pub(crate) fn reseal(&self, purpose: &str, secret: &str, stored: &[u8]) -> Vec<u8> {
+        // Hashes are compared in constant time.
+        let known = self.auth.unseal(purpose, stored).map(zeroize::Zeroizing::new);
+        match known.is_some_and(|known| blake3::hash(&known) == blake3::hash(secret.as_bytes())) {
+            true => stored.to_vec(),
+            false => self.auth.seal(purpose, secret.as_bytes()),
+        }
+    }
+
     /// Returns the stores for a read without which the request can still be answered.
     pub(crate) fn impatient_stores(&self) -> Stores {
         self.stores.with_timeout(std::time::Duration::from_secs(1))

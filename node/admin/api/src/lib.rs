@@ -11,6 +11,8 @@ mod admin_factor;
 mod admin_networks;
 mod api;
 mod caller;
+mod changes;
+mod config_history;
 mod configuration;
 mod context;
 mod cookie;
@@ -22,6 +24,7 @@ mod openapi;
 mod operation;
 mod path_params;
 mod problem;
+mod repeatable;
 mod repetition;
 mod schemas;
 mod unknown_fields;
@@ -29,6 +32,7 @@ mod versions;
 mod web_ui;
 
 pub use caller::{Caller, Permission};
+pub use config_history::watch_configuration;
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
     ClusterResult, HttpContext, PeerHealth, SourceControl, UnboundPort, UpdateControl, UsageCache,
@@ -43,6 +47,8 @@ pub use web_ui::with_web_ui;
 #[doc(hidden)]
 pub mod stored {
     pub use posthouse_api_types::Template;
+
+    pub use crate::config_history::{Batch, Head, Part};
 }
 
 /// The operations behind the configuration file, which are exported only for the tests.

@@ -43,6 +43,9 @@ pub struct Problem {
 }
 
 impl Problem {
+    pub(crate) const NAME_TAKEN_REMEDY: &str =
+        "Change the existing one, remove it first, or choose another name.";
+
     /// Creates a problem without a remedy.
     pub fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
         Self {
@@ -213,6 +216,10 @@ impl From<ChangeRefusedError> for Problem {
                 .remedy("Make another user a full administrator first."),
             ChangeRefusedError::PrimaryDomain => conflict("primary_domain"),
             ChangeRefusedError::Exists => conflict("exists"),
+            ChangeRefusedError::NameTaken { .. } => {
+                conflict("name_taken").remedy(Self::NAME_TAKEN_REMEDY).field("name")
+            }
+            ChangeRefusedError::NoEffect => Self::internal(&message),
             ChangeRefusedError::Invalid(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", message)
             }
@@ -370,8 +377,30 @@ impl From<JsonRejection> for Problem {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
             return Self::too_large(MAX_BODY);
         }
-        Self::new(rejection.status(), "bad_request", rejection.body_text())
+        match &rejection {
+            JsonRejection::JsonDataError(_) => unsuitable_json(&rejection.body_text()),
+            _ => Self::new(rejection.status(), "bad_request", rejection.body_text()),
+        }
     }
+}
+
+/// Rewords the parser's report of valid JSON that does not fit the operation. The report has the form
+/// `introduction: field: reason at line 1 column 2`, in which the field is optional.
+fn unsuitable_json(report: &str) -> Problem {
+    let detail = report.split_once(": ").map_or(report, |(_, detail)| detail);
+    let detail = detail.rsplit_once(" at line ").map_or(detail, |(detail, _)| detail);
+    let located = detail.split_once(": ").filter(|(field, _)| !field.contains(' '));
+    let (field, reason) = located.unwrap_or(("", detail));
+    let reason = reason.replace('`', "\"");
+    let (message, remedy) = match reason.split_once(", expected ") {
+        Some((start, known)) if start.starts_with("unknown field") => {
+            (format!("{start} in this operation"), format!("Remove it, or use {known}."))
+        }
+        _ if field.is_empty() => (format!("the request is invalid: {reason}"), String::new()),
+        _ => (format!("the field {field:?} is invalid: {reason}"), String::new()),
+    };
+    let problem = Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_request", message);
+    Problem { field: (!field.is_empty()).then(|| field.to_owned()), ..problem.remedy(remedy) }
 }
 
 impl From<PathRejection> for Problem {

@@ -81,7 +81,7 @@ async fn with_version(
 }
 
 /// Returns the version that the caller would get by reading now, or `None` if the object is gone.
-async fn current_version(
+pub(crate) async fn current_version(
     context: Arc<HttpContext>,
     save: &Operation,
     mut parts: Parts,

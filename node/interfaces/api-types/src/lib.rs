@@ -287,6 +287,12 @@ pub const API_PREFIX: &str = "/api/v1";
 /// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
 pub const CSRF_HEADER: &str = "x-posthouse-request";
 
+/// The request header with which the creation of an object that exists as requested succeeds.
+pub const REPEATABLE_HEADER: &str = "x-posthouse-repeatable";
+
+/// The response header that says with `true` or `false` whether a write has changed anything.
+pub const CHANGED_HEADER: &str = "x-posthouse-changed";
+
 /// Largest request body in bytes.
 pub const MAX_BODY: usize = 1 << 20;
 

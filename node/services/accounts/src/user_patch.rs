@@ -163,7 +163,7 @@ pub async fn apply(
         }
     }
     if input.enabled == Some(true) {
-        context.auth.blocks().lift(AccountId(id), &context.caller.actor).await?;
+        user_state::lift_local_blocks(context, AccountId(id)).await?;
     }
     let account = account::find(context, "user", id)?;
     if input.quota_bytes.or(input.quota_items).is_some() {

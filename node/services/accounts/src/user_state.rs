@@ -133,11 +133,22 @@ pub async fn set_state(
     }
 }
 
+/// Lifts the blocks that were placed without a quorum, of which the directory knows nothing yet.
+pub(crate) async fn lift_local_blocks(
+    context: &AdminContext,
+    account: AccountId,
+) -> Result<(), AccountError> {
+    if context.auth.blocks().lift(account, &context.caller.actor).await? {
+        posthouse_directory::note_write(posthouse_directory::Writes::Changed);
+    }
+    Ok(())
+}
+
 async fn enable(context: &AdminContext, account: AccountId) -> Result<Applied, AccountError> {
     let actor = &context.caller.actor;
     let change = Change::SetState { account, state: AccountState::Enabled };
     let Err(error) = context.directory.change(actor.clone(), change).await else {
-        context.auth.blocks().lift(account, actor).await?;
+        lift_local_blocks(context, account).await?;
         return Ok(Applied::Everywhere);
     };
     let replicated = context.directory.replicated_account(account);

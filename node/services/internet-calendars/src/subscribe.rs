@@ -150,6 +150,19 @@ impl InternetCalendars {
         self.get(owner, folder.id).await
     }
 
+    /// Returns whether a calendar of `owner` subscribes to this URL.
+    pub async fn has_url(
+        &self,
+        owner: AccountId,
+        id: FolderId,
+        url: &str,
+    ) -> Result<bool, SubscriptionError> {
+        let url = FeedUrl::parse(url)?;
+        let found = self.with_subscriptions(owner).await?.into_iter().find(|one| one.0.id == id);
+        let known = found.and_then(|(_, subscription)| self.url_of(&subscription?).ok());
+        Ok(known.is_some_and(|known| known.as_str() == url.as_str()))
+    }
+
     async fn check_may_add(&self, owner: &Account, url: &FeedUrl) -> Result<(), SubscriptionError> {
         let limit = limit(&self.calendar.directory, owner);
         let existing = self.with_subscriptions(owner.id).await?;

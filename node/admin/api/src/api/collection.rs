@@ -40,7 +40,10 @@ fn validate(
     // The stored password must not be sent to another server, or with less protection.
     let stored = id.and_then(|id| context.directory.get::<CollectionAccount>(id).ok()?);
     let sealed_password = match (password, stored) {
-        (Some(new), _) => context.auth.seal(CollectionAccount::SECRET_CONTEXT, new.as_bytes()),
+        (Some(new), stored) => {
+            let stored = stored.map(|stored| stored.sealed_password).unwrap_or_default();
+            context.reseal(CollectionAccount::SECRET_CONTEXT, &new, &stored)
+        }
         (None, Some(stored)) if stored.settings.has_same_login(&settings) => stored.sealed_password,
         (None, _) => {
             let text = "a password is required for a new server, user name or TLS setting";

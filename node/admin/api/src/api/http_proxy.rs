@@ -53,7 +53,7 @@ fn validate_proxy(
                 "the password is too long or contains a control character",
             ));
         }
-        Some(text) => context.auth.seal(HttpProxyConfig::SECRET_CONTEXT, text.as_bytes()),
+        Some(text) => context.reseal(HttpProxyConfig::SECRET_CONTEXT, &text, &before.password),
         // The stored password is never sent to another server.
         None if (&before.host, before.port, &before.user) == (&host, port, &user) => {
             before.password

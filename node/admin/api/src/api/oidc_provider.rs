@@ -101,11 +101,12 @@ async fn set_oidc_provider(
         let checked = context.auth.check_oidc_provider(&provider).await;
         checked.map_err(|reason| Problem::invalid("issuer", reason))?;
     }
+    let stored = old.map(|old| old.sealed_secret).unwrap_or_default();
     provider.sealed_secret = match input.client_secret.as_deref().map(str::trim) {
         Some("") => Vec::new(),
-        Some(secret) => context.auth.seal(OidcProvider::SECRET_CONTEXT, secret.as_bytes()),
+        Some(secret) => context.reseal(OidcProvider::SECRET_CONTEXT, secret, &stored),
         // The stored secret must not be sent to another server.
-        None => old.map(|old| old.sealed_secret).unwrap_or_default(),
+        None => stored,
     };
     let state = if provider.enabled { "enabled" } else { "disabled" };
     let text = format!("configured the identity provider {} ({state})", provider.issuer);

@@ -66,7 +66,9 @@ pub(super) fn validate_relay(
     let stored = same.and_then(|before| reusable_secret(before, oauth.as_ref()));
     let secret = match (input.password, stored) {
         _ if user.is_empty() => Vec::new(),
-        (Some(password), _) => context.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes()),
+        (Some(password), stored) => {
+            context.reseal(Relay::SECRET_CONTEXT, &password, &stored.unwrap_or_default())
+        }
         (None, Some(stored)) => stored,
         (None, None) => {
             return Err(Problem::invalid("password", "a password is required for authentication"));

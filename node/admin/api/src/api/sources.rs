@@ -281,11 +281,11 @@ async fn put(
 ) -> Result<Json<SourceView>, Problem> {
     let mut spec = input.spec(context, before)?;
     let password = input.password(context, before, &spec)?;
-    // Encrypting an unchanged password again would appear in the audit log as a change.
+    let stored = before.map_or(&[][..], |before| before.bind_secret.as_slice());
     spec.bind_secret =
         match before.filter(|_| input.bind_password.as_deref().is_none_or(str::is_empty)) {
             Some(before) => before.bind_secret.clone(),
-            None => context.auth.seal(SourceSpec::SECRET_CONTEXT, password.as_bytes()),
+            None => context.reseal(SourceSpec::SECRET_CONTEXT, &password, stored),
         };
     let id = spec.id.0;
     let mut changes = vec![Change::PutSource(Box::new(spec.clone()))];
