@@ -6,9 +6,11 @@ use clap::Args;
 use posthouse_directory::name;
 use posthouse_net::percent;
 use serde_json::{Value, json};
-use uuid::Uuid;
 
-use super::{CliSession, lookup::to_writable, time::parse_expiry, units::parse_value};
+use super::{
+    CliSession, lookup::to_writable, output::NOTHING_CHANGED, time::parse_expiry,
+    units::parse_value,
+};
 
 /// The objects and fields to change.
 #[derive(Debug, Args)]
@@ -118,14 +120,19 @@ impl CliSession {
         let (mut outcomes, mut failed) = (Vec::new(), Vec::new());
         for name in names {
             let outcome = action(name).await;
+            let changed = self.client.take_changed() == Some(true);
             let problem = outcome.as_ref().err().map(|error| format!("{error:#}"));
             match &outcome {
                 _ if self.json => {}
-                Ok(text) => say!("{text}"),
+                Ok(text) if changed => say!("{text}"),
+                Ok(_) => say!("{name}: {NOTHING_CHANGED}"),
                 Err(error) => say!("{name}: FAILED: {error:#}"),
             }
             failed.extend(problem.is_some().then_some(name.as_str()));
-            outcomes.push(json!({ "name": name, "done": problem.is_none(), "problem": problem }));
+            let done = problem.is_none();
+            outcomes.push(
+                json!({ "name": name, "done": done, "changed": changed, "problem": problem }),
+            );
         }
         if self.json {
             self.print_object(&json!(outcomes))?;
@@ -149,9 +156,7 @@ impl CliSession {
         }
         let mut fields = fields.to_vec();
         for field in &mut fields {
-            if let Some(domain) = field.strip_prefix("domain=")
-                && Uuid::parse_str(domain).is_err()
-            {
+            if let Some(domain) = field.strip_prefix("domain=") {
                 *field = format!("domain={}", self.id("domains", domain).await?);
             }
         }

@@ -44,7 +44,7 @@ pub enum AliasCommand {
     Set(SetArguments),
     /// Remove an alias.
     Remove {
-        /// Name or pattern.
+        /// Name, pattern or ID.
         name: String,
     },
     /// List the addresses that several accounts have.
@@ -73,7 +73,7 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
             let account = AccountInput { take_over, ..named };
             let input = AliasInput { account, targets };
             let created = session.post("aliases", &input).await?;
-            session.print_success(
+            session.print_state(
                 &format!("Mail for {name} is delivered to {}.", input.targets.join(", ")),
                 &created,
             )

@@ -7,7 +7,7 @@ use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use super::CliSession;
+use super::{CliSession, output::NOTHING_CHANGED};
 
 /// A response of the API, parsed as `T`.
 pub(super) struct ApiResponse<T> {
@@ -85,6 +85,28 @@ impl CliSession {
         path: &str,
     ) -> Result<ApiResponse<T>> {
         ApiResponse::parse(self.delete(path).await?)
+    }
+
+    /// Creates an object whose secret is shown only once. If the same object exists, this prints that
+    /// and returns `None`, and the command must not present a secret of its own as the valid one.
+    pub(super) async fn add_with_secret<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<Option<ApiResponse<T>>> {
+        let earlier = self.client.take_changed();
+        let json = self.post(path, body).await?;
+        let changed = self.client.take_changed();
+        self.client.note_changed(earlier.max(changed));
+        if changed != Some(false) {
+            return ApiResponse::parse(json).map(Some);
+        }
+        match self.json {
+            true => self.print_object(&json)?,
+            // A script may take the standard output for the secret.
+            false => eprintln!("It already exists, and keeps its secret. {NOTHING_CHANGED}"),
+        }
+        Ok(None)
     }
 
     /// Posts the contents of a file.

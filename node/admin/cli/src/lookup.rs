@@ -1,4 +1,4 @@
-//! Finds accounts and domains by name, and edits them.
+//! Finds objects by name or id, and edits accounts and domains.
 
 use anyhow::{Context, Result, bail};
 use posthouse_api_types::{AccountView, DomainView};
@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::CliSession;
+use super::{CliSession, output::sanitized};
+
+/// The number of names up to which an error lists the existing ones.
+const MAX_SUGGESTIONS: usize = 10;
 
 /// The part that the pages of all kinds of accounts have in common.
 #[derive(Deserialize)]
@@ -58,7 +61,76 @@ fn matching_ids(candidates: &[Candidate], wanted: &str) -> Vec<Uuid> {
     candidates.iter().filter(has_name).map(|one| one.id).collect()
 }
 
+fn ambiguity(what: &str, name: &str, ids: &[impl ToString]) -> String {
+    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
+    format!("several {what} are named {name}: specify one of the IDs {}", ids.join(", "))
+}
+
+/// Returns the item that has this id, or else this name in any case. `identify` returns the id and
+/// the name of an item, and `noun` is its kind, such as `access rule`.
+pub(super) fn pick<T, I: ToString>(
+    items: impl IntoIterator<Item = T>,
+    noun: &str,
+    wanted: &str,
+    identify: impl Fn(&T) -> (I, String),
+) -> Result<T> {
+    let (mut known, mut ids, mut named) = (Vec::new(), Vec::new(), Vec::new());
+    for item in items {
+        let (id, name) = identify(&item);
+        if id.to_string().eq_ignore_ascii_case(wanted) {
+            return Ok(item);
+        }
+        if name::is_same(&name, wanted) {
+            ids.push(id);
+            named.push(item);
+        }
+        known.push(sanitized(&name));
+    }
+    if named.len() > 1 {
+        bail!(ambiguity(&format!("{noun}s"), wanted, &ids));
+    }
+    named.pop().with_context(|| match known.len() {
+        1..=MAX_SUGGESTIONS => {
+            format!("there is no {noun} {wanted}; specify one of: {}", known.join(", "))
+        }
+        _ => format!("there is no {noun} {wanted}"),
+    })
+}
+
 impl CliSession {
+    /// Looks up the id of an object in the list at `path`, by its id or by the name at the JSON
+    /// pointer `name_field`.
+    pub(super) async fn listed_id(
+        &self,
+        path: &str,
+        name_field: &str,
+        noun: &str,
+        wanted: &str,
+    ) -> Result<String> {
+        let list = self.get(path).await?;
+        let items = list.as_array().or_else(|| list["items"].as_array()).into_iter().flatten();
+        let text = |item: &Value, field: &str| match item.pointer(field) {
+            Some(Value::String(text)) => text.clone(),
+            other => other.map(Value::to_string).unwrap_or_default(),
+        };
+        let item = pick(items, noun, wanted, |item| (text(item, "/id"), text(item, name_field)))?;
+        Ok(text(item, "/id"))
+    }
+
+    /// Replaces the name at a JSON pointer of an input file with the id of that domain or account.
+    /// An absent field stays absent.
+    pub(super) async fn resolve_field(
+        &self,
+        input: &mut Value,
+        field: &str,
+        kind: &str,
+    ) -> Result<()> {
+        if let Some(Value::String(name)) = input.pointer_mut(field) {
+            *name = self.id(kind, name).await?;
+        }
+        Ok(())
+    }
+
     /// Looks up the id of an object by its name in the primary domain or by its address. `kind` is
     /// the API path of the domains or of one kind of account.
     pub(super) async fn uuid(&self, kind: &str, name: &str) -> Result<Uuid> {
@@ -67,6 +139,9 @@ impl CliSession {
     }
 
     async fn find_uuid(&self, kind: &str, name: &str) -> Result<Option<Uuid>> {
+        if let Ok(id) = Uuid::parse_str(name) {
+            return Ok(Some(id));
+        }
         let local = name.split_once('@').map_or(name, |(local, _)| local);
         let path = format!("{kind}?search={}&limit=1000", percent::encode(local));
         let candidates: Vec<_> = if kind == "domains" {
@@ -77,6 +152,7 @@ impl CliSession {
         match matching_ids(&candidates, name)[..] {
             [id] => Ok(Some(id)),
             [] => Ok(None),
+            ref ids if name.contains('@') => bail!(ambiguity(kind, name, ids)),
             _ => bail!("several {kind} are named {name}: specify the address"),
         }
     }
@@ -173,6 +249,22 @@ pub(super) fn to_writable(mut object: Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn item_is_picked_by_id_or_unique_name() {
+        let items = [(1, "Night"), (2, "twin"), (3, "twin"), (4, "1")];
+        for (wanted, expected) in [
+            ("night", Ok(1)),
+            ("1", Ok(1)),
+            ("3", Ok(3)),
+            ("twin", Err("several jobs are named twin: specify one of the IDs 2, 3")),
+            ("day", Err("there is no job day; specify one of: Night, twin, twin, 1")),
+        ] {
+            let found = pick(items, "job", wanted, |(id, name)| (*id, (*name).to_owned()));
+            let found = found.map(|(id, _)| id).map_err(|error| error.to_string());
+            assert_eq!(found, expected.map_err(str::to_owned));
+        }
+    }
 
     #[test]
     fn address_takes_precedence_over_name() {

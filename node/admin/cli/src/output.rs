@@ -9,6 +9,9 @@ use super::{CliSession, time::format_utc};
 /// `|user| json!(user.name)`.
 pub(super) type TableColumn<T> = (&'static str, fn(&T) -> Value);
 
+/// What a command prints whose writes had no effect.
+pub(super) const NOTHING_CHANGED: &str = "Nothing was changed.";
+
 /// The maximum width of a cell in characters. Longer values are truncated.
 const MAX_CELL_WIDTH: usize = 60;
 
@@ -58,7 +61,7 @@ impl CliSession {
         columns: &[TableColumn<T>],
     ) -> Result<()> {
         if self.json {
-            return print_json(response);
+            return self.print_result(response);
         }
         if rows.is_empty() {
             say!("(none)");
@@ -74,25 +77,63 @@ impl CliSession {
         Ok(())
     }
 
-    /// Prints an object, one field per line.
+    /// Prints an object, one field per line. After writes, it also says whether they had an effect.
     pub(super) fn print_object(&self, value: &Value) -> Result<()> {
         if self.json {
-            return print_json(value);
+            return self.print_result(value);
         }
         for line in field_lines(value, 0) {
             say!("{line}");
         }
+        if self.client.take_changed() == Some(false) {
+            say!("{NOTHING_CHANGED}");
+        }
         Ok(())
     }
 
-    /// Prints a success message or, with `--json`, the resulting object.
+    /// Prints a success message, or that the writes since the previous message have changed nothing.
+    /// With `--json`, it prints the resulting object with the field `changed`.
     pub(super) fn print_success(&self, text: &str, value: &Value) -> Result<()> {
         if self.json {
-            return print_json(value);
+            let changed = self.client.take_changed().or(value.is_null().then_some(false));
+            return print_json(&with_changed(value, changed));
         }
-        say!("{text}");
+        let is_unchanged = self.client.take_changed() == Some(false);
+        say!("{}", if is_unchanged { NOTHING_CHANGED } else { text });
         Ok(())
     }
+
+    /// Works like [`Self::print_success`] for a text that is true and useful either way.
+    pub(super) fn print_state(&self, text: &str, value: &Value) -> Result<()> {
+        match self.client.take_changed() {
+            Some(false) if !self.json => {
+                self.print_success(&format!("{text} {NOTHING_CHANGED}"), value)
+            }
+            changed => {
+                self.client.note_changed(changed);
+                self.print_success(text, value)
+            }
+        }
+    }
+
+    fn print_result(&self, value: &Value) -> Result<()> {
+        print_json(&with_changed(value, self.client.take_changed()))
+    }
+}
+
+/// Adds the field `changed` to the result of a write, unless it has one that answers the question. The
+/// time of an account's last change, which has that name in the API, becomes `changed_at`.
+fn with_changed(value: &Value, changed: Option<bool>) -> Value {
+    let (Some(changed), Value::Null | Value::Object(_)) = (changed, value) else {
+        return value.clone();
+    };
+    let mut fields = value.as_object().cloned().unwrap_or_default();
+    if let Some(at) = timestamp("changed", &value["changed"]) {
+        fields.remove("changed");
+        fields.insert("changed_at".to_owned(), at.into());
+    }
+    fields.entry("changed").or_insert(changed.into());
+    Value::Object(fields)
 }
 
 fn print_json(value: &Value) -> Result<()> {
@@ -218,6 +259,21 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn result_of_a_write_says_whether_it_changed_something() {
+        let at = 1_700_000_000_000_u64;
+        for (value, changed, expected) in [
+            (json!(null), Some(true), json!({ "changed": true })),
+            (json!({ "id": 1 }), Some(false), json!({ "id": 1, "changed": false })),
+            (json!({ "changed": at }), Some(false), json!({ "changed": false, "changed_at": at })),
+            (json!({ "changed": at }), None, json!({ "changed": at })),
+            (json!({ "changed": 0 }), Some(true), json!({ "changed": 0 })),
+            (json!([1]), Some(true), json!([1])),
+        ] {
+            assert_eq!(with_changed(&value, changed), expected);
+        }
+    }
 
     #[test]
     fn terminal_escape_codes_are_replaced() {

@@ -10,7 +10,7 @@ use hyper::{
     header,
 };
 use parking_lot::Mutex;
-use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
+use posthouse_api_types::{API_PREFIX, CHANGED_HEADER, CSRF_HEADER, LocalToken, REPEATABLE_HEADER};
 use posthouse_net::http::{self, HttpEndpoint, HttpError};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -27,6 +27,8 @@ pub struct AdminClient {
     node: Node,
     token: String,
     versions: Mutex<Versions>,
+    /// Whether the writes so far have changed anything, or `None` if there were none.
+    changed: Mutex<Option<bool>>,
 }
 
 enum Node {
@@ -57,12 +59,28 @@ impl AdminClient {
             )
         })?;
         let node = LocalNode { address, tls: tls_client(&layout.tls())? };
-        Ok(Self { node: Node::Local(node), token, versions: Mutex::default() })
+        Ok(Self::with_node(Node::Local(node), token))
     }
 
     /// Creates a client that authenticates with an API token.
     pub fn remote(node: RemoteNode, token: String) -> Self {
-        Self { node: Node::Remote(node), token, versions: Mutex::default() }
+        Self::with_node(Node::Remote(node), token)
+    }
+
+    fn with_node(node: Node, token: String) -> Self {
+        Self { node, token, versions: Mutex::default(), changed: Mutex::default() }
+    }
+
+    /// Returns whether the writes since the previous call have changed anything, or `None` if there
+    /// were none.
+    pub fn take_changed(&self) -> Option<bool> {
+        self.changed.lock().take()
+    }
+
+    /// Counts a write, such as one whose result was taken too early.
+    pub fn note_changed(&self, changed: Option<bool>) {
+        let mut known = self.changed.lock();
+        *known = (*known).max(changed);
     }
 
     /// Calls the API with JSON. `path` is relative to `/api/v1/`.
@@ -120,6 +138,7 @@ impl AdminClient {
         let response = self.start_request(method.clone(), uri, content_type, body).await?;
         if response.status().is_success() {
             self.versions.lock().record(&method, uri, response.headers().get(header::ETAG));
+            self.note_changed(response.headers().get(CHANGED_HEADER).map(|text| text != "false"));
         }
         read_body(response).await
     }
@@ -143,6 +162,7 @@ impl AdminClient {
             .header("host", host)
             .header("authorization", format!("Bearer {}", self.token))
             .header(CSRF_HEADER, "1")
+            .header(REPEATABLE_HEADER, "1")
             .header("content-type", content_type)
             .body(Full::new(Bytes::from(body)))?;
         request.headers_mut().extend(version.map(|version| (header::IF_MATCH, version)));
