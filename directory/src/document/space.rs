@@ -302,6 +302,10 @@ document_spaces! {
     FolderPosition: "folder position", "position of a folder", Account;
     /// The [`crate::SupersededRules`] of a source. Key: source.
     SupersededRules: "superseded rules", "list of superseded account rules", Source;
+    /// The recorded state and the changes of the configuration. Key: a path.
+    ConfigHistory: "config history", "history of the configuration", Nothing;
+    /// The pinned configuration file. Key: the nil UUID for its record, or a path for its text.
+    ConfigPin: "config pin", "pinned configuration file", Nothing;
 }
 
 impl DocumentSpace {
@@ -324,6 +328,7 @@ impl DocumentSpace {
             || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
             || matches!(self, Self::RemovedEvent | Self::RetentionHistory | Self::SupersededRules)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
+            || matches!(self, Self::ConfigHistory | Self::ConfigPin)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own

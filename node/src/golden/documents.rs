@@ -173,6 +173,12 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::DeletedDeviceUser => vec![json::<directory::DeletedDeviceUser>("")],
         DocumentSpace::Standby => vec![json::<directory::Standby>("")],
         DocumentSpace::ForcedRemoval => vec![json::<directory::ForcedRemoval>("")],
+        DocumentSpace::ConfigHistory => vec![
+            json::<posthouse_api::stored::Head>("/head"),
+            json::<posthouse_api::stored::Part>("/part"),
+            json::<posthouse_api::stored::Batch>("/batch"),
+        ],
+        DocumentSpace::ConfigPin => vec![json::<posthouse_health::pinned_file::PinnedFile>("")],
         DocumentSpace::Branch => vec![json::<directory::Branch>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],

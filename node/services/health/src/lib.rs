@@ -7,6 +7,7 @@ pub mod checklist;
 pub mod deliverability;
 pub mod findings;
 pub mod gauges;
+pub mod pinned_file;
 
 use std::{path::PathBuf, sync::Arc};
 
