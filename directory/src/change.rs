@@ -236,6 +236,11 @@ pub enum Change {
     /// A condition that fails the enclosing [`Change::All`] with [`ChangeRefusedError::NoEffect`] if
     /// the preceding changes have only stored what was there. See [`crate::observe_writes`].
     IfAltered,
+
+    /// Queues the event for the end of a backup.
+    EndBackup(crate::BackupEnd),
+    /// Removes the events of an alert channel up to the number `through`.
+    AcknowledgeEvents { channel: Uuid, through: u64 },
 }
 
 impl Change {

@@ -38,6 +38,8 @@ pub enum Feature {
     DocumentConditions,
     /// A store skips the numbers that it may have used while it seemed to be down.
     DowntimeSkip,
+    /// The [`crate::EventQueue`] and the signing secret of an alert channel.
+    Events,
     /// Users arrange their mail folders.
     FolderOrder,
     /// The [`crate::ForcedRemoval`] record.
@@ -143,6 +145,11 @@ impl Change {
             Self::IfDocument { .. } | Self::IfLastAudit(_) | Self::IfAltered => {
                 Some(Feature::DocumentConditions)
             }
+            Self::EndBackup(_) | Self::AcknowledgeEvents { .. } => Some(Feature::Events),
+            Self::PutDocument { space: DocumentSpace::AlertChannel, value: Some(json), .. } => {
+                let subscription = crate::event::EventSubscription::of_channel(json);
+                subscription.is_used().then_some(Feature::Events)
+            }
             Self::PutDocument { space: DocumentSpace::UpdateConfig, value: Some(json), .. } => {
                 let config: UpdateConfig = serde_json::from_str(json).ok()?;
                 config.index_url.is_empty().then_some(Feature::UpdateChecksOff)
@@ -173,6 +180,7 @@ impl DocumentSpace {
             Self::EarlyReply | Self::OpenInvitation => Some(Feature::KeptSchedulingMessages),
             Self::RemovedCollection => Some(Feature::RemovedCollections),
             Self::RequestReceipt => Some(Feature::RequestReceipts),
+            Self::EventQueue => Some(Feature::Events),
             Self::FolderPosition => Some(Feature::FolderOrder),
             Self::ForcedRemoval => Some(Feature::ForcedRemoval),
             Self::Addressing | Self::Forwarding => Some(Feature::AddressOwners),

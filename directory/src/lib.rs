@@ -31,6 +31,7 @@ mod domain_renames;
 mod dynamic_group;
 mod entry;
 mod etrn;
+mod event;
 mod feature;
 mod floating_address;
 mod forced_removal;
@@ -126,6 +127,10 @@ pub use entry::{
     GroupView, ResourceView, UserView,
 };
 pub use etrn::EtrnServer;
+pub use event::{
+    BackupEnd, Event, EventAccount, EventFact, EventPermission, EventQueue, PermissionAction,
+    PermissionChange,
+};
 pub use feature::Feature;
 pub use floating_address::FloatingAddresses;
 pub use forced_removal::ForcedRemoval;

@@ -17,6 +17,8 @@ mod domain_renames;
 mod domains;
 mod dry_run;
 mod ephemerals;
+mod event_queues;
+mod events;
 mod invites;
 mod linear_model;
 mod links;
@@ -263,6 +265,7 @@ impl CommandContext<'_> {
             }
             self.audit("no full administrator can sign in");
         }
+        self.write_events()?;
         self.write_audit()
     }
 
@@ -323,6 +326,10 @@ impl CommandContext<'_> {
             Change::TrainByUsers(samples) => self.train_by_users(&samples),
             Change::FadeTraining { domain, keep } => self.fade_training(domain, keep),
             Change::CountSpamMarkings { domain, added } => self.count_spam_markings(domain, added),
+            Change::EndBackup(end) => self.end_backup(end),
+            Change::AcknowledgeEvents { channel, through } => {
+                self.acknowledge_events(channel, through)
+            }
             Change::Audit(text) => {
                 self.audit(text);
                 Ok(())
@@ -432,6 +439,8 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::IfAltered
         | Change::IfWatermark { .. }
         | Change::IfUsersAtMost { .. }
+        | Change::EndBackup(_)
+        | Change::AcknowledgeEvents { .. }
         | Change::Audit(_)
         | Change::AuditAction(_)
         | Change::PutNode(_)

@@ -44,6 +44,7 @@ const LABELS: &[(&str, &str)] = &[
     ("replyTo", "Reply-To"),
     ("sealed_password", "password"),
     ("sealed_secret", "secret"),
+    ("sealed_signing_secret", "signing secret"),
     ("sealed_url", "URL"),
     ("timetable", "schedule"),
     ("writers", "sender restriction"),
@@ -57,7 +58,7 @@ pub(super) fn public(space: DocumentSpace) -> &'static [&'static str] {
     match space {
         Space::AccessRule => &["name", "services", "networks"],
         Space::AccountSite | Space::StoreSite => &["site"],
-        Space::AlertChannel => &["name", "kind", "min_severity", "addresses"],
+        Space::AlertChannel => &["events", "name", "kind", "min_severity", "addresses"],
         Space::AlertSilence => &["kind", "subject", "comment"],
         Space::ApiToken => &["name", "role", "networks"],
         Space::Appearance => &["name", "colour", "label", "notice", "hosts", "language", "signature"],

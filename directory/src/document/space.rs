@@ -306,6 +306,9 @@ document_spaces! {
     ConfigHistory: "config history", "history of the configuration", Nothing;
     /// The pinned configuration file. Key: the nil UUID for its record, or a path for its text.
     ConfigPin: "config pin", "pinned configuration file", Nothing;
+    /// An [`crate::EventQueue`] and its events. Key: channel id, then for an event its number, 16
+    /// bytes each.
+    EventQueue: "event queue", "event queue", Nothing;
 }
 
 impl DocumentSpace {
@@ -327,6 +330,7 @@ impl DocumentSpace {
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress | Self::CopiedShares)
             || matches!(self, Self::RemovedEvent | Self::RetentionHistory | Self::SupersededRules)
+            || matches!(self, Self::EventQueue)
             || matches!(self, Self::QuarantineSummaryMark | Self::SyncOmissions)
             || matches!(self, Self::ConfigHistory | Self::ConfigPin)
     }

@@ -201,6 +201,7 @@ impl CommandContext<'_> {
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
             self.drop_documents(|space| space == DocumentSpace::Delegate, account.id.0.as_bytes())?;
         }
+        self.note_account(before, Some(&account))?;
         rows::put_account(self.db, &account)?;
         self.audit_account(before, &account)?;
         self.effect.accounts.insert(account.id);
@@ -230,6 +231,7 @@ impl CommandContext<'_> {
     pub(super) fn remove_account(&mut self, id: AccountId) -> CommandResult<()> {
         let account = self.require_account(id)?;
         let name = qualified_name(self.db, &account)?;
+        self.note_account(Some(&account), None)?;
         let sql = "select grp from member where member = ?";
         for group in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
             self.drop_member(group, id)?;

@@ -67,7 +67,7 @@ impl CommandContext<'_> {
     }
 
     /// Returns the strongest rights that a group grants, itself or through the groups it is in.
-    fn granted_rights(&self, group: &Account) -> CommandResult<Rights> {
+    pub(super) fn granted_rights(&self, group: &Account) -> CommandResult<Rights> {
         let mut rights = Rights::None;
         let mut seen = BTreeSet::new();
         let mut pending = Vec::new();
@@ -119,7 +119,7 @@ impl CommandContext<'_> {
     }
 
     /// Returns the actor's name for the server log, or its ID if the account cannot be read.
-    fn actor_name(&self) -> String {
+    pub(super) fn actor_name(&self) -> String {
         self.actor.describe(|id| match rows::account(self.db, id) {
             Ok(Some(account)) => account.name,
             Ok(None) | Err(_) => id.0.to_string(),

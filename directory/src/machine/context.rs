@@ -62,6 +62,7 @@ pub(crate) struct CommandEffect {
     /// the changes that [`crate::Change::IfAltered`] can follow maintain it.
     pub(crate) is_altered: bool,
     pub(crate) addresses: AddressChanges,
+    pub(crate) events: super::events::EventNotes,
     pub(crate) audit_entries: Vec<AuditDraft>,
 }
 

@@ -82,6 +82,7 @@ impl CommandContext<'_> {
         key: Vec<u8>,
         value: Option<String>,
     ) -> CommandResult<()> {
+        self.note_document(space, &key)?;
         let written = if let Some(text) = value {
             let sql = "insert into document (space, key, value) values (?, ?, ?)
                        on conflict (space, key) do update set value = excluded.value

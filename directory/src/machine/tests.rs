@@ -16,6 +16,7 @@ mod bayes_limits;
 mod cluster;
 mod conflicts;
 mod duplicates;
+mod events;
 mod groups;
 mod links;
 mod moves;

@@ -201,6 +201,9 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Newsgroup => vec![json::<posthouse_mailbox::news::NewsgroupRecord>("")],
         DocumentSpace::Disclaimer => vec![json::<directory::Disclaimer>("")],
         DocumentSpace::NoticeTranslation => vec![json::<directory::NoticeTranslation>("")],
+        DocumentSpace::EventQueue => {
+            vec![json::<directory::EventQueue>(""), json::<directory::Event>("/event")]
+        }
         DocumentSpace::AlertChannel => vec![json::<posthouse_alerts::Channel>("")],
         DocumentSpace::AlertSilence => vec![json::<posthouse_alerts::Silence>("")],
         DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],

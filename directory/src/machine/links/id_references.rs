@@ -23,6 +23,10 @@ impl CommandContext<'_> {
     pub(super) fn replace_ids(&mut self, successors: &Successors) -> CommandResult<()> {
         self.replace_members(successors)?;
         for &space in DocumentSpace::ALL.iter().filter(|space| !MAILBOX_SPACES.contains(space)) {
+            // An event reports the past, and is the same in every attempt.
+            if space == DocumentSpace::EventQueue {
+                continue;
+            }
             for (key, text) in rows::documents(self.db, space)? {
                 let replaced = replace_in_json(&text, successors);
                 if let Some(moved) = moved_grant(space, &key, successors) {

@@ -103,6 +103,7 @@ pub async fn findings(health: &Health) -> Vec<Finding> {
     all.extend(health.checks.account_rules.lock().clone());
     all.extend(local_alerts(health));
     all.extend(crate::pinned_file::findings(&health.directory));
+    all.extend(posthouse_alerts::event_findings(&health.directory, health.env.clock.now()));
     all.extend(unreadable_documents(health));
     all.extend(expiry_paused(health));
     all.extend(host::clock(health));
