@@ -14,11 +14,14 @@ use axum::{
     http::{StatusCode, request::Parts},
 };
 pub use operations::Operations;
-use posthouse_config::{Error, Model};
-use posthouse_directory::AccountFilter;
+use posthouse_config::{
+    Error, Model,
+    api::{ConfigInput, ConfigOutcome},
+};
+use posthouse_directory::{AccountFilter, Writes, note_write, observe_writes};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::{HttpContext, Problem};
+use crate::{HttpContext, Problem, config_history};
 
 /// A run holds the whole configuration in memory and keeps a core busy.
 static RUNS: Semaphore = Semaphore::const_new(2);
@@ -31,6 +34,30 @@ const ACCOUNT_BYTES: usize = 2 << 10;
 pub fn model() -> &'static Model {
     static MODEL: LazyLock<Model> = LazyLock::new(|| Model::new(&crate::openapi::document()));
     &MODEL
+}
+
+/// Applies a file, or the state of one `object`, for the caller of a request, and records that in
+/// the history.
+pub(crate) async fn apply(
+    context: &Arc<HttpContext>,
+    parts: &Parts,
+    object: Option<&str>,
+    input: &ConfigInput,
+) -> Result<ConfigOutcome, Problem> {
+    let run = Box::pin(async {
+        config_history::before_apply(context).await;
+        let operations = Operations::for_request(context.clone(), parts);
+        let outcome = match object {
+            Some(object) => model().apply_object(&operations, object, input).await?,
+            None => model().apply(&operations, input).await?,
+        };
+        config_history::after_apply(context, &outcome).await;
+        Ok::<_, Problem>(outcome)
+    });
+    // The writes of the history do not count as a change by the request.
+    let outcome = observe_writes(run).await.0?;
+    note_write(if outcome.changed { Writes::Changed } else { Writes::Unchanged });
+    Ok(outcome)
 }
 
 /// The permission to work on the whole configuration, with the memory for it. The extractor waits

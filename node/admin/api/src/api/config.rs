@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::{
     HttpContext, Input, Problem,
-    configuration::{Operations, Turn, model},
+    configuration::{self, Operations, Turn, model},
 };
 
 /// JSON escapes every quote and line break of the file.
@@ -81,6 +81,5 @@ async fn apply_config(
     input: Result<Input<ConfigInput>, Problem>,
 ) -> Result<Json<ConfigOutcome>, Problem> {
     let input = accept(input).await?;
-    let operations = Operations::for_request(context, &parts);
-    Ok(Json(model().apply(&operations, &input).await?))
+    configuration::apply(&context, &parts, None, &input).await.map(Json)
 }

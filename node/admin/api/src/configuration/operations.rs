@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response as HttpResponse},
 };
 use futures_util::future::BoxFuture;
-use posthouse_api_types::{API_PREFIX, MAX_BODY};
+use posthouse_api_types::{API_PREFIX, MAX_BODY, REPEATABLE_HEADER};
 use posthouse_config::{Api, Request, Response, StoredSecret};
 use posthouse_directory::{Actor, ChangeGuard, Rights};
 use posthouse_http::Peer;
@@ -20,7 +20,7 @@ use tower::ServiceExt;
 
 use super::{rehearsal::Rehearsal, secrets};
 use crate::{
-    Caller, HttpContext, Operation, Permission, Problem,
+    Caller, HttpContext, Permission, Problem,
     access::{self, InProcess},
 };
 
@@ -28,7 +28,8 @@ use crate::{
 const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// The headers that describe the outer request and not its sender.
-const OUTER_HEADERS: [&str; 6] = [
+const OUTER_HEADERS: [&str; 7] = [
+    REPEATABLE_HEADER,
     "content-encoding",
     "content-length",
     "content-type",
@@ -165,7 +166,7 @@ impl Operations {
 
     /// Returns whether the caller could replace a secret, and so gains little by guessing it.
     fn may_set(&self, secret: &StoredSecret<'_>) -> bool {
-        let operation = Operation::at("PUT", secret.operation).filter(|_| self.may_write);
+        let operation = secrets::setter(secret.operation).filter(|_| self.may_write);
         operation.is_some_and(|operation| operation.need.is_granted_by(self.rights()))
     }
 }

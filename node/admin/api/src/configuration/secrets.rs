@@ -7,10 +7,11 @@ use posthouse_config::StoredSecret;
 use posthouse_directory::{
     DocumentSpace, DomainId, EtrnServer, HttpProxyConfig, Relay, SourceSpec,
 };
+use posthouse_filter::spamhaus;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::HttpContext;
+use crate::{HttpContext, Operation};
 
 /// Finds a secret, given the parameter in the path of its operation.
 type Finder = fn(&HttpContext, &str) -> Option<Secret>;
@@ -60,6 +61,9 @@ const SECRETS: &[(&str, &str, Finder)] = &[
         of_relay(context, context.directory.configured_relay(None).ok()??)
     }),
     ("/sources/{id}", "bind_password", bind_password),
+    ("/spam-filter", "spamhaus_key", |context, _| {
+        spamhaus::stored_key(&context.directory).map(|key| Secret::SpamhausKey(key.into()))
+    }),
 ];
 
 /// A stored secret. It must not implement `Debug`.
@@ -69,6 +73,8 @@ pub(super) enum Secret {
     Trimmed(Zeroizing<Vec<u8>>),
     /// The passphrase of this backup plan, of which only the key that it opens is stored.
     Passphrase(Uuid),
+    /// Its operation accepts several spellings.
+    SpamhausKey(Zeroizing<String>),
     /// It equals no value, so that applying a file repairs it.
     Undecryptable,
 }
@@ -92,6 +98,10 @@ impl Secret {
             Self::Passphrase(plan) => {
                 context.plans().is_passphrase(plan, value).await.unwrap_or(false)
             }
+            Self::SpamhausKey(stored) => {
+                let key = spamhaus::parse_key(value).ok().flatten();
+                key.is_some_and(|key| is_same(stored.as_bytes(), &key))
+            }
             Self::Undecryptable => false,
         }
     }
@@ -102,6 +112,11 @@ pub(super) fn find(context: &HttpContext, secret: &StoredSecret<'_>) -> Option<S
     let mut segments = secret.operation.split('/').zip(secret.path.split('/'));
     let parameter = segments.find(|(name, _)| name.starts_with('{')).map_or("", |(_, text)| text);
     finder(secret.operation, secret.field)?(context, parameter)
+}
+
+/// Returns the operation that changes the object at this path.
+pub(super) fn setter(path: &str) -> Option<&'static Operation> {
+    Operation::at("PUT", path).or_else(|| Operation::at("PATCH", path))
 }
 
 fn finder(operation: &str, field: &str) -> Option<Finder> {
@@ -143,7 +158,7 @@ fn bind_password(context: &HttpContext, id: &str) -> Option<Secret> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Operation, configuration::model};
+    use crate::configuration::model;
 
     #[test]
     fn every_secret_of_the_file_can_be_compared() {
@@ -151,7 +166,7 @@ mod tests {
         assert!(!fields.is_empty());
         for (operation, field) in fields {
             assert!(finder(operation, field).is_some(), "{operation} {field}");
-            assert!(Operation::at("PUT", operation).is_some(), "{operation}");
+            assert!(setter(operation).is_some(), "{operation}");
         }
     }
 }
