@@ -23,6 +23,7 @@ mod connections;
 mod deliverability;
 mod devices;
 mod domain_isolation;
+mod events;
 mod forwards;
 mod groups;
 mod jobs;
