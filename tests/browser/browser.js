@@ -167,7 +167,7 @@ const AREAS = {
   "Archive": ["Archive search", "Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
   "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "API tokens", "Access rules", "Admin access", "Failed sign-ins"],
-  "System": ["Cluster", "Alerts", "Performance", "Background jobs", "Connections", "Services", "Newsgroups", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Notice languages", "Log", "Audit log", "Support bundle", "All settings"],
+  "System": ["Cluster", "Alerts", "Performance", "Background jobs", "Connections", "Services", "Newsgroups", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Notice languages", "Log", "Audit log", "Support bundle", "Configuration", "All settings"],
 };
 
 /** Opens a page of the administration as people do: by the navigation tree. */

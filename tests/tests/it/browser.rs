@@ -169,6 +169,11 @@ fn web_ui_routes_a_provider_and_evaluates_the_spam_filter() -> Result<()> {
 }
 
 #[test]
+fn web_ui_applies_pins_and_restores_the_configuration() -> Result<()> {
+    run_console_scenarios("configuration.test.js")
+}
+
+#[test]
 fn web_ui_restricts_administration_and_installs_certificates() -> Result<()> {
     run_console_scenarios("access.test.js")
 }

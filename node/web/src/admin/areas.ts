@@ -104,6 +104,7 @@ export const AREAS: Area[] = [
     { to: "/notice-languages", label: t("Notice languages"), needs: "read" },
     { to: "/newsgroups", label: t("Newsgroups"), needs: "read" },
     { to: "/support", label: t("Support bundle"), needs: "full" },
+    { to: "/configuration", label: t("Configuration"), needs: "read" },
     { to: "/settings", label: t("All settings"), needs: "read" },
   ] },
 ];

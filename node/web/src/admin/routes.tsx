@@ -23,6 +23,7 @@ import { CheckPage } from "./pages/check";
 import { ClientCertificatesPage } from "./pages/client-certificates";
 import { ClusterPage } from "./pages/cluster/cluster";
 import { JobsPage } from "./pages/jobs";
+import { ConfigurationPage } from "./pages/configuration/configuration";
 import { ConnectionsPage } from "./pages/connections/connections";
 import { ContactsPage } from "./pages/contacts";
 import { DeliverabilityPage } from "./pages/deliverability/deliverability";
@@ -155,6 +156,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/disks", component: DisksPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),
+  createRoute({ getParentRoute: () => shell, path: "/configuration", component: ConfigurationPage }),
   createRoute({ getParentRoute: () => shell, path: "/settings", component: SettingsPage }),
   createRoute({ getParentRoute: () => shell, path: "/address-book", component: AddressBookPage }),
   createRoute({ getParentRoute: () => shell, path: "/moving", component: MovingPage }),

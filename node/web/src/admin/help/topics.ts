@@ -78,6 +78,7 @@ export const TOPICS: Record<string, string> = {
   "/log": "guide/logs",
   "/audit": "guide/audit-log",
   "/support": "guide/logs#create-a-support-bundle",
+  "/configuration": "guide/configuration-file",
   "/settings": "reference/settings",
   "/account": "webmail/settings",
   "/sorting": "guide/forwarding#set-an-out-of-office-reply",

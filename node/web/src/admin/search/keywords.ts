@@ -79,6 +79,7 @@ export const KEYWORDS: Record<string, string> = {
   "/log": "logs, debug, event viewer, errors, Protokoll, Ereignisanzeige, Fehler",
   "/audit": "audit log, change history, who changed, config log, Überwachungsprotokoll, Änderungsverlauf",
   "/support": "support bundle, diagnostics, bug report, Supportpaket, Diagnose",
+  "/configuration": "configuration as code, configuration file, export configuration, import configuration, TOML, JSON Schema, Ansible, Git, diff, drift, pinned file, undo a change, Konfigurationsdatei, Konfiguration exportieren, Abweichung, Änderung rückgängig machen",
   "/settings": "settings, configuration, advanced options, Einstellungen, Konfiguration",
   "/account": "my account, change password, app password, 2FA, MFA, TOTP, two-factor authentication, authenticator, mein Konto, Passwort ändern, App-Passwort, Zwei-Faktor-Authentifizierung",
   "/sorting": "out of office, OOF, vacation, automatic replies, inbox rules, Sieve, Abwesenheitsnotiz, Urlaub, automatische Antworten, Posteingangsregeln",
