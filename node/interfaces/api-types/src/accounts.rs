@@ -67,6 +67,9 @@ pub struct AccountView {
     pub primary_address: String,
     /// The addresses besides the username: local parts in the account's domain, or full addresses.
     pub addresses: Vec<String>,
+    /// Those of `addresses` that an administrator has added to an account from an external directory.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub added_addresses: Vec<String>,
     /// Whether the account comes from an external directory and is managed there.
     pub mapped: bool,
     /// Distinguished name in the external directory.

@@ -41,6 +41,9 @@ pub struct ListMemberView {
     /// The full name, which may be empty.
     pub name: String,
     pub status: MemberStatus,
+    /// Whether the address is on the list only as a member of a nested group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_nested_group: bool,
 }
 
 /// The members of a mailing list, sorted by address.

@@ -68,6 +68,7 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         mail,
         primary_address: address_edits::chosen_primary(&context.directory, account),
         addresses: address_edits::listed(account).to_vec(),
+        added_addresses: context.directory.extra_addresses(account.id),
         mapped,
         dn,
         enabled: state == AccountState::Enabled,

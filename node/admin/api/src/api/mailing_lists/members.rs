@@ -122,7 +122,15 @@ async fn list_mailing_list_members(
     // Applicants come first, because they await a decision.
     members.sort_by_key(|one| one.status != MemberStatus::Pending);
     let total = members.len();
-    let view = |ListMember { address, name, status }| ListMemberView { address, name, status };
+    let (list, group) = (find(&context, &caller, id)?, context.directory.account(AccountId(id)));
+    let direct: HashSet<AccountId> =
+        group.iter().flat_map(|one| groups::info(one).members).collect();
+    let view = |ListMember { address, name, status }| {
+        let owner = context.directory.address_owner(&address);
+        let is_direct = owner.is_some_and(|owner| direct.contains(&owner.id));
+        let in_nested_group = !is_direct && list.is_in_group(&address);
+        ListMemberView { address, name, status, in_nested_group }
+    };
     let items = members.into_iter().take(filter.limit.unwrap_or(200)).map(view).collect();
     Ok(Json(ListMemberPage { items, total }))
 }
