@@ -7,8 +7,9 @@ use posthouse_config::{api::ConfigInput, secret_references};
 use super::{apply_all, export, file, plan};
 use crate::support::TestNode;
 
-/// The sections that need another server or another node.
-const NEEDS_SERVERS: &[&str] = &["directories", "directory_", "floating_addresses", "oidc"];
+/// The sections that need another server, a network interface or a public folder.
+const UNSUPPORTED: &[&str] =
+    &["directories", "directory_", "floating_addresses", "newsgroups", "oidc"];
 
 /// Returns the file with a valid value for each of its secrets.
 fn with_secrets(text: &str) -> ConfigInput {
@@ -16,6 +17,9 @@ fn with_secrets(text: &str) -> ConfigInput {
         let value = match reference.to_uppercase() {
             name if name.contains("SIGNING") => format!("whsec_{}", "c2lnbmVk".repeat(4)),
             name if name.contains("SPAMHAUS") => "k".repeat(26),
+            name if name.contains("BLOCK_LISTS") || name.contains("DNSBL") => {
+                format!("canary{}.dnsbl.example.test", "7".repeat(20))
+            }
             _ => "https://hooks.remote.test/7Qx-canary".to_owned(),
         };
         (reference, value)
@@ -53,11 +57,11 @@ fn section_of(line: &str) -> Option<&str> {
     line.strip_prefix('[')?.trim_start_matches('[').split(['.', ']']).next()
 }
 
-fn without_other_servers(text: &str) -> String {
+fn supported_part(text: &str) -> String {
     let mut is_kept = true;
     let lines = text.split_inclusive('\n').filter(|line| {
         if let Some(section) = section_of(line) {
-            is_kept = !NEEDS_SERVERS.iter().any(|start| section.starts_with(start));
+            is_kept = !UNSUPPORTED.iter().any(|start| section.starts_with(start));
         }
         is_kept
     });
@@ -68,7 +72,7 @@ fn without_other_servers(text: &str) -> String {
 async fn every_kind_survives_a_round_trip() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/tests/every-kind.toml");
     let backups = tempfile::tempdir().unwrap();
-    let text = without_other_servers(&std::fs::read_to_string(path).unwrap())
+    let text = supported_part(&std::fs::read_to_string(path).unwrap())
         .replace("/srv/backup", backups.path().to_str().unwrap());
     let first = apply_and_export(&text).await;
     for section in text.lines().filter_map(section_of) {

@@ -180,7 +180,7 @@ fn add_policies(file: &mut File, random: &mut StdRng, users: &[String], groups: 
     file.object("tls_policies", "partner.test", json!({"level": "encrypt"}), optional);
     let required = json!({"domains": ["example.test"]});
     file.object("etrn", "mx.remote.test", required, json!({"during": "daytime", "every": 7}));
-    let required = json!({"deliver_to": pick(random, groups), "password": {"file": "pop"}});
+    let required = json!({"deliver_to": "x@remote.test", "password": {"file": "pop"}});
     file.object("collection", "box@pop.remote.test", required, json!({"disabled": true}));
     let required = json!({"kind": pick(random, &["json", "slack"]), "url": {"env": "HOOK"}});
     file.object("alert_channels", &label(random, "oncall"), required, json!({"disabled": true}));
