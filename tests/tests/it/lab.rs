@@ -6,6 +6,7 @@ mod ad_sources;
 mod ad_trust;
 mod address_book;
 mod company_harness;
+mod configuration_file;
 mod controllers;
 mod domain_user;
 mod entry_lookups;
