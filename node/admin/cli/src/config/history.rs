@@ -69,9 +69,11 @@ pub(super) async fn restore(
         body: json!(ConfigRestoreInput { state, secrets: input.secret_values(), plan: None }),
         unavailable: input.unavailable,
     };
-    // The history has no secrets. The plan names the variables that supply them.
+    // The history has no secrets. The plan names the variables that supply them, but a node must not
+    // obtain those of other programs.
     let missing = request(Input::default()).plan(&session.client).await?.missing_secrets;
     let variables = missing.iter().filter_map(|reference| reference.strip_prefix("env:"));
+    let variables = variables.filter(|name| name.starts_with("POSTHOUSE_"));
     let references: Vec<_> = variables.map(|name| SecretReference::Env(name.into())).collect();
     let mut input = Input::default();
     input.read_secrets(&references, Path::new(""));
