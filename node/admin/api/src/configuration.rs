@@ -18,6 +18,7 @@ use posthouse_config::{
     Error, Model,
     api::{ConfigInput, ConfigOutcome},
 };
+use posthouse_datadir::notice::CONFIGURATION_ERROR_FILE;
 use posthouse_directory::{AccountFilter, Writes, note_write, observe_writes};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -56,6 +57,11 @@ pub(crate) async fn apply(
     });
     // The writes of the history do not count as a change by the request.
     let outcome = observe_writes(run).await.0?;
+    let is_complete = outcome.errors.is_empty() && outcome.missing_secrets.is_empty();
+    if object.is_none() && is_complete && outcome.next_plan.is_none() {
+        // This file supersedes one from the answers that could not be applied.
+        let _ = std::fs::remove_file(context.data_dir.join(CONFIGURATION_ERROR_FILE));
+    }
     note_write(if outcome.changed { Writes::Changed } else { Writes::Unchanged });
     Ok(outcome)
 }

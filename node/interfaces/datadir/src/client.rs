@@ -11,10 +11,14 @@ use hyper::{
 };
 use parking_lot::Mutex;
 use posthouse_api_types::{API_PREFIX, CHANGED_HEADER, CSRF_HEADER, LocalToken, REPEATABLE_HEADER};
-use posthouse_net::http::{self, HttpEndpoint, HttpError};
+use posthouse_net::{
+    egress,
+    http::{self, HttpError},
+};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
+use tokio_rustls::TlsConnector;
 
 use crate::{
     DataDirectory, Port, files::read_untrusted, remote::RemoteNode, tls, versions::Versions,
@@ -174,20 +178,15 @@ impl AdminClient {
 }
 
 impl LocalNode {
+    /// Connects directly, because the node also calls itself, and its HTTP proxy could not.
     async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>> {
-        let endpoint = HttpEndpoint {
-            addresses: &[self.address],
-            connect_timeout: None,
-            server_name: &self.address.ip().to_string(),
-            tls: Some(self.tls.clone()),
-        };
-        endpoint.send(request).await.map_err(|error| match error {
-            HttpError::Connect(error) => anyhow!(error).context(format!(
-                "no node is responding at {}: start it with `posthouse run`",
-                self.address
-            )),
-            other => other.into(),
-        })
+        let address = self.address;
+        let stream = egress::connect(address).await.with_context(|| {
+            format!("no node is responding at {address}: start it with `posthouse run`")
+        })?;
+        let stream = TlsConnector::from(self.tls.clone()).connect(address.ip().into(), stream);
+        let mut sender = http::handshake(stream.await?).await?;
+        Ok(sender.send_request(request).await?)
     }
 }
 
