@@ -80,7 +80,7 @@ pub(super) async fn deliverability(
                 true => "No route was set for this provider.",
                 false => "The route was removed.",
             };
-            session.print_success(text, &session.delete(&path(&provider)).await?)
+            session.print_state(text, &session.delete(&path(&provider)).await?)
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fs::OpenOptions, io::Write, os::unix::fs::OpenOptionsExt, path::PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use posthouse_devices::api::{
     ActiveSyncAccessInput, DeviceAccessInput, DeviceAccessState, DeviceTraceInput, DeviceWipeInput,
@@ -48,7 +48,7 @@ fn wipe_state(view: &MobileDeviceView) -> serde_json::Value {
 pub struct DeviceArguments {
     /// Name or address of the user.
     user: String,
-    /// The device ID from the list.
+    /// The device ID from the list, or the name that the device reports.
     device: String,
 }
 
@@ -210,8 +210,16 @@ async fn find(session: &CliSession, wanted: &DeviceArguments) -> Result<MobileDe
         view.device_id.eq_ignore_ascii_case(device) || view.id.to_string() == *device
     };
     let own = user_devices(session, user).await.and_then(|all| {
-        let found = all.body.items.into_iter().find(is_wanted);
-        found.with_context(|| format!("{user} has no device {device}: see posthouse device list"))
+        let mut items = all.body.items;
+        // A device chooses its own name, so the name never takes precedence over an ID.
+        if let Some(index) = items.iter().position(is_wanted) {
+            return Ok(items.swap_remove(index));
+        }
+        items.retain(|view| !view.name.is_empty() && name::is_same(&view.name, device));
+        ensure!(items.len() < 2, "several devices are named {device}: specify the device ID");
+        items
+            .pop()
+            .with_context(|| format!("{user} has no device {device}: see posthouse device list"))
     });
     let Err(error) = own else { return own };
     let path = format!("devices?contains={}", percent::encode(user));
@@ -235,7 +243,7 @@ async fn set_access(
     if view.wipe.is_some() {
         eprintln!("The device has a wipe request, so it receives no data in any state.");
     }
-    session.print_success(&format!("The device is {}.", access.name()), &response)
+    session.print_state(&format!("The device is {}.", access.name()), &response)
 }
 
 fn confirm(session: &CliSession, question: &str, yes: bool) -> Result<()> {
@@ -276,14 +284,16 @@ async fn wipe_all(session: &CliSession, user: &str, yes: bool) -> Result<()> {
         let id = sanitized(&view.device_id);
         eprintln!("{id} does not support an account-only wipe. It is refused, but keeps its data.");
     }
-    session.print_rows(&devices.json, &devices.items, None, COLUMNS)
+    session.print_rows(&devices.json, &devices.items, None, COLUMNS)?;
+    session.print_outcome("Each wipe is pending until its device connects.");
+    Ok(())
 }
 
 async fn set_enabled(session: &CliSession, user: &str, enabled: bool) -> Result<()> {
     let path = activesync_path(session, user).await?;
     let response = session.put(&path, &ActiveSyncAccessInput { enabled }).await?;
     let state = if enabled { "on" } else { "off" };
-    session.print_success(&format!("ActiveSync is turned {state} for {user}."), &response)
+    session.print_state(&format!("ActiveSync is turned {state} for {user}."), &response)
 }
 
 async fn set_trace(session: &CliSession, user: &str, minutes: u32) -> Result<()> {
@@ -293,7 +303,7 @@ async fn set_trace(session: &CliSession, user: &str, minutes: u32) -> Result<()>
         Some(end) => format!("The trace runs until {}.", format_utc(end)),
         None => "The trace is stopped.".to_owned(),
     };
-    session.print_success(&text, &devices.json)
+    session.print_state(&text, &devices.json)
 }
 
 async fn save_trace(session: &CliSession, user: &str, file: PathBuf) -> Result<()> {

@@ -1,5 +1,7 @@
 //! `posthouse directory`: membership in an external directory domain.
 
+mod existing_join;
+
 use std::{io::IsTerminal, path::PathBuf};
 
 use anyhow::{Result, bail};
@@ -38,7 +40,7 @@ const MEMBERSHIPS: &[TableColumn<MembershipView>] = &[
 pub enum DirectoryCommand {
     /// Join an Active Directory domain. Creates the machine account with its service principal
     /// names and keys, verifies them with a test sign-in, and synchronises accounts. The
-    /// administrator's password is used once and is not stored.
+    /// administrator's password is used once and is not stored. Repeating a join changes nothing.
     #[command(after_help = "\
 Examples:
   posthouse directory join --domain ad.example.test --user Administrator
@@ -292,16 +294,24 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
     let (by, mail_domain) = (by.to_input()?, None);
     let input =
         JoinInput { place, by, mail_domain, computer, ou, names, replace, base, user_filter };
-    if dry_run {
-        return preview_join(session, &input).await;
+    let outcome = match dry_run {
+        true => preview_join(session, &input).await,
+        false => create_join(session, &input).await,
+    };
+    match outcome {
+        Err(refusal) => existing_join::report(session, &input, refusal).await,
+        done => done,
     }
-    let joined = session.post_as::<DomainJoinResult>("directories", &input).await?;
+}
+
+async fn create_join(session: &CliSession, input: &JoinInput) -> Result<()> {
+    let joined = session.post_as::<DomainJoinResult>("directories", input).await?;
     if session.json {
         return session.print_object(&joined.json);
     }
     let MembershipView { domain, account, hosts, .. } = &joined.membership;
     say!("Joined {} as {}.", sanitized(domain), sanitized(account));
-    if matches!(probe.tls, SourceTlsMode::Kerberos) {
+    if matches!(input.place.tls, Some(SourceTlsMode::Kerberos)) {
         say!("The connection is encrypted by Kerberos sealing, and needs no certificate.");
     }
     say!("A test sign-in as {} succeeded.", sanitized(&joined.proven));
@@ -425,7 +435,9 @@ fn notes(
 async fn id(session: &CliSession, which: &MembershipSelector) -> Result<Uuid> {
     let mut found = session.get_as::<Vec<MembershipView>>("directories").await?.body;
     if let Some(domain) = &which.domain {
-        found.retain(|member| member.domain.eq_ignore_ascii_case(domain));
+        found.retain(|member| {
+            member.domain.eq_ignore_ascii_case(domain) || member.id.to_string() == *domain
+        });
     }
     match found.as_slice() {
         [member] => Ok(member.id),

@@ -83,16 +83,7 @@ pub(super) async fn disclaimer(session: &CliSession, command: DisclaimerCommand)
     let path = format!("domains/{}/disclaimer", session.id("domains", domain).await?);
     let current = session.get_as::<DisclaimerForm>(&path).await?;
     match command {
-        DisclaimerCommand::Show { .. } => {
-            let DisclaimerForm { enabled, text, html, external_only, .. } = &current.body;
-            let names = current.body.exempt_sender_names.as_ref();
-            let exempt = names.map_or_else(|| "none".to_owned(), |names| names.join(", "));
-            let flags = format!(
-                "Enabled: {enabled}\nExternal recipients only: {external_only}\nExempt senders: {}",
-                sanitized(&exempt)
-            );
-            session.print_success(&format!("{flags}\n\n{}", both_forms(text, html)), &current.json)
-        }
+        DisclaimerCommand::Show { .. } => session.print_success(&describe(&current), &current.json),
         DisclaimerCommand::Set { templates, enabled, external_only, exempt, .. } => {
             let mut form = templates.apply(current.body)?;
             form.enabled = enabled.unwrap_or(form.enabled);
@@ -120,8 +111,25 @@ pub(super) async fn disclaimer(session: &CliSession, command: DisclaimerCommand)
     }
 }
 
+fn describe(form: &DisclaimerForm) -> String {
+    let DisclaimerForm { enabled, text, html, external_only, exempt_sender_names, .. } = form;
+    if text.is_empty() && html.is_empty() {
+        return "No disclaimer is set.".to_owned();
+    }
+    let [enabled, external] = [enabled, external_only].map(|is| if *is { "yes" } else { "no" });
+    let exempt = exempt_sender_names.as_ref();
+    let exempt = exempt.map_or_else(|| "none".to_owned(), |names| sanitized(&names.join(", ")));
+    format!(
+        "Enabled: {enabled}\nExternal recipients only: {external}\nExempt senders: {exempt}\n\n{}",
+        both_forms(text, html)
+    )
+}
+
 fn both_forms(text: &str, html: &str) -> String {
     let indent = |text: &str| -> String {
+        if text.is_empty() {
+            return " derived from the other form".to_owned();
+        }
         text.lines().map(|line| format!("\n  {}", sanitized(&line.replace('\t', " ")))).collect()
     };
     format!("Plain text:{}\n\nHTML:{}", indent(text), indent(html))

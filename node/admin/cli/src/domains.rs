@@ -1,6 +1,6 @@
 //! `posthouse domain`: mail domains.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{DomainInput, DomainView};
 use posthouse_directory::name;
@@ -11,6 +11,7 @@ use super::{
     accounts::SetArguments,
     leavers::{self, LeaverArguments},
     output::TableColumn,
+    units::format_size,
 };
 
 const DOMAINS: &[TableColumn<DomainView>] = &[
@@ -19,7 +20,7 @@ const DOMAINS: &[TableColumn<DomainView>] = &[
     ("ALIASES", |domain| json!(domain.aliases)),
     ("USERS", |domain| json!(domain.users)),
     ("MAX USERS", |domain| json!(domain.max_users)),
-    ("MAX MESSAGE BYTES", |domain| json!(domain.max_message_bytes)),
+    ("MAX MESSAGE", |domain| json!(domain.max_message_bytes.map(format_size))),
     ("DESCRIPTION", |domain| json!(domain.description)),
 ];
 
@@ -97,15 +98,7 @@ pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Resu
             let created = session.post("domains", &input).await?;
             session.print_success(&format!("The domain {name} was added."), &created)
         }
-        DomainCommand::Rename { name, to } => {
-            session
-                .edit_as("domains", &name, |domain: &mut DomainInput| domain.name.clone_from(&to))
-                .await?;
-            session.print_success(
-                &format!("{name} is now {to}; mail for {name} is still delivered."),
-                &Value::Null,
-            )
-        }
+        DomainCommand::Rename { name, to } => rename(session, &name, &to).await,
         DomainCommand::AddAlias { name, alias } => {
             let add_alias = |domain: &mut DomainInput| domain.aliases.push(alias.clone());
             session.edit_as("domains", &name, add_alias).await?;
@@ -127,15 +120,30 @@ pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Resu
     }
 }
 
+async fn rename(session: &CliSession, name: &str, to: &str) -> Result<()> {
+    let is_renamed = |domain: &DomainView| {
+        name::is_same(&domain.name, to) && domain.aliases.iter().any(|one| name::is_same(one, name))
+    };
+    if session.get_as::<Vec<DomainView>>("domains").await?.iter().any(is_renamed) {
+        session.override_changed(false);
+    } else {
+        let change = |domain: &mut DomainInput| domain.name = to.to_owned();
+        session.edit_as("domains", name, change).await?;
+    }
+    let text = format!("{name} is now {to}; mail for {name} is still delivered.");
+    session.print_success(&text, &Value::Null)
+}
+
 async fn remove_alias(session: &CliSession, name: &str, alias: &str, force: bool) -> Result<()> {
     let remove = |object: &mut Value| {
         let mut domain: DomainInput = serde_json::from_value(object.take())?;
-        let count = domain.aliases.len();
         domain.aliases.retain(|one| !name::is_same(one, alias));
-        ensure!(domain.aliases.len() < count, "{alias} is not an alias of {name}");
         *object = serde_json::to_value(DomainInput { force, ..domain })?;
         Ok(())
     };
     session.edit("domains", name, remove).await?;
-    session.print_success(&format!("{alias} is no longer an alias of {name}."), &Value::Null)
+    let changed = session.client.take_changed();
+    session.client.note_changed(changed);
+    let state = if changed == Some(false) { "not" } else { "no longer" };
+    session.print_state(&format!("{alias} is {state} an alias of {name}."), &Value::Null)
 }

@@ -1,24 +1,27 @@
 //! `posthouse etrn`: polls other servers for queued mail with ETRN.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{DomainView, EtrnServerInput, EtrnServerView};
 use serde_json::json;
 
 use super::{
     CliSession,
+    lookup::pick,
     output::TableColumn,
     relay::{SmtpServerArguments, print_transcript},
     units,
 };
 
 const COLUMNS: &[TableColumn<EtrnServerView>] = &[
-    ("ID", |etrn| json!(etrn.id)),
     ("SERVER", |etrn| json!(etrn.server.host)),
     ("DOMAINS", |etrn| json!(etrn.domains)),
-    ("MINUTES", |etrn| json!(etrn.every)),
+    ("EVERY", |etrn| {
+        json!(units::format_value("minutes", &json!(etrn.every)).filter(|_| etrn.at.is_empty()))
+    }),
     ("DAILY AT", |etrn| json!(etrn.at)),
     ("SCHEDULE", |etrn| json!(etrn.during)),
+    ("ID", |etrn| json!(etrn.id)),
 ];
 
 /// A server that is polled with ETRN.
@@ -89,9 +92,14 @@ pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<(
 async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
     let EtrnPollArguments { server, domains, every, at, during } = arguments;
     let when = at.as_ref().map_or(format!("every {every} minutes"), |at| format!("daily at {at}"));
+    let server = server.into_input()?;
     let input = EtrnServerInput {
-        domains: if domains.is_empty() { all_domains(session).await? } else { domains },
-        server: server.into_input()?,
+        domains: if domains.is_empty() {
+            all_domains(session, &server.host).await?
+        } else {
+            domains
+        },
+        server,
         every,
         at: at.unwrap_or_default(),
         during,
@@ -103,22 +111,33 @@ async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
     session.print_success(&text, &created.json)
 }
 
-async fn all_domains(session: &CliSession) -> Result<Vec<String>> {
+/// Returns the domains of this cluster. Fails if `host` is polled for another set of domains, as it
+/// is when the command is repeated after a domain has been added.
+async fn all_domains(session: &CliSession, host: &str) -> Result<Vec<String>> {
     let all = session.get_as::<Vec<DomainView>>("domains").await?.body;
-    Ok(all.into_iter().map(|domain| domain.name).collect())
+    let all: Vec<_> = all.into_iter().map(|domain| domain.name).collect();
+    let mut polled = session.get_as::<Vec<EtrnServerView>>("etrn").await?.body;
+    polled.retain(|etrn| etrn.server.host.eq_ignore_ascii_case(host));
+    let has_all = |etrn: &EtrnServerView| {
+        etrn.domains.len() == all.len() && all.iter().all(|one| etrn.domains.contains(one))
+    };
+    ensure!(
+        polled.is_empty() || polled.iter().any(has_all),
+        "{host} is already polled for another set of domains: specify --domain, or remove the \
+         server first"
+    );
+    Ok(all)
 }
 
 /// Returns the server with this id or host name or, if neither is given, the only server.
 async fn find(session: &CliSession, wanted: Option<&str>) -> Result<EtrnServerView> {
-    let mut found = session.get_as::<Vec<EtrnServerView>>("etrn").await?.body;
+    let mut all = session.get_as::<Vec<EtrnServerView>>("etrn").await?.body;
     if let Some(wanted) = wanted {
-        found.retain(|etrn| {
-            wanted == etrn.id.to_string() || wanted.eq_ignore_ascii_case(&etrn.server.host)
-        });
+        return pick(all, "ETRN server", wanted, |etrn| (etrn.id, etrn.server.host.clone()));
     }
-    match (found.pop(), found.len()) {
+    match (all.pop(), all.len()) {
         (Some(etrn), 0) => Ok(etrn),
-        (None, _) => bail!("no matching ETRN server was found: see posthouse etrn list"),
-        _ => bail!("several servers match: specify the id that posthouse etrn list shows"),
+        (None, _) => bail!("no server is polled: see posthouse etrn add"),
+        _ => bail!("several servers are polled: specify one from posthouse etrn list"),
     }
 }

@@ -9,8 +9,9 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_migration::export::Unpacker;
+use posthouse_net::percent;
 
-use super::CliSession;
+use super::{CliSession, units::format_size};
 
 /// The interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -22,8 +23,7 @@ pub enum ExportCommand {
         after_help = "Example:\n  posthouse export mailbox anna@example.test /srv/anna --format maildir"
     )]
     Mailbox {
-        /// A user's name or address, or the id of any mailbox, such as a room mailbox or a retained
-        /// mailbox.
+        /// Name, address or ID of a user, a shared mailbox, a room or a retained mailbox.
         name: String,
         #[command(flatten)]
         to: ExportTarget,
@@ -46,13 +46,23 @@ pub struct ExportTarget {
     format: String,
 }
 
+/// Looks up a mailbox. An account takes precedence over a retained mailbox of the same name.
+async fn mailbox_id(session: &CliSession, name: &str) -> Result<String> {
+    for kind in ["users", "resources"] {
+        if let Some(id) = session.find_uuid(kind, name).await? {
+            return Ok(id.to_string());
+        }
+    }
+    let path = format!("retained-mailboxes?search={}", percent::encode(name));
+    let field = if name.contains('@') { "/mail" } else { "/name" };
+    let retained = session.listed_id(&path, field, "retained mailbox", name).await;
+    retained.with_context(|| format!("{name} was not found among the users and resources"))
+}
+
 pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Result<()> {
     let (path, ExportTarget { folder, format }) = match command {
-        ExportCommand::Mailbox { name, to } if name.parse::<uuid::Uuid>().is_ok() => {
-            (format!("mailboxes/{name}"), to)
-        }
         ExportCommand::Mailbox { name, to } => {
-            (format!("mailboxes/{}", session.id("users", &name).await?), to)
+            (format!("mailboxes/{}", mailbox_id(session, &name).await?), to)
         }
         ExportCommand::Domain { name, to } => {
             (format!("domains/{}", session.id("domains", &name).await?), to)
@@ -74,7 +84,7 @@ pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Resu
     let downloaded = session.client.download(&path, |chunk| {
         bytes += chunk.len();
         if last_report.elapsed() > PROGRESS_INTERVAL {
-            eprintln!("{} MB", bytes >> 20);
+            eprintln!("{} so far", format_size(bytes as u64));
             last_report = Instant::now();
         }
         unpacker.feed(chunk)

@@ -111,6 +111,7 @@ async fn test(session: &CliSession, site: &SiteArgument) -> Result<()> {
             (None, Some(new), Some(duration)) => {
                 let text =
                     format!("The address moved from node {old} to node {new} in {duration} ms.");
+                session.override_changed(true);
                 return session.print_success(&text, &json!(test));
             }
             _ => tokio::time::sleep(TEST_POLL_INTERVAL).await,

@@ -11,7 +11,7 @@ use super::{CliSession, output::TableColumn};
 const FORWARDS: &[TableColumn<ForwardView>] = &[
     ("MAILBOX", |forward| json!(forward.from)),
     ("FORWARDS TO", |forward| json!(recipient(forward))),
-    ("SOURCE", |forward| json!(forward.source)),
+    ("SOURCE", |forward| json!(json!(forward.source).as_str().map(|name| name.replace('_', " ")))),
     ("EXTERNAL", |forward| json!(forward.external)),
     ("SUSPENDED", |forward| json!(forward.suspended)),
 ];

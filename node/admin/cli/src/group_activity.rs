@@ -13,7 +13,7 @@ use crate::{
 const COLUMNS: &[TableColumn<GroupActivity>] = &[
     ("NAME", |item| json!(item.name)),
     ("DOMAIN", |item| json!(item.domain_name)),
-    ("KIND", |item| json!(item.kind)),
+    ("KIND", |item| json!(json!(item.kind).as_str().map(|name| name.replace('_', " ")))),
     ("MAIL", |item| json!(item.mail)),
     ("CREATED", |item| json!(format_utc(item.created))),
     ("LAST RECEIVED", |item| {

@@ -7,12 +7,15 @@ use posthouse_api_types::{
     MemberChange, NamedSenders, Senders,
 };
 use posthouse_net::percent;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
+    client::ApiResponse,
     output::TableColumn,
+    units::format_count,
 };
 
 const GROUPS: &[TableColumn<GroupView>] = &[
@@ -21,7 +24,7 @@ const GROUPS: &[TableColumn<GroupView>] = &[
     ("MAIL", |group| json!(group.account.mail)),
     ("MEMBERS", |group| json!(group.member_count)),
     ("SYNCHRONISED", |group| json!(group.account.mapped)),
-    ("KIND", |group| json!(group.kind)),
+    ("KIND", |group| json!(json!(group.kind).as_str().map(|name| name.replace('_', " ")))),
 ];
 
 const MATCHES: &[TableColumn<Member>] = &[
@@ -29,6 +32,20 @@ const MATCHES: &[TableColumn<Member>] = &[
     ("DISPLAY NAME", |user| json!(user.display_name)),
     ("MAIL", |user| json!(user.mail)),
 ];
+
+const MEMBERS: &[TableColumn<Member>] = &[
+    ("NAME", |member| json!(member.name)),
+    ("KIND", |member| json!(member.kind)),
+    ("MAIL", |member| json!(member.mail)),
+];
+
+/// The accounts that the API lists with a single group.
+#[derive(Deserialize)]
+struct GroupAccounts {
+    member_count: usize,
+    members: Vec<Member>,
+    sender_accounts: Vec<Member>,
+}
 
 /// The condition of a dynamic group.
 #[derive(Debug, Args)]
@@ -97,21 +114,22 @@ pub enum GroupCommand {
         /// Domain of the group. Defaults to the primary domain.
         #[arg(long)]
         domain: Option<String>,
-        /// Members: names of users and groups.
+        /// Members: names of users, groups and contacts.
         members: Vec<String>,
         /// Take the address from the account that has it.
         #[arg(long)]
         take_over: bool,
     },
-    /// Replace the members of a group, or add and remove individual members.
+    /// List the members of a group, replace them, or add and remove individual members.
     #[command(
-        after_help = "Examples:\n  posthouse group members sales anna otto          replace all members\n  \
+        after_help = "Examples:\n  posthouse group members sales                    list the members\n  \
+                            posthouse group members sales anna otto          replace all members\n  \
                             posthouse group members sales --add eva --remove otto"
     )]
     Members {
         /// Group name.
         name: String,
-        /// The complete new member list: names of users and groups.
+        /// The complete new member list: names of users, groups and contacts.
         members: Vec<String>,
         /// Add this member and keep the others. Can be repeated.
         #[arg(long, conflicts_with = "members")]
@@ -119,6 +137,9 @@ pub enum GroupCommand {
         /// Remove this member and keep the others. Can be repeated.
         #[arg(long, conflicts_with = "members")]
         remove: Vec<String>,
+        /// Remove all members.
+        #[arg(long, conflicts_with_all = ["members", "add", "remove"])]
+        none: bool,
     },
     /// Make a group dynamic, or replace its condition. The enabled users who match all options
     /// replace the members. Without options, these are all enabled users.
@@ -180,7 +201,7 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
         GroupCommand::Activity { idle_days } => {
             crate::group_activity::show(session, idle_days).await
         }
-        GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
+        GroupCommand::Show { name } => show(session, &name).await,
         GroupCommand::Add { name, address, domain, members, take_over } => {
             let named = session.new_account(&name, domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
@@ -198,7 +219,12 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             let body = MemberChange { add, remove: session.group_member_ids(&remove).await? };
             let group =
                 session.post_as::<GroupView>(&format!("groups/{id}/members"), &body).await?;
-            session.print_success(&member_summary(&name, group.member_count), &Value::Null)
+            session.print_state(&member_summary(&name, group.member_count), &Value::Null)
+        }
+        GroupCommand::Members { name, members, none: false, .. } if members.is_empty() => {
+            let group = fetch(session, &name).await?;
+            let list = json!({ "items": group.json["members"], "total": group.member_count });
+            session.print_rows(&list, &group.members, Some(group.member_count), MEMBERS)
         }
         GroupCommand::Members { name, members, .. } => {
             let members = session.group_member_ids(&members).await?;
@@ -208,7 +234,7 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
                     "{name} is a dynamic group: change its condition, or run `group static` first"
                 );
             }
-            session.print_success(&member_summary(&name, group.member_count), &Value::Null)
+            session.print_state(&member_summary(&name, group.member_count), &Value::Null)
         }
         GroupCommand::Dynamic { condition, dry_run: true, .. } => {
             preview(session, condition.resolve(session).await?).await
@@ -235,6 +261,34 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
     }
 }
 
+async fn fetch(session: &CliSession, name: &str) -> Result<ApiResponse<GroupAccounts>> {
+    session.get_as(&format!("groups/{}", session.id("groups", name).await?)).await
+}
+
+/// Prints the fields of a group with names in place of IDs, and then its members.
+async fn show(session: &CliSession, name: &str) -> Result<()> {
+    let ApiResponse { body: group, json: mut fields } = fetch(session, name).await?;
+    if session.json {
+        return session.print_object(&fields);
+    }
+    let senders = group.sender_accounts.iter();
+    let senders = senders.map(|one| if one.mail.is_empty() { &one.name } else { &one.mail });
+    fields["named_senders"]["accounts"] = senders.map(String::as_str).collect();
+    fields["sender_accounts"] = Value::Null;
+    fields["members"] = Value::Null;
+    if let Some(Value::String(id)) = fields.pointer("/condition/domain").cloned()
+        && let Ok(domain) = session.find("domains", &id).await
+    {
+        fields["condition"]["domain"] = domain["name"].clone();
+    }
+    session.print_object(&fields)?;
+    if group.members.is_empty() {
+        return Ok(());
+    }
+    say!("");
+    session.print_rows(&fields, &group.members, Some(group.member_count), MEMBERS)
+}
+
 async fn edit(
     session: &CliSession,
     name: &str,
@@ -249,7 +303,7 @@ async fn set_condition(
     condition: Option<GroupCondition>,
 ) -> Result<()> {
     let group = edit(session, name, |group| group.condition = Some(condition)).await?;
-    session.print_success(&member_summary(name, group.member_count), &json!(group))
+    session.print_state(&member_summary(name, group.member_count), &json!(group))
 }
 
 async fn preview(session: &CliSession, condition: GroupCondition) -> Result<()> {
@@ -271,5 +325,5 @@ async fn preview(session: &CliSession, condition: GroupCondition) -> Result<()> 
 
 /// States the size of a group or mailing list.
 pub(super) fn member_summary(name: &str, count: usize) -> String {
-    format!("{name} has {count} {}.", if count == 1 { "member" } else { "members" })
+    format!("{name} has {}.", format_count(count, "member", "members"))
 }

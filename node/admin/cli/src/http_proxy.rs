@@ -50,7 +50,7 @@ pub(super) async fn http_proxy(session: &CliSession, command: HttpProxyCommand) 
         None => session.get_as(PATH).await?,
     };
     if proxy.host.is_empty() {
-        return session.print_success("No HTTP proxy is used.", &proxy.json);
+        return session.print_state("No HTTP proxy is used.", &proxy.json);
     }
     session.print_object(&proxy.json)
 }

@@ -5,15 +5,20 @@ use clap::{Args, Subcommand};
 use posthouse_api_types::{InternetCalendarInput, InternetCalendarView, PublicFoldersView};
 use serde_json::json;
 
-use super::{CliSession, output::TableColumn, sharing::domain, time::format_utc};
+use super::{
+    CliSession,
+    output::{TableColumn, sanitized},
+    sharing::domain,
+    time::format_utc,
+};
 
 const COLUMNS: &[TableColumn<InternetCalendarView>] = &[
-    ("ID", |calendar| json!(calendar.id)),
     ("NAME", |calendar| json!(calendar.name)),
     ("HOST", |calendar| json!(calendar.host)),
     ("EVENTS", |calendar| json!(calendar.events)),
     ("REFRESHED", |calendar| json!(calendar.refreshed.map(format_utc))),
     ("ERROR", |calendar| json!(calendar.error)),
+    ("ID", |calendar| json!(calendar.id)),
 ];
 
 #[derive(Debug, Args)]
@@ -56,19 +61,13 @@ Example:
 
 /// Returns the API path of the calendar with this name or id.
 async fn find(session: &CliSession, path: &str, name: &str) -> Result<String> {
-    let mut found = session.get_as::<Vec<InternetCalendarView>>(path).await?.body;
-    found.retain(|one| one.id == name || one.name.to_lowercase() == name.to_lowercase());
-    match found.as_slice() {
-        [one] => Ok(format!("{path}/{}", one.id)),
-        [] => bail!("there is no Internet calendar {name}: see posthouse internet-calendar list"),
-        _ => bail!("several Internet calendars have this name: specify the id"),
-    }
+    Ok(format!("{path}/{}", session.listed_id(path, "/name", "Internet calendar", name).await?))
 }
 
 fn summary(calendar: &InternetCalendarView) -> String {
     let InternetCalendarView { name, events, skipped, error, .. } = calendar;
     match (error, skipped) {
-        (Some(error), _) => format!("{name} is not up to date. {error}"),
+        (Some(error), _) => format!("{name} is not up to date. {}", sanitized(error)),
         (None, 0) => format!("{name} is up to date. Events: {events}."),
         (None, _) => {
             format!("{name} is up to date. Events: {events}. Entries left out: {skipped}.")
@@ -79,10 +78,10 @@ fn summary(calendar: &InternetCalendarView) -> String {
 pub(super) async fn run(session: &CliSession, arguments: InternetCalendarArguments) -> Result<()> {
     let domain = domain(session, arguments.domain.as_deref()).await?;
     let public_folders = format!("domains/{domain}/public-folders");
-    let found = match arguments.command {
-        InternetCalendarCommand::Add { .. } => session.post_as(&public_folders, &json!({})).await?,
-        _ => session.get_as::<PublicFoldersView>(&public_folders).await?,
-    };
+    let mut found = session.get_as::<PublicFoldersView>(&public_folders).await?;
+    if found.mailbox.is_none() && matches!(arguments.command, InternetCalendarCommand::Add { .. }) {
+        found = session.post_as(&public_folders, &json!({})).await?;
+    }
     if found.mailbox.is_none() && matches!(arguments.command, InternetCalendarCommand::List) {
         return session.print_rows(&json!([]), &[], None, COLUMNS);
     }

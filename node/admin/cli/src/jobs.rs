@@ -5,13 +5,17 @@ use clap::Subcommand;
 use posthouse_api_types::{BackgroundJob, BackgroundJobList};
 use serde_json::json;
 
-use crate::{CliSession, format_utc, output::TableColumn};
+use crate::{
+    CliSession,
+    output::TableColumn,
+    time::{days_ago, format_age},
+};
 
 const COLUMNS: &[TableColumn<BackgroundJob>] = &[
     ("JOB", |job| json!(job.name)),
     ("NODE", |job| json!(job.node)),
     ("STATE", |job| json!(job.state)),
-    ("LAST RUN", |job| json!(job.last_run.map(format_utc))),
+    ("LAST RUN", |job| json!(job.last_run.map(|at| format_age(at, days_ago(0).max(at))))),
     ("RESTARTS", |job| json!(job.restarts)),
     ("ERROR", |job| json!(job.error)),
 ];

@@ -7,6 +7,7 @@ use posthouse_filter::{api::JournalingConfig, rules::MailScope};
 use super::{CliSession, mail_flow::parse_scope};
 
 const PATH: &str = "journaling";
+const OFF: &str = "Journaling is off.";
 
 #[derive(Debug, Subcommand)]
 pub enum JournalingCommand {
@@ -30,7 +31,11 @@ pub enum JournalingCommand {
 pub(super) async fn journaling(session: &CliSession, command: JournalingCommand) -> Result<()> {
     let (text, config) = match command {
         JournalingCommand::Show => {
-            return session.print_object(&session.get_as::<JournalingConfig>(PATH).await?.json);
+            let config = session.get_as::<JournalingConfig>(PATH).await?;
+            return match config.address.is_empty() {
+                true => session.print_success(OFF, &config.json),
+                false => session.print_object(&config.json),
+            };
         }
         JournalingCommand::Set { address, scopes } => (
             format!("Journal reports are sent to {address}."),
@@ -38,8 +43,8 @@ pub(super) async fn journaling(session: &CliSession, command: JournalingCommand)
         ),
         JournalingCommand::Off => {
             let config = JournalingConfig { address: String::new(), scopes: Vec::new() };
-            ("Journaling is off.".to_owned(), config)
+            (OFF.to_owned(), config)
         }
     };
-    session.print_success(&text, &session.put(PATH, &config).await?)
+    session.print_state(&text, &session.put(PATH, &config).await?)
 }

@@ -65,10 +65,8 @@ pub(super) async fn mail(
     };
     let input = LeaverMailInput { mail, to, copy, outside };
     let policy = session.put_as::<LeaverMailView>(&path, &input).await?;
-    session.print_success(
-        &format!("Mail after offboarding for {name}: {}.", policy.holds),
-        &policy.json,
-    )
+    session
+        .print_state(&format!("Mail after offboarding for {name}: {}.", policy.holds), &policy.json)
 }
 
 /// Describes the external forwards in the rules of a disabled user, if there are any.

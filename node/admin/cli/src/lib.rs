@@ -79,6 +79,7 @@ mod networks_and_times;
 mod new_account;
 mod newsgroups;
 mod notice_languages;
+mod outcome;
 mod outlook;
 mod output;
 mod passwords;

@@ -138,7 +138,8 @@ impl CliSession {
         found.with_context(|| format!("{name} was not found among the {kind}"))
     }
 
-    async fn find_uuid(&self, kind: &str, name: &str) -> Result<Option<Uuid>> {
+    /// Works like [`Self::uuid`], but returns `None` if no object has the name.
+    pub(super) async fn find_uuid(&self, kind: &str, name: &str) -> Result<Option<Uuid>> {
         if let Ok(id) = Uuid::parse_str(name) {
             return Ok(Some(id));
         }

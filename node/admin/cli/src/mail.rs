@@ -1,14 +1,14 @@
-//! `posthouse message`, `dns`, `sender`, `script` and `rules`: message tracking, DNS checks, sender
-//! allow and block lists, Sieve scripts and users' mail rules.
+//! `posthouse message`, `sender`, `script` and `rules`: message tracking, sender allow and block
+//! lists, Sieve scripts and users' mail rules.
+
+mod dns_records;
 
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::Timestamp;
-use posthouse_api_types::{
-    Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, SpamTrainingInput,
-};
+use posthouse_api_types::{Correction, MessageEvent, MessageList, SpamTrainingInput};
 use posthouse_directory::name;
 use posthouse_filter::{
     api::{ScriptText, UserRulesView},
@@ -18,24 +18,18 @@ use posthouse_mime::utc;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
+pub(super) use self::dns_records::dns;
 use super::{
     CliSession,
     input_file::{CharsetArgument, read_text, read_unicode},
-    output::{TableColumn, sanitized},
+    layout::fitted,
+    output::sanitized,
     recoverable_items::parse_time,
     time::{days_ago, format_utc, parse_instant},
 };
 
 /// The number of days for which message tracking keeps its events.
 const TRACKED_DAYS: u16 = 30;
-
-const RECORDS: &[TableColumn<DnsRecordView>] = &[
-    ("STATE", |record| json!(record.state)),
-    ("TYPE", |record| json!(record.kind)),
-    ("NAME", |record| json!(record.name)),
-    ("VALUE", |record| json!(record.value)),
-    ("PUBLISHED", |record| json!(record.found)),
-];
 
 /// Selects messages.
 #[derive(Debug, Args)]
@@ -140,6 +134,9 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                      --json shows it."
                 );
             }
+            if by_hand.is_empty() && now.rules.rules.is_empty() && !now.rules.away.enabled {
+                eprintln!("There are no rules. The out-of-office reply is off.");
+            }
             for (verb, time) in [("starts", &now.away_starts_at), ("ends", &now.away_ends_at)] {
                 if now.rules.away.enabled && !time.is_empty() {
                     eprintln!("The out-of-office reply {verb} at {}.", sanitized(time));
@@ -154,7 +151,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
         RulesCommand::DeactivateScript { .. } => {
             let view = session.post(&format!("{path}/deactivate-script"), &json!({})).await?;
             let text = format!("No hand-written Sieve script of {user} is active now.");
-            return session.print_success(&text, &view);
+            return session.print_state(&text, &view);
         }
         RulesCommand::Set { file, .. } => {
             serde_json::from_str(&read_unicode(file)?).context("the file is not valid JSON")?
@@ -185,10 +182,12 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
             json!(rules)
         }
     };
-    session.print_success(
-        &format!("The rules of {user} were saved."),
-        &session.put(&path, &wanted).await?,
-    )
+    let saved = session.put(&path, &wanted).await?;
+    let RulesCommand::Away { text, .. } = &command else {
+        return session.print_success(&format!("The rules of {user} were saved."), &saved);
+    };
+    let state = if text.is_some() { "on" } else { "off" };
+    session.print_state(&format!("The out-of-office reply of {user} is {state}."), &saved)
 }
 
 pub(super) fn percent_encode_all(text: &str) -> String {
@@ -321,7 +320,10 @@ pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Resu
             if session.json {
                 return session.print_object(&script.json);
             }
-            say!("{}", script.text.trim_end());
+            match script.text.trim_end() {
+                "" => eprintln!("No script is set."),
+                text => say!("{text}"),
+            }
             Ok(())
         }
         ScriptCommand::Set { file, encoding, domain } => {
@@ -364,18 +366,17 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
     if session.json {
         return session.print_object(&found.json);
     }
-    let mut last_id = "";
-    for event in &found.items {
-        let MessageEvent { id, subject, .. } = event;
-        if id != last_id {
-            let subject = if subject.is_empty() { String::new() } else { format!("  {subject:?}") };
-            say!("{}{id}{subject}", if last_id.is_empty() { "" } else { "\n" });
-            if let Some(status) = found.statuses.get(id) {
-                say!("  Status: {}", status.label());
-            }
-            last_id = id;
+    for (index, events) in found.items.chunk_by(|one, next| one.id == next.id).enumerate() {
+        let Some(first @ MessageEvent { id, subject, .. }) = events.first() else { continue };
+        let subject = if subject.is_empty() { String::new() } else { format!("  {subject:?}") };
+        say!("{}{}{subject}", if index == 0 { "" } else { "\n" }, sanitized(id));
+        say!("  From: {}", sanitized(sender_of(first)));
+        if let Some(status) = found.statuses.get(id) {
+            say!("  Status: {}", status.label());
         }
-        print_event(event);
+        for line in events.iter().flat_map(|event| event_lines(event, sender_of(first))) {
+            say!("{line}");
+        }
     }
     if found.items.is_empty() && found.silent.is_empty() {
         say!("No tracked message matches. Tracking covers at most the last {TRACKED_DAYS} days.");
@@ -391,43 +392,33 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
     Ok(())
 }
 
-fn print_event(event: &MessageEvent) {
-    let MessageEvent { at, what, from, to, text, .. } = event;
-    let from = if from.is_empty() { "<>" } else { from };
-    let junk = if event.junk { ", delivered to Junk" } else { "" };
-    say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
-    if !event.groups.is_empty() {
-        say!("    through {}", event.groups.join(", "));
-    }
-    if !event.mailboxes.is_empty() {
-        say!("    expanded to the mailboxes {}", event.mailboxes.join(", "));
-    }
-    if !event.by.is_empty() {
-        say!("    {} (spam score {})", event.by, format_spam_score(event.points));
-    }
-    for reason in &event.because {
-        say!("    {:>5}  {}", format_spam_score(reason.points), reason.text);
-    }
+fn sender_of(event: &MessageEvent) -> &str {
+    if event.from.is_empty() { "<>" } else { &event.from }
 }
 
-pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<()> {
-    let domain = match domain {
-        Some(domain) => domain,
-        None => {
-            let all = session.get_as::<Vec<DomainView>>("domains").await?.body;
-            all.into_iter()
-                .find(|domain| domain.primary)
-                .map(|domain| domain.name)
-                .unwrap_or_default()
-        }
-    };
-    let id = session.id("domains", &domain).await?;
-    let records = session.get_as::<DnsRecords>(&format!("domains/{id}/records")).await?;
-    session.print_rows(&records.json, &records.items, None, RECORDS)?;
-    if !session.json {
-        say!("To show the full values: posthouse dns {domain} --json");
+/// Renders an event. Its sender is named only if it is not `sender`, as after a forward.
+fn event_lines(event: &MessageEvent, sender: &str) -> Vec<String> {
+    let MessageEvent { at, what, to, text, .. } = event;
+    let from = Some(sender_of(event)).filter(|from| *from != sender);
+    let from = from.map(|from| format!(" from {from}")).unwrap_or_default();
+    let junk = if event.junk { ", delivered to Junk" } else { "" };
+    let summary = format!("{what}{from} → {}: {text}{junk}", to.join(", "));
+    let mut lines = fitted(&format!("  {} ", format_utc(*at)), &summary);
+    if !event.groups.is_empty() {
+        lines.extend(fitted("    through ", &event.groups.join(", ")));
     }
-    Ok(())
+    if !event.mailboxes.is_empty() {
+        lines.extend(fitted("    expanded to the mailboxes ", &event.mailboxes.join(", ")));
+    }
+    if !event.by.is_empty() {
+        let score = format_spam_score(event.points);
+        lines.extend(fitted("    ", &format!("{} (spam score {score})", event.by)));
+    }
+    for reason in &event.because {
+        let score = format!("    {:>5}  ", format_spam_score(reason.points));
+        lines.extend(fitted(&score, &reason.text));
+    }
+    lines
 }
 
 pub(super) async fn sender(session: &CliSession, command: SenderCommand) -> Result<()> {
@@ -452,7 +443,7 @@ pub(super) async fn sender(session: &CliSession, command: SenderCommand) -> Resu
                 SenderAction::Block => "always rejected",
                 SenderAction::Forget => "filtered normally",
             };
-            session.print_success(&format!("Mail from {} is {what}.", senders.join(", ")), &lists)
+            session.print_state(&format!("Mail from {} is {what}.", senders.join(", ")), &lists)
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
+use posthouse_directory::name;
 use posthouse_filter::{
     api::MailRuleUse,
     rules::{Condition, Decision, MailRule, MailScope},
@@ -74,6 +75,22 @@ pub struct MailFlowRuleArguments {
     position: Option<usize>,
 }
 
+impl MailFlowRuleArguments {
+    fn into_rule(self) -> MailRule {
+        MailRule {
+            name: self.name,
+            disabled: false,
+            sent: self.outgoing,
+            any: self.any,
+            conditions: self.conditions,
+            decision: self.action,
+            points: (self.score * 10.0).round() as i32,
+            scope: self.scope,
+            address: self.to.unwrap_or_default(),
+        }
+    }
+}
+
 #[derive(Debug, Subcommand)]
 pub enum MailFlowCommand {
     /// List the rules in the order in which they apply.
@@ -96,37 +113,16 @@ pub(super) async fn mail_flow(session: &CliSession, command: MailFlowCommand) ->
     let text = match command {
         MailFlowCommand::List => return list(session, &stored.json, rules).await,
         MailFlowCommand::Add(arguments) => {
-            let MailFlowRuleArguments {
-                name,
-                conditions,
-                any,
-                action,
-                score,
-                to,
-                scope,
-                outgoing,
-                position,
-            } = arguments;
-            ensure!(
-                rules.iter().all(|rule| rule.name != name),
-                "a rule named {name:?} exists already"
-            );
-            let text = format!("The rule {name:?} was added.");
-            let index = position
-                .map_or(rules.len(), |position| position.saturating_sub(1).min(rules.len()));
-            let points = (score * 10.0).round() as i32;
-            let rule = MailRule {
-                name,
-                disabled: false,
-                sent: outgoing,
-                any,
-                conditions,
-                decision: action,
-                points,
-                scope,
-                address: to.unwrap_or_default(),
-            };
-            rules.insert(index, rule);
+            let index =
+                arguments.position.map_or(usize::MAX, |from_one| from_one.saturating_sub(1));
+            let rule = arguments.into_rule();
+            if is_stored(&rule, &rules)? {
+                session.override_changed(false);
+                let text = format!("The rule {:?} already exists.", rule.name);
+                return session.print_state(&text, &stored.json);
+            }
+            let text = format!("The rule {:?} was added.", rule.name);
+            rules.insert(index.min(rules.len()), rule);
             text
         }
         MailFlowCommand::Remove { name } => {
@@ -139,6 +135,27 @@ pub(super) async fn mail_flow(session: &CliSession, command: MailFlowCommand) ->
     };
     let response = session.put(PATH, &MailRules { rules }).await?;
     session.print_success(&text, &response)
+}
+
+/// Returns whether `rules` has this rule, and fails if it has a different one of that name. The
+/// position is not compared, because the rules that are added later move it.
+fn is_stored(rule: &MailRule, rules: &[MailRule]) -> Result<bool> {
+    let comparable = |rule: &MailRule| MailRule {
+        name: String::new(),
+        scope: Some(rule.scope.unwrap_or_default()),
+        address: String::new(),
+        ..rule.clone()
+    };
+    let named: Vec<_> = rules.iter().filter(|old| name::is_same(&old.name, &rule.name)).collect();
+    let is_stored = named.iter().any(|old| {
+        name::is_same(&old.address, &rule.address) && comparable(old) == comparable(rule)
+    });
+    ensure!(
+        is_stored || named.is_empty(),
+        "a different rule named {:?} already exists: remove it first, or choose another name",
+        rule.name
+    );
+    Ok(is_stored)
 }
 
 async fn list(session: &CliSession, response: &Value, rules: Vec<MailRule>) -> Result<()> {
@@ -181,4 +198,25 @@ fn format_conditions(rule: &MailRule) -> String {
     };
     let conditions: Vec<String> = rule.conditions.iter().map(format).collect();
     conditions.join(if rule.any { " or " } else { " and " })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn same_rule_is_recognised_and_another_of_its_name_is_refused() {
+        let stored = [MailRule { name: "Offers".to_owned(), ..MailRule::default() }];
+        for (rule, expected) in [
+            (json!({ "name": "Offers" }), Some(true)),
+            (json!({ "name": "offers", "scope": "inbound" }), Some(true)),
+            (json!({ "name": "Offers", "scope": "outbound" }), None),
+            (json!({ "name": "offers", "decision": "junk" }), None),
+            (json!({ "name": "Offers", "address": "a@b.test" }), None),
+            (json!({ "name": "Videos" }), Some(false)),
+        ] {
+            let rule: MailRule = serde_json::from_value(rule).unwrap();
+            assert_eq!(is_stored(&rule, &stored).ok(), expected, "{rule:?}");
+        }
+    }
 }

@@ -13,11 +13,11 @@ const COLUMNS: &[TableColumn<MailTotals>] = &[
     ("RECEIVED", |row| json!(row.received)),
     ("SUBMITTED", |row| json!(row.submitted)),
     ("SENT", |row| json!(row.sent)),
-    ("DEFERRED ATTEMPTS", |row| json!(row.deferred)),
+    ("DEFERRED", |row| json!(row.deferred)),
     ("FAILED", |row| json!(row.failed)),
     ("JUNK", |row| json!(row.junk)),
     ("REJECTED", |row| json!(row.refused)),
-    ("TEMPORARILY REJECTED", |row| json!(row.postponed)),
+    ("TEMP. REJECTED", |row| json!(row.postponed)),
 ];
 
 /// Selects the period and the format.
@@ -45,7 +45,11 @@ pub(super) async fn statistics(session: &CliSession, arguments: StatisticsArgume
             say!("{line}");
         }
     } else {
-        session.print_rows(&totals.json, &totals.items, None, COLUMNS)?;
+        // Only the totals of older releases are not divided into received and submitted mail.
+        let is_sum = totals.items.iter().all(|row| row.accepted == row.received + row.submitted);
+        let mut columns = COLUMNS.to_vec();
+        columns.retain(|(heading, _)| !is_sum || *heading != "ACCEPTED");
+        session.print_rows(&totals.json, &totals.items, None, &columns)?;
     }
     for host in &totals.silent {
         eprintln!("{host} did not respond; its mail is not included.");

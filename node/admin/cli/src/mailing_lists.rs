@@ -15,7 +15,11 @@ use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
-    CliSession, accounts::set_fields, groups::member_summary, output::TableColumn, quarantine,
+    CliSession,
+    accounts::set_fields,
+    groups::member_summary,
+    output::{TableColumn, sanitized},
+    quarantine,
 };
 
 const KIND: &str = "mailing-lists";
@@ -177,14 +181,18 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
                 return Ok(());
             }
             let list = session.post_as::<MailingListView>(&path, &change).await?;
-            session.print_success(&member_summary(&name, list.member_count), &list.json)
+            session.print_state(&member_summary(&name, list.member_count), &list.json)
         }
         Export { name, file } => {
             let path = format!("{}/members/export", path(&name).await?);
             let table = session.get_as::<ListMemberTable>(&path).await?;
             // Spreadsheets recognise UTF-8 only by its byte order mark.
-            std::fs::write(&file, format!("\u{feff}{}", table.csv))
+            let csv = format!("\u{feff}{}", table.csv);
+            let is_current =
+                file.is_file() && std::fs::read_to_string(&file).is_ok_and(|old| old == csv);
+            std::fs::write(&file, csv)
                 .with_context(|| format!("cannot write {}", file.display()))?;
+            session.override_changed(!is_current);
             session.print_success(&format!("{} was written.", file.display()), &Value::Null)
         }
         Posts { name, post: None } => {
@@ -231,8 +239,13 @@ pub(super) async fn public_folder(
     folder: Option<String>,
 ) -> Result<()> {
     let path = format!("groups/{}/public-folder", session.id(kind, name).await?);
-    session.print_object(&match folder {
-        Some(folder) => session.put(&path, &GroupFolderForm { folder }).await?,
-        None => session.get(&path).await?,
-    })
+    let form = match folder {
+        Some(folder) => session.put_as(&path, &GroupFolderForm { folder }).await?,
+        None => session.get_as::<GroupFolderForm>(&path).await?,
+    };
+    let text = match form.folder.as_str() {
+        "" => format!("{name} has no public folder."),
+        folder => format!("The public folder {} receives the mail of {name}.", sanitized(folder)),
+    };
+    session.print_state(&text, &form.json)
 }

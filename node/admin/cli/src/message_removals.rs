@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, builder::NonEmptyStringValueParser};
 use posthouse_api_types::{
     MessageCopyView, MessageRemovalInput, MessageRemovalPreview, MessageRemovalState,
     MessageRemovalView, MessageSelectionInput,
@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::{
     CliSession,
+    lookup::pick,
     output::{TableColumn, sanitized},
     prompt,
     time::format_utc,
@@ -30,13 +31,13 @@ const COPIES: &[TableColumn<MessageCopyView>] = &[
 ];
 
 const REMOVALS: &[TableColumn<MessageRemovalView>] = &[
-    ("ID", |removal| json!(removal.id)),
     ("TIME", |removal| json!(format_utc(removal.requested))),
     ("SUBJECT", |removal| json!(removal.messages.first().map(|message| &message.subject))),
     ("STATE", |removal| json!(removal.state)),
     ("REMOVED", |removal| json!(removal.removed)),
     ("RESTORED", |removal| json!(removal.restored)),
     ("WAITING FOR", |removal| json!(removal.waiting_for)),
+    ("ID", |removal| json!(removal.id)),
 ];
 
 /// The messages to remove.
@@ -70,8 +71,9 @@ pub enum MessageRemovalCommand {
     List,
     /// Put the removed copies back, and unblock the senders that the removal blocked.
     Undo {
-        /// The ID that `list` shows.
-        id: Uuid,
+        /// The ID or the subject that `list` shows.
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
+        id: String,
     },
 }
 
@@ -93,11 +95,19 @@ pub(super) async fn message_removal(
             let all = session.get_as::<Vec<MessageRemovalView>>("message-removals").await?;
             session.print_rows(&all.json, &all.body, None, REMOVALS)
         }
-        MessageRemovalCommand::Undo { id } => {
-            session.post(&format!("message-removals/{id}/undo"), &json!({})).await?;
-            report(session, id).await
-        }
+        MessageRemovalCommand::Undo { id } => undo(session, &id).await,
     }
+}
+
+async fn undo(session: &CliSession, wanted: &str) -> Result<()> {
+    use MessageRemovalState::{Removed, Removing};
+    let all = session.get_as::<Vec<MessageRemovalView>>("message-removals").await?.body;
+    let MessageRemovalView { id, state, .. } = pick(all, "message removal", wanted, |one| {
+        (one.id, one.messages.first().map(|first| first.subject.clone()).unwrap_or_default())
+    })?;
+    session.post(&format!("message-removals/{id}/undo"), &json!({})).await?;
+    session.override_changed(matches!(state, Removing | Removed));
+    report(session, id).await
 }
 
 async fn preview(session: &CliSession, messages: Vec<String>) -> Result<()> {
@@ -134,7 +144,7 @@ async fn report(session: &CliSession, id: Uuid) -> Result<()> {
         let removal =
             session.get_as::<MessageRemovalView>(&format!("message-removals/{id}")).await?;
         if removal.is_idle() {
-            return session.print_success(&summary(&removal.body), &removal.json);
+            return session.print_state(&summary(&removal.body), &removal.json);
         }
         if !session.json && removal.remaining_mailboxes != remaining {
             remaining = removal.remaining_mailboxes;

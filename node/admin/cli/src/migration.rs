@@ -42,7 +42,7 @@ const DISCOVERED_COLUMNS: &[TableColumn<DiscoveredOwner>] = &[
 
 #[derive(Debug, Args)]
 pub struct MigrationSelector {
-    /// Name of the migration.
+    /// Name or ID of the migration.
     name: String,
 }
 
@@ -199,17 +199,8 @@ pub enum MigrationCommand {
 
 /// Returns the API path of the migration with this name or id.
 async fn path(session: &CliSession, name: &str) -> Result<String> {
-    let mut plans = session.get_as::<MigrationList>("migrations").await?.body.items;
-    plans.retain(|plan| plan.settings.name == name || plan.id.to_string() == name);
-    match plans.as_slice() {
-        [plan] => Ok(format!("migrations/{}", plan.id)),
-        [] => {
-            bail!("migration {name} was not found: `posthouse migration list` lists the migrations")
-        }
-        _ => {
-            bail!("several migrations are named {name}: specify the id, which `list --json` shows")
-        }
-    }
+    let id = session.listed_id("migrations", "/settings/name", "migration", name).await?;
+    Ok(format!("migrations/{id}"))
 }
 
 /// Resolves the name of a user or a room.
@@ -287,7 +278,7 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             for id in user_ids(session, &users).await?.unwrap_or_default() {
                 session.delete(&format!("{path}/people/{id}")).await?;
             }
-            progress::print(session, &progress::fetch(session, &path).await?)
+            print_users(session, &progress::fetch(session, &path).await?, "The users were removed.")
         }
         C::Survey(selection) => run_job(session, MigrationJob::Survey, selection).await,
         C::DryRun(selection) => run_job(session, MigrationJob::DryRun, selection).await,
@@ -354,7 +345,9 @@ async fn add(
     }
     let settings = MigrationSettings { excluded_folders, ..MigrationSettings::new(name, origins) };
     let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;
-    let text = format!("Next, add the users: posthouse migration users {name} --domain DOMAIN");
+    let text = format!(
+        "The migration {name} was added.\nNext, add the users: posthouse migration users {name} --domain DOMAIN"
+    );
     session.print_success(&text, &plan)
 }
 
@@ -417,7 +410,14 @@ async fn add_users(session: &CliSession, arguments: AddUsersArguments) -> Result
     let input =
         MigrationUsersInput { people, domain: domain_id(session, domain).await?, short_names };
     let all = session.post_as::<MigrationUserList>(&format!("{path}/people"), &input).await?;
-    progress::print(session, &all)
+    print_users(session, &all, "The users were saved.")
+}
+
+/// Prints the users after a write, and whether it had an effect.
+fn print_users(session: &CliSession, users: &MigrationUserList, done: &str) -> Result<()> {
+    progress::print(session, users)?;
+    session.print_outcome(done);
+    Ok(())
 }
 
 /// Enables split-domain routing to `server`.
@@ -444,10 +444,13 @@ async fn cut_over(session: &CliSession, arguments: CutoverArguments) -> Result<(
     let input = MigrationCutoverInput { users, domain: domain_id(session, domain).await?, back };
     let all = session.post_as::<MigrationUserList>(&format!("{path}/switch"), &input).await?;
     if back || no_wait {
-        return progress::print(session, &all);
+        let done = if back { "The cutover was reverted." } else { "The cutover has started." };
+        return print_users(session, &all, done);
     }
     let is_selected = |user: &MigrationUserView| {
         is_among(input.users.as_deref(), user) && input.domain.is_none_or(|id| user.domain == id)
     };
-    wait_for_runs(session, &path, is_selected, true).await
+    wait_for_runs(session, &path, is_selected, true).await?;
+    session.print_outcome("The users were cut over.");
+    Ok(())
 }

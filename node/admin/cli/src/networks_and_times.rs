@@ -5,6 +5,7 @@ use clap::Subcommand;
 use posthouse_api_types::{
     NetworkGroupInput, NetworkGroupView, NetworkGroups, ScheduleInput, ScheduleList, ScheduleView,
 };
+use posthouse_net::percent;
 use serde::Serialize;
 use serde_json::json;
 
@@ -73,11 +74,11 @@ pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Res
 }
 
 async fn set(session: &CliSession, path: &str, name: &str, input: &impl Serialize) -> Result<()> {
-    let response = session.put(&format!("{path}/{name}"), input).await?;
+    let response = session.put(&format!("{path}/{}", percent::encode(name)), input).await?;
     session.print_success(&format!("{name} was saved."), &response)
 }
 
 async fn remove(session: &CliSession, path: &str, name: &str) -> Result<()> {
-    let response = session.delete(&format!("{path}/{name}")).await?;
+    let response = session.delete(&format!("{path}/{}", percent::encode(name))).await?;
     session.print_success(&format!("{name} was removed."), &response)
 }

@@ -51,5 +51,5 @@ pub(super) async fn newsgroup(session: &CliSession, command: NewsgroupCommand) -
     let (path, input) = (format!("newsgroups/{name}"), NewsgroupInput { anonymous });
     let saved = session.put_as::<NewsgroupView>(&path, &input).await?;
     let state = if anonymous { "allowed" } else { "denied" };
-    session.print_success(&format!("Anonymous reading of {name} is {state}."), &saved.json)
+    session.print_state(&format!("Anonymous reading of {name} is {state}."), &saved.json)
 }

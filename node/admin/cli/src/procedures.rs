@@ -1,20 +1,22 @@
 //! `posthouse user secure` and `posthouse user offboard`.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use posthouse_api_types::{
     AccessEntry, AccessReview, OffboardInput, ProcedureResult, SecureAccountInput, SignInSummary,
     UncheckedPart,
 };
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     CliSession, format_utc,
     output::{TableColumn, sanitized},
     prompt::prompt_to_continue,
-    users::{pending_notice, unreachable_sites},
+    users::{pending_notice, several::find_users, unreachable_sites},
 };
+
+const INCOMPLETE: &str = "the procedure is incomplete: remove the cause, and run the command again";
 
 const ENTRIES: &[TableColumn<AccessEntry>] = &[
     ("ID", |entry| json!(entry.id)),
@@ -36,9 +38,10 @@ const SIGN_INS: &[TableColumn<SignInSummary>] = &[
 
 #[derive(Debug, Args)]
 struct ProcedureArguments {
-    /// Login name or address.
-    name: String,
-    /// Leave the entry with this ID as it is. Can be repeated.
+    /// Login names or addresses.
+    #[arg(required = true, value_name = "NAME")]
+    names: Vec<String>,
+    /// Leave the entry with this ID as it is. Can be repeated, but needs a single user.
     #[arg(long, value_name = "ID")]
     keep: Vec<String>,
     /// Only check the arguments, and show the entries and the recent sign-ins.
@@ -94,24 +97,23 @@ pub(super) async fn offboard(session: &CliSession, arguments: OffboardArguments)
     let shared_with = (!share_with.is_empty()).then_some(share_with);
     let mut input = OffboardInput { keep: common.keep.clone(), shared_with, dry_run: true };
     if input.shared_with.is_some() {
-        let id = session.id("users", &common.name).await?;
-        session.post(&format!("users/{id}/offboard"), &input).await?;
+        for name in &common.names {
+            let id = session.id("users", name).await?;
+            session.preview_as::<Value>(&format!("users/{id}/offboard"), &input).await?;
+        }
     }
     input.dry_run = false;
     run(session, "offboard", &common, &input).await
 }
 
-/// Shows the review, and returns whether the procedure is to run.
-async fn review(session: &CliSession, path: &str, arguments: &ProcedureArguments) -> Result<bool> {
+/// Checks the entries to keep, and shows the review unless it has been confirmed with `--yes`.
+async fn review(session: &CliSession, path: &str, arguments: &ProcedureArguments) -> Result<Value> {
     let review = session.get_as::<AccessReview>(path).await?;
     let is_known = |id: &&String| review.entries.iter().any(|entry| entry.id == **id);
     if let Some(id) = arguments.keep.iter().find(|id| !is_known(id)) {
         bail!("nothing was changed: no entry has the ID {id:?}; list the entries with --dry-run");
     }
-    if arguments.yes {
-        return Ok(true);
-    }
-    if !session.json {
+    if !arguments.yes && !session.json {
         say!("Recent sign-ins:");
         session.print_rows(&review.json, &review.sign_ins, None, SIGN_INS)?;
         for node in &review.silent {
@@ -120,10 +122,15 @@ async fn review(session: &CliSession, path: &str, arguments: &ProcedureArguments
         say!("\nThese entries are removed, disabled or cancelled, except those given with --keep:");
         session.print_rows(&review.json, &review.entries, None, ENTRIES)?;
         print_unchecked(&review.unchecked);
-    } else if arguments.dry_run {
-        session.print_object(&review.json)?;
     }
-    Ok(!arguments.dry_run && prompt_to_continue(session.json)?)
+    Ok(review.json)
+}
+
+/// The end of a procedure for one user.
+struct Outcome {
+    /// The result, or the review if the procedure did not run.
+    json: Value,
+    is_complete: bool,
 }
 
 async fn run(
@@ -132,23 +139,67 @@ async fn run(
     arguments: &ProcedureArguments,
     input: &impl Serialize,
 ) -> Result<()> {
-    let user = format!("users/{}", session.id("users", &arguments.name).await?);
-    if !review(session, &format!("{user}/access-review?procedure={procedure}"), arguments).await? {
+    let names = &arguments.names;
+    if let [name] = names.as_slice() {
+        let outcome = run_for(session, procedure, name, arguments, input).await?;
+        if session.json {
+            session.print_object(&outcome.json)?;
+        }
+        ensure!(outcome.is_complete, INCOMPLETE);
         return Ok(());
     }
-    let result = session.post_as::<ProcedureResult>(&format!("{user}/{procedure}"), input).await?;
+    ensure!(arguments.keep.is_empty(), "nothing was changed: --keep needs a single user");
+    let (mut reports, mut failed) = (Vec::new(), Vec::new());
+    let users = find_users(session, names).await?;
+    for name in users.iter().map(|user| &user.name) {
+        if !session.json {
+            say!("{name}:");
+        }
+        let (result, problem) = match run_for(session, procedure, name, arguments, input).await {
+            Ok(one) => (one.json, (!one.is_complete).then(|| INCOMPLETE.to_owned())),
+            Err(error) => (Value::Null, Some(format!("{error:#}"))),
+        };
+        if !session.json {
+            say!(
+                "{}",
+                problem.as_ref().map(|text| format!("FAILED: {text}\n")).unwrap_or_default()
+            );
+        }
+        let (done, changed) = (problem.is_none(), session.client.take_changed() == Some(true));
+        failed.extend((!done).then_some(name.as_str()));
+        reports.push(json!({
+            "name": name, "done": done, "changed": changed, "problem": problem, "result": result,
+        }));
+    }
     if session.json {
-        session.print_object(&result.json)?;
-    } else {
+        session.print_object(&json!(reports))?;
+    }
+    ensure!(failed.is_empty(), "the command failed for: {}", failed.join(", "));
+    Ok(())
+}
+
+/// Reviews and runs a procedure for one user. With `--json`, it prints nothing.
+async fn run_for(
+    session: &CliSession,
+    procedure: &str,
+    name: &str,
+    arguments: &ProcedureArguments,
+    input: &impl Serialize,
+) -> Result<Outcome> {
+    let user = format!("users/{}", session.id("users", name).await?);
+    let path = format!("{user}/access-review?procedure={procedure}");
+    let json = review(session, &path, arguments).await?;
+    if arguments.dry_run || !(arguments.yes || prompt_to_continue(session.json)?) {
+        return Ok(Outcome { json, is_complete: true });
+    }
+    let result = session.post_as::<ProcedureResult>(&format!("{user}/{procedure}"), input).await?;
+    if !session.json {
         say!("Removed, disabled or cancelled:");
         session.print_rows(&result.json, &result.done, None, ENTRIES)?;
         let notice = pending_notice(json!(null), &unreachable_sites(session).await);
-        print_outcome(&arguments.name, &result, &notice);
+        print_outcome(name, &result, &notice);
     }
-    if !result.is_complete() {
-        bail!("the procedure is incomplete: remove the cause, and run the command again");
-    }
-    Ok(())
+    Ok(Outcome { is_complete: result.is_complete(), json: result.json })
 }
 
 fn print_outcome(name: &str, result: &ProcedureResult, notice: &str) {

@@ -6,7 +6,7 @@ use posthouse_api_types::{
     DigestResult, HeldMessageList, HeldMessagePreview, HeldMessageView, ReleaseInput,
 };
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     CliSession,
@@ -77,23 +77,24 @@ pub(super) async fn run(session: &CliSession, command: QuarantineCommand) -> Res
             session.print_success(&describe(&preview), &preview.json)
         }
         QuarantineCommand::Release { ids, skip_virus_scan } => {
-            for id in &ids {
+            let release = async |id: &str| {
                 let input = ReleaseInput { skip_virus_scan };
                 session.post(&format!("{}/release", path(id)), &input).await?;
-                session.print_success(&format!("{id} was released."), &Value::Null)?;
-            }
-            Ok(())
+                anyhow::Ok(format!("{id} was released."))
+            };
+            session.for_each_name(&ids, release).await
         }
         QuarantineCommand::Remove { ids } => {
-            for id in &ids {
+            let remove = async |id: &str| {
                 session.delete(&path(id)).await?;
-                session.print_success(&format!("{id} was deleted."), &Value::Null)?;
-            }
-            Ok(())
+                anyhow::Ok(format!("{id} was deleted."))
+            };
+            session.for_each_name(&ids, remove).await
         }
         QuarantineCommand::SendDigests => {
             let result = session.post_as::<DigestResult>("quarantine/digests", &json!({})).await?;
-            session.print_success(&format!("Digests sent: {}.", result.sent), &result.json)?;
+            session.override_changed(result.sent > 0);
+            session.print_state(&format!("Digests sent: {}.", result.sent), &result.json)?;
             let is_complete = result.failed == 0 && !result.incomplete;
             ensure!(is_complete, "some digests could not be sent: see posthouse log");
             Ok(())

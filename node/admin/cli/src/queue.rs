@@ -11,7 +11,9 @@ use posthouse_api_types::{
 use serde_json::{Value, json};
 
 use self::selection::QueueFilter;
-use super::{CliSession, mail::percent_encode_all, output::TableColumn, time::format_utc};
+use super::{
+    CliSession, mail::percent_encode_all, output::TableColumn, time::format_utc, units::format_size,
+};
 
 const SENDING: &str = "queue/sending";
 
@@ -21,7 +23,7 @@ const QUEUE: &[TableColumn<QueueEntry>] = &[
     ("RECIPIENTS", |entry| {
         json!(entry.recipients.iter().map(|to| &to.address).collect::<Vec<_>>())
     }),
-    ("SIZE", |entry| json!(entry.size)),
+    ("SIZE", |entry| json!(format_size(entry.size.into()))),
     ("NEXT ATTEMPT", |entry| json!(format_utc(entry.due))),
     ("LAST ERROR", |entry| json!(last_error(entry))),
     ("WAITING", |entry| json!(entry.recipients.iter().find_map(|to| to.waiting.as_deref()))),
@@ -187,7 +189,7 @@ fn print_sending(session: &CliSession, json: Value) -> Result<()> {
         let state = if is_sending { "open" } else { "closed" };
         format!("Outbound mail is sent during the schedule {schedule}. The window is {state}.")
     };
-    session.print_success(&text, &json)
+    session.print_state(&text, &json)
 }
 
 async fn forwarding(session: &CliSession, arguments: ForwardingArguments) -> Result<()> {

@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Actor, Change, ChangeError, Document, DocumentSpace, key};
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, Document, DocumentSpace, Writes, key, note_write,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -120,6 +122,10 @@ impl DeviceService {
     pub async fn wipe_all(&self, actor: Actor, account: AccountId) -> Result<(), ChangeError> {
         let _lock = self.lock_records(account).await?;
         let changes = self.new_account_wipes(Requester::Administrator, account);
+        if changes.is_empty() {
+            note_write(Writes::Unchanged);
+            return Ok(());
+        }
         let user = self.user_name(account);
         let text = format!("requested the account-only wipe of all devices of {user}");
         self.apply_audited(actor, changes, text).await

@@ -7,6 +7,7 @@ use posthouse_auth::Authenticator;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, Directory, DocumentSpace, Feature, UnreadableDocument,
+    Writes, note_write,
 };
 use posthouse_import::{
     Listing,
@@ -478,6 +479,8 @@ impl Migrations {
     }
 
     async fn change(&self, actor: Actor, changes: Vec<Change>) -> Result<(), MigrationError> {
+        // An empty list reaches no state machine that could report this. A batch overrides it.
+        note_write(Writes::Unchanged);
         for batch in with_routing_changes(&self.directory, changes).chunks(BATCH_SIZE) {
             self.directory.change(actor.clone(), Change::All(batch.to_vec())).await?;
         }

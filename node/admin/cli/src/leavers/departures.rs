@@ -80,8 +80,7 @@ pub(crate) async fn run(session: &CliSession, command: LeaversCommand) -> Result
             let path = format!("users/{}/leaver-exemption", session.id("users", &name).await?);
             let response = session.put(&path, &LeaverExemptionInput { exempt: !off }).await?;
             let verb = if off { "is not" } else { "is" };
-            session
-                .print_success(&format!("{name} {verb} exempt from the leaver policy."), &response)
+            session.print_state(&format!("{name} {verb} exempt from the leaver policy."), &response)
         }
     }
 }
@@ -106,13 +105,14 @@ async fn confirm(session: &CliSession, names: &[String], dry_run: bool) -> Resul
         users.push(session.uuid("users", name).await?);
     }
     let input = LeaverConfirmation { users: (!users.is_empty()).then_some(users), dry_run };
-    let page = session.post_as::<LeaverPage>("leavers/confirm", &input).await?;
+    let page = session.preview_as::<LeaverPage>("leavers/confirm", &input).await?;
+    // The node counts a dry run and an empty selection as changes, so the result decides.
+    session.client.note_changed((!dry_run).then_some(page.total > 0));
     let summary = match (page.total, dry_run) {
         (0, _) if !names.is_empty() => {
-            return session
-                .print_success("None of these users waits for confirmation.", &page.json);
+            return session.print_state("None of these users waits for confirmation.", &page.json);
         }
-        (0, _) => return session.print_success("Nothing waits for confirmation.", &page.json),
+        (0, _) => return session.print_state("Nothing waits for confirmation.", &page.json),
         (_, true) => "These departures would be confirmed. Nothing was changed (--dry-run).",
         (_, false) => "These departures are confirmed.",
     };

@@ -67,8 +67,8 @@ pub struct PolicyArguments {
 }
 
 impl PolicyArguments {
-    fn apply_to(&self, mut policy: DomainLeaverPolicy) -> DomainLeaverPolicy {
-        for (step, period) in [
+    fn periods(&self) -> [(LeaverStepKind, Option<Period>); 8] {
+        [
             (LeaverStepKind::Reply, self.reply),
             (LeaverStepKind::ManagerAccess, self.manager_access),
             (LeaverStepKind::ManagerForward, self.manager_forward),
@@ -77,10 +77,21 @@ impl PolicyArguments {
             (LeaverStepKind::CancelMeetings, self.cancel_meetings),
             (LeaverStepKind::WipeDevices, self.wipe_devices),
             (LeaverStepKind::Remove, self.remove),
-        ] {
+        ]
+    }
+
+    fn has_changes(&self) -> bool {
+        self.reply_text.is_some() || self.periods().iter().any(|(_, period)| period.is_some())
+    }
+
+    fn apply_to(&self, mut policy: DomainLeaverPolicy) -> DomainLeaverPolicy {
+        for (step, period) in self.periods() {
             let Some(Period(days)) = period else { continue };
-            policy.steps.retain(|other| other.step != step);
-            policy.steps.extend(days.map(|after_days| ScheduledLeaverStep { step, after_days }));
+            let wanted = days.map(|after_days| ScheduledLeaverStep { step, after_days });
+            if wanted.is_none_or(|wanted| !policy.steps.contains(&wanted)) {
+                policy.steps.retain(|other| other.step != step);
+                policy.steps.extend(wanted);
+            }
         }
         DomainLeaverPolicy {
             reply_text: self.reply_text.clone().unwrap_or(policy.reply_text),
@@ -118,13 +129,20 @@ pub(crate) async fn run(session: &CliSession, arguments: &PolicyArguments) -> Re
         }
         policy = session.put_as(&path, &input).await?;
         affected = Some(page).filter(|page| page.total > 0 && !session.json);
+    } else if arguments.has_changes() {
+        session.override_changed(false);
     }
-    session.print_rows(&policy.json, &policy.steps, None, STEPS)?;
+    if policy.steps.is_empty() && !session.json {
+        say!("{} has no leaver policy.", arguments.name);
+    } else {
+        session.print_rows(&policy.json, &policy.steps, None, STEPS)?;
+    }
     if !session.json {
         for line in policy.reply_text.lines() {
             say!("> {}", sanitized(line));
         }
     }
+    session.print_outcome("The policy was saved.");
     let summary = Some("The change affects these leavers.");
     affected.map_or(Ok(()), |page| print_page(session, &page.json, &page.body, summary))
 }

@@ -15,6 +15,7 @@ use serde_json::json;
 use crate::{
     CliSession,
     output::{TableColumn, sanitized},
+    units::format_size,
 };
 
 const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
@@ -62,9 +63,9 @@ pub(super) fn print(session: &CliSession, list: &MigrationUserList) -> Result<()
     }
     if users.iter().any(|user| user.person.progress.seconds.is_some()) {
         let minutes = sum(users, |progress| progress.seconds.unwrap_or(0)).div_ceil(60);
-        let megabytes = sum(users, |progress| progress.new.bytes).div_ceil(1 << 20);
+        let size = format_size(sum(users, |progress| progress.new.bytes));
         say!(
-            "Copying the new items, with {megabytes} MB of mail, would take about {minutes} min \
+            "Copying the new items, with {size} of mail, would take about {minutes} min \
              for one user at a time."
         );
     }

@@ -36,7 +36,7 @@ pub(super) async fn import(
     let path = format!("{migration_path}/people/import");
     let decoded = read_table(session, file, charset, None).await?;
     let table = MigrationUserTable { text: decoded.text.clone(), dry_run: true };
-    let preview = session.post_as::<MigrationUserPreview>(&path, &table).await?;
+    let preview = session.preview_as::<MigrationUserPreview>(&path, &table).await?;
     for column in &preview.unknown_columns {
         eprintln!("The column {} is unknown and was ignored.", json!(column));
     }

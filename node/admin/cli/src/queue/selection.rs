@@ -123,5 +123,6 @@ pub(super) async fn remove(
     let QueueBatchResult { done, missing, .. } = all;
     ensure!(!is_by_id || missing == 0, "messages not in the queue: {missing}; removed: {done}");
     let text = format!("Messages removed from the queue: {done}.");
-    session.print_success(&text, &serde_json::to_value(&all)?)
+    session.override_changed(done > 0);
+    session.print_state(&text, &serde_json::to_value(&all)?)
 }
