@@ -56,7 +56,8 @@ fn hold_and_window_apply_to_all_nodes_until_the_queue_is_flushed() -> Result<()>
     assert!(error("queue window night").contains("no schedule named"));
     run("schedule set night 1999-12-31")?;
     run("queue window Night")?;
-    assert_eq!(run("queue hold")?, json!({"held": true, "schedule": "night", "is_sending": false}));
+    let held = json!({"held": true, "schedule": "night", "is_sending": false, "changed": true});
+    assert_eq!(run("queue hold")?, held);
     assert!(error("schedule remove night").contains("the sending window"));
     assert!(error("queue flush").contains("on hold"));
 
@@ -75,7 +76,8 @@ fn hold_and_window_apply_to_all_nodes_until_the_queue_is_flushed() -> Result<()>
 
     assert_eq!(run("queue window --always")?["is_sending"], true);
     run("queue forwarding example.test --schedule night")?;
-    let expected = json!({"mode": "schedule", "schedule": "night", "exclude_aliases": true});
+    let expected =
+        json!({"mode": "schedule", "schedule": "night", "exclude_aliases": true, "changed": true});
     assert_eq!(run("queue forwarding example.test --exclude-aliases true")?, expected);
     assert!(error("schedule remove night").contains("forwarding for example.test"));
     run("queue forwarding example.test --etrn")?;

@@ -217,12 +217,14 @@ fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
         }
         check_only_bob_is_reported(&node)?;
         check_apple_profile(&node, &lab)?;
-        // An existing account with that name is not taken over by accident.
-        let output_text = output_to_string(&join(&node, &lab, administrator(&lab), &[])?);
-        ensure!(
-            output_text.contains("already") && output_text.contains("--replace"),
-            "{output_text}"
-        );
+        // The same join again changes nothing, and another one does not take the account over.
+        let again = join(&node, &lab, administrator(&lab), &["--json"])?;
+        let result: Value =
+            serde_json::from_slice(&again.stdout).with_context(|| output_to_string(&again))?;
+        ensure!(again.status.success() && result["changed"] == false, "{result}");
+        let other = join(&node, &lab, administrator(&lab), &["--user-filter", "(mail=*)"])?;
+        let output_text = output_to_string(&other);
+        ensure!(!other.status.success() && output_text.contains("--replace"), "{output_text}");
         // After a key rotation, tickets for both key versions are accepted.
         let rotated = node.json(["directory", "rotate-key"])?;
         ensure!(rotated["before"] == old && rotated["after"] == old + 1, "{rotated}");

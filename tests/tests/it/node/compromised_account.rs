@@ -74,6 +74,8 @@ fn one_command_stops_scheduled_and_queued_mail_and_shows_the_sign_ins() -> Resul
     let sign_ins = review["sign_ins"].as_array().context("no sign-ins")?;
     let imap = sign_ins.iter().find(|one| one["service"] == "imap").context("no IMAP sign-in")?;
     assert_eq!((&imap["address"], &imap["count"]), (&json!("127.0.0.1"), &json!(1)));
+    let both = anna.cli("user secure chen USER --dry-run")?;
+    assert!(both[1]["changed"] == false && both[1]["result"]["entries"].is_array(), "{both}");
     assert!(anna.cli("user secure USER").is_err(), "it needs a confirmation");
     assert!(anna.cli("user secure USER --keep 0123 --yes").is_err(), "the ID is unknown");
     anna.imap(&["NOOP"])?;

@@ -238,15 +238,18 @@ fn bulk_user_edit_reports_failed_users() -> Result<()> {
         let found = (&user["person"]["department"], &user["quota_items"]);
         assert_eq!(found, (&json!("Night"), &json!(77)), "{name}");
     }
-    let output = node.command(["user", "set", "anna", "nobody", "bob", "description=x"])?;
+    ensure!(node.json(["user", "set", "anna", "nobody", "description=x"]).is_err());
+    assert_eq!(node.json(["user", "show", "anna"])?["description"], "");
+    // Only one of them can have the address.
+    let output = node.command(["user", "set", "bob", "anna", "chen", "addresses=night"])?;
     let (output_text, errors) =
         (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
     ensure!(
-        output_text.contains("bob was changed") && output_text.contains("nobody: FAILED"),
+        output_text.contains("bob was changed") && output_text.contains("chen: FAILED"),
         "{output_text}"
     );
     ensure!(
-        errors.contains("failed for 1 of 3 names: nobody") && !output.status.success(),
+        errors.contains("failed for 2 of 3 names: anna, chen") && !output.status.success(),
         "{errors}"
     );
     let output = node.command(["user", "disable", "anna", "bob"])?;
@@ -333,12 +336,22 @@ fn dynamic_groups_and_named_senders_are_managed_with_commands() -> Result<()> {
     assert_eq!((&listed["total"], &listed["items"][0]["name"]), (&json!(1), &json!("pilot")));
     let exported = node.json(["user", "export", "captain", "--search-job", "--source", "local"])?;
     assert_eq!(exported["users"], 1);
-    assert!(node.json(["group", "members", "crew"]).is_err());
+    assert!(node.json(["group", "members", "crew", "--none"]).is_err());
 
     node.json(["group", "senders", "crew", "pilot", "--external", "tower.example"])?;
     node.json(["group", "set", "crew", "description=Crew"])?;
     let group = node.json(["group", "static", "crew"])?;
     assert_eq!((&group["kind"], &group["member_count"]), (&json!("static"), &json!(1)));
     assert_eq!(group["named_senders"]["external"], json!(["tower.example"]));
+
+    node.json(["contact", "add", "tower", "desk@tower.example"])?;
+    assert_eq!(node.json(["group", "members", "crew", "--add", "tower"])?["changed"], true);
+    // Without names, the command only lists the members.
+    let members = node.json(["group", "members", "crew"])?;
+    assert!(members["total"] == 2 && members.to_string().contains("contact"), "{members}");
+    for changed in [true, false] {
+        assert_eq!(node.json(["group", "members", "crew", "--none"])?["changed"], changed);
+    }
+    assert_eq!(node.json(["group", "members", "crew"])?["items"], json!([]));
     Ok(())
 }

@@ -96,9 +96,10 @@ fn get_never_changes_a_subscription_and_one_click_post_needs_no_cookie() -> Resu
 #[test]
 fn posts_are_moderated_and_archived_and_members_survive_an_export() -> Result<()> {
     let (node, visitor) = start()?;
-    for name in ["anna", "news", "a.b", "news-owner", "postmaster"] {
+    for name in ["anna", "a.b", "news-owner", "postmaster"] {
         assert!(node.json(["mailing-list", "add", name]).is_err(), "{name}");
     }
+    assert!(node.json(["mailing-list", "add", "news", "description=Other"]).is_err());
     node.json("mailing-list members news --add bob@example.test".split(' '))?;
     assert_eq!(node.json(["group", "show", "news"])?["member_count"], 1);
     for subject in ["by-link", "by-command", "unwanted"] {
