@@ -144,10 +144,7 @@ pub(super) fn parse_time(text: &str) -> Result<u64, String> {
 }
 
 async fn user_path(session: &CliSession, user: &str) -> Result<String> {
-    match user.parse::<uuid::Uuid>() {
-        Ok(id) => Ok(format!("users/{id}")),
-        Err(_) => Ok(format!("users/{}", session.id("users", user).await?)),
-    }
+    Ok(format!("users/{}", session.id("users", user).await?))
 }
 
 /// A list that the API returns in pages.
@@ -265,6 +262,8 @@ async fn run_in_batches(
             }
         }
         if !batch.more {
+            // The node does not report the writes to a mailbox.
+            session.override_changed(items > 0 || !folders.is_empty());
             return Ok(RecoveryResultView { items, folders, ..batch });
         }
         eprintln!("{items} so far");
@@ -313,7 +312,7 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
         RecoverableItemsCommand::Recover { choice, to } => {
             let (path, body) = selection_request(session, "recover", choice, to).await?;
             let outcome = run_in_batches(session, &path, &body).await?;
-            session.print_success(&describe_recovery(&outcome), &json!(outcome))
+            session.print_state(&describe_recovery(&outcome), &json!(outcome))
         }
         RecoverableItemsCommand::Erase { choice, yes } => {
             let (path, body) = selection_request(session, "purge", choice, None).await?;

@@ -165,7 +165,15 @@ pub enum RelayCommand {
 pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result<()> {
     match command {
         RelayCommand::Show(whose) => {
-            session.print_object(&session.get(&path(session, &whose).await?).await?)
+            let relay = session.get_as::<RelayView>(&path(session, &whose).await?).await?;
+            let absent = match whose.domain {
+                Some(_) => "This domain has no smart host of its own.",
+                None => "No smart host is set.",
+            };
+            match relay.host.is_empty() {
+                true => session.print_success(absent, &relay.json),
+                false => session.print_object(&relay.json),
+            }
         }
         RelayCommand::Set { relay, whose } => {
             let input = relay.into_input()?;
@@ -174,10 +182,7 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
             session.print_success(&text, &relay.json)
         }
         RelayCommand::Test { recipient, whose } => {
-            let domain = match &whose.domain {
-                Some(domain) => Some(session.id("domains", domain).await?.parse()?),
-                None => None,
-            };
+            let domain = session.optional_uuid("domains", whose.domain.as_deref()).await?;
             test_relay(session, &RelayTestInput { domain, provider: None, recipient }).await
         }
         RelayCommand::Remove(whose) => {
@@ -186,7 +191,7 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
                 true => "No smart host was set.",
                 false => "The smart host was removed.",
             };
-            session.print_success(text, &session.put(&path, &RelayInput::default()).await?)
+            session.print_state(text, &session.put(&path, &RelayInput::default()).await?)
         }
     }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
-    output::TableColumn,
+    output::{TableColumn, sanitized},
     sites::describe_site,
 };
 
@@ -78,23 +78,29 @@ Examples:
         /// Name of the resource.
         name: String,
     },
-    /// Replace the managers of a resource, who also receive its mail.
+    /// Show or replace the managers of a resource, who also receive its mail.
     #[command(after_help = "\
 Example:
   posthouse resource managers 'room 12' anna reception")]
     Managers {
         /// Name of the resource.
         name: String,
-        /// Users and groups. A resource without managers accepts no mail.
+        /// Users and groups.
         managers: Vec<String>,
+        /// Remove all managers. The resource then accepts no mail.
+        #[arg(long, conflicts_with = "managers")]
+        none: bool,
     },
-    /// Replace the list of users who may book a resource in addition to its managers.
+    /// Show or replace the users who may book a resource in addition to its managers.
     #[command(after_help = "Example:\n  posthouse resource bookers boardroom directors")]
     Bookers {
         /// Name of the resource.
         name: String,
-        /// Users and groups. If none are given, all colleagues may book the resource.
+        /// Users and groups.
         bookers: Vec<String>,
+        /// Let all colleagues book the resource.
+        #[arg(long, conflicts_with = "bookers")]
+        everyone: bool,
     },
 }
 
@@ -135,21 +141,47 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
         }
         ResourceCommand::Set(change) => session.set("resources", &change).await,
         ResourceCommand::Remove { name } => session.remove("resources", &name).await,
-        ResourceCommand::Bookers { name, bookers } => {
-            let ids = session.member_ids(&bookers).await?;
-            let change = |room: &mut ResourceInput| {
-                (room.open_to_all, room.bookers) = (Some(ids.is_empty()), Some(ids.clone()));
-            };
-            let changed = session.edit_as("resources", &name, change).await?;
-            let who = if ids.is_empty() { "all colleagues".to_owned() } else { bookers.join(", ") };
-            session.print_success(&format!("{name} can be booked by {who}."), &changed)
+        ResourceCommand::Bookers { name, bookers: names, everyone } => {
+            bookers(session, &name, &names, everyone).await
         }
-        ResourceCommand::Managers { name, managers } => {
-            let id = session.id("resources", &name).await?;
-            let body =
-                ManagersInput { managers: session.member_ids(&managers).await?, changed: None };
-            let created = session.put(&format!("resources/{id}/managers"), &body).await?;
-            session.print_success(&format!("{name} has {} managers.", managers.len()), &created)
+        ResourceCommand::Managers { name, managers: names, none } => {
+            managers(session, &name, &names, none).await
         }
     }
+}
+
+/// Replaces the bookers if any are given, and shows them.
+async fn bookers(session: &CliSession, name: &str, names: &[String], everyone: bool) -> Result<()> {
+    let response = if names.is_empty() && !everyone {
+        session.find("resources", name).await?
+    } else {
+        let ids = session.member_ids(names).await?;
+        let change = |room: &mut ResourceInput| {
+            (room.open_to_all, room.bookers) = (Some(everyone), Some(ids));
+        };
+        session.edit_as("resources", name, change).await?
+    };
+    let resource: ResourceView = serde_json::from_value(response.clone())?;
+    let who = match resource.booker_names.as_slice() {
+        _ if resource.open_to_all => "all colleagues".to_owned(),
+        [] => "its managers only".to_owned(),
+        names => sanitized(&names.join(", ")),
+    };
+    session.print_state(&format!("{name} can be booked by {who}."), &response)
+}
+
+/// Replaces the managers if any are given, and shows them.
+async fn managers(session: &CliSession, name: &str, names: &[String], none: bool) -> Result<()> {
+    let path = format!("resources/{}", session.id("resources", name).await?);
+    let resource = if names.is_empty() && !none {
+        session.get_as::<ResourceView>(&path).await?
+    } else {
+        let body = ManagersInput { managers: session.member_ids(names).await?, changed: None };
+        session.put_as::<ResourceView>(&format!("{path}/managers"), &body).await?
+    };
+    let text = match resource.manager_names.as_slice() {
+        [] => format!("{name} has no managers."),
+        names => format!("{name} is managed by {}.", sanitized(&names.join(", "))),
+    };
+    session.print_state(&text, &resource.json)
 }

@@ -14,12 +14,11 @@ use posthouse_retention::retained::{
 use serde_json::json;
 
 use super::{
-    CliSession,
-    cluster_status::format_size,
-    format_utc,
+    CliSession, format_utc,
     output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
     prompt::confirm_erasure,
+    units::format_size,
 };
 
 const MAILBOXES: &[TableColumn<RetainedMailboxView>] = &[

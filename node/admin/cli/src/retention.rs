@@ -114,29 +114,31 @@ async fn path(session: &CliSession, whose: &RetentionScope) -> Result<String> {
 }
 
 fn describe_policy(RetentionView { set, inherited, .. }: &RetentionView) -> String {
-    let line = |what: &str, own: Option<u32>, inherited: Option<u32>| {
-        let days = match own.or(inherited) {
-            None | Some(0) => "(off)".to_owned(),
-            Some(1) => "1 day".to_owned(),
-            Some(days) => format!("{days} days"),
-        };
-        format!("{what} {days}{}", if own.is_some() { ", set here" } else { "" })
-    };
     // A folder without its own rule inherits the rule for all folders.
     let all = set.all.or(inherited.all);
-    let mut lines = [
-        ("Deleted items are recoverable for", set.bin, inherited.bin),
-        ("Messages in Junk are deleted after", set.junk, inherited.junk),
-        ("Messages in Trash are deleted after", set.trash, inherited.trash),
-        ("Messages in Sent are deleted after", set.sent, inherited.sent),
-        ("Messages in all other folders are deleted after", set.all, inherited.all),
-    ]
-    .map(|(what, own, inherited)| line(what, own, inherited.or(all)))
-    .to_vec();
+    let line = |subject: &str, [limited, off]: [&str; 2], own: Option<u32>, other: Option<u32>| {
+        let origin = if own.is_some() { ", set here" } else { "" };
+        match own.or(other).or(all) {
+            None | Some(0) => format!("{subject} are {off}{origin}"),
+            Some(days) => {
+                let period = units::format_count(days, "day", "days");
+                format!("{subject} are {limited} {period}{origin}")
+            }
+        }
+    };
+    let folder = |name: &str, own: Option<u32>, other: Option<u32>| {
+        line(&format!("Messages in {name}"), ["deleted after", "kept"], own, other)
+    };
+    let mut lines = vec![
+        line("Deleted items", ["recoverable for", "not recoverable"], set.bin, inherited.bin),
+        folder("Junk", set.junk, inherited.junk),
+        folder("Trash", set.trash, inherited.trash),
+        folder("Sent", set.sent, inherited.sent),
+        folder("all other folders", set.all, inherited.all),
+    ];
     for name in set.folders.keys().chain(inherited.folders.keys()).collect::<BTreeSet<_>>() {
-        let what = format!("Messages in {} are deleted after", sanitized(name));
         let days = |rules: &RetentionRules| rules.folders.get(name).copied();
-        lines.push(line(&what, days(set), days(inherited)));
+        lines.push(folder(&sanitized(name), days(set), days(inherited)));
     }
     lines.join("\n")
 }
@@ -264,7 +266,7 @@ mod tests {
         let view = json!({ "set": { "all": 90 }, "inherited": { "bin": 30, "junk": 0 } });
         let text = describe_policy(&serde_json::from_value(view).unwrap());
         assert_eq!(
-            (text.matches("90 days").count(), text.matches("(off)").count()),
+            (text.matches("90 days").count(), text.matches("Junk are kept").count()),
             (3, 1),
             "{text}"
         );

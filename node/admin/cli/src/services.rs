@@ -88,6 +88,7 @@ async fn change(session: &CliSession, name: &str, setting: &ServiceSetting) -> R
     let mut rows = rows(&list);
     rows.retain(|row| row.status.name == name);
     print(session, &list, &rows)?;
+    session.print_outcome(&format!("The service {name} was changed."));
     if !session.json && setting.enabled {
         for row in rows.iter().filter(|row| row.status.configured_locally) {
             say!("{}: node.toml takes precedence; see posthouse ports.", row.host);

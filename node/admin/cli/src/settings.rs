@@ -6,14 +6,13 @@ use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, prompt::confirm_erasure, units::parse_value};
-
-const SETTINGS: &[TableColumn<SettingView>] = &[
-    ("SETTING", |setting| json!(setting.name)),
-    ("VALUE", |setting| json!(setting.value)),
-    ("DEFAULT", |setting| json!(setting.default)),
-    ("DESCRIPTION", |setting| json!(setting.description)),
-];
+use super::{
+    CliSession,
+    layout::hanging,
+    output::sanitized,
+    prompt::confirm_erasure,
+    units::{format_value, parse_value},
+};
 
 /// The settings that give the days after which something is deleted, with what that is.
 const RETENTION_PERIODS: &[(&str, &str)] =
@@ -22,7 +21,10 @@ const RETENTION_PERIODS: &[(&str, &str)] =
 #[derive(Debug, Subcommand)]
 pub enum SettingCommand {
     /// List settings.
-    List,
+    List {
+        /// Show only the settings whose name or description contains this text.
+        search: Option<String>,
+    },
     /// Change a setting.
     Set {
         /// Name of the setting.
@@ -65,13 +67,42 @@ async fn confirm_retention(session: &CliSession, name: &str, value: &Value) -> R
     }
 }
 
+fn describe_value(name: &str, value: &Value) -> String {
+    format_value(name, value).unwrap_or_else(|| sanitized(&value.to_string()))
+}
+
+async fn list(session: &CliSession, search: &str) -> Result<()> {
+    let settings = session.get_as::<Vec<SettingView>>("settings").await?;
+    let wanted = search.to_lowercase();
+    let all = settings.body.iter().zip(settings.json.as_array().into_iter().flatten());
+    let (found, found_json): (Vec<&SettingView>, Vec<&Value>) = all
+        .filter(|(one, _)| {
+            one.name.contains(&wanted) || one.description.to_lowercase().contains(&wanted)
+        })
+        .unzip();
+    if session.json {
+        return session.print_object(&json!(found_json));
+    }
+    if found.is_empty() {
+        say!("No setting matches {search}.");
+    }
+    for SettingView { name, description, value, default, .. } in found {
+        let note = match value == default {
+            true => String::new(),
+            false => format!(" (default: {})", describe_value(name, default)),
+        };
+        say!("{name} = {}{note}", describe_value(name, value));
+        for line in hanging("    ", description) {
+            say!("{line}");
+        }
+    }
+    Ok(())
+}
+
 pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Result<()> {
     let path = |name: &str| format!("settings/{}", percent::encode(name));
     match command {
-        SettingCommand::List => {
-            let settings = session.get_as::<Vec<SettingView>>("settings").await?;
-            session.print_rows(&settings.json, &settings.body, None, SETTINGS)
-        }
+        SettingCommand::List { search } => list(session, &search.unwrap_or_default()).await,
         SettingCommand::Set { name, value, yes } => {
             let value = parse_value(&name, &value)?;
             if !yes {
@@ -79,7 +110,8 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
             }
             let input = SettingInput { value };
             session.put(&path(&name), &input).await?;
-            session.print_success(&format!("{name} was set to {}.", input.value), &Value::Null)
+            let text = format!("{name} was set to {}.", describe_value(&name, &input.value));
+            session.print_success(&text, &Value::Null)
         }
         SettingCommand::Reset { name, yes } => {
             if !yes {

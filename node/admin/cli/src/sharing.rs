@@ -10,19 +10,26 @@ use posthouse_api_types::{
 };
 use posthouse_directory::name;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{CliSession, accounts::ListArguments, output::TableColumn};
+use super::{
+    CliSession,
+    accounts::ListArguments,
+    output::{TableColumn, sanitized},
+};
 
 const FOLDERS: &[TableColumn<FolderRow>] = &[
     ("ID", |folder| json!(folder.id)),
     ("KIND", |folder| json!(folder.kind)),
-    ("NAME", |folder| json!(folder.name)),
+    ("NAME", |folder| match folder.kind {
+        FolderRowKind::All => json!("* (all folders)"),
+        _ => json!(folder.name),
+    }),
     ("ENTRIES", |folder| json!(folder.entries)),
     ("SHARED WITH", |folder| json!(folder.shared_with)),
 ];
-const DELEGATES: &[TableColumn<serde_json::Value>] = &[
+const DELEGATES: &[TableColumn<Value>] = &[
     ("NAME", |who| who["name"].clone()),
     ("ADDRESS", |who| who["mail"].clone()),
     ("PRIVATE ITEMS", |who| who["private_items"].clone()),
@@ -250,22 +257,43 @@ fn member_addresses(mailbox: &SharedMailboxView) -> Vec<&str> {
     members.map(|who| who.mail.as_str()).collect()
 }
 
-/// Returns the id of the only principal whose address, local part, name or id matches `wanted`.
-fn find_principal_id<'a>(
-    people: impl Iterator<Item = &'a ColleagueView>,
+/// Returns the id of the only one of `people` whose address, local part, name or id matches `wanted`.
+/// Returns `None` for another user or group, and an error for a name that may be mistyped.
+async fn find_principal_id(
+    session: &CliSession,
+    people: &[&ColleagueView],
     wanted: &str,
-) -> Result<Uuid> {
+) -> Result<Option<Uuid>> {
     let is_match = |who: &&ColleagueView| {
         let local = who.mail.split('@').next().unwrap_or_default();
         let id = who.id.to_string();
         let names = [who.mail.as_str(), local, &who.name, &id];
         names.iter().any(|name| !name.is_empty() && name::is_same(name, wanted))
     };
-    match people.filter(is_match).collect::<Vec<_>>().as_slice() {
-        [one] => Ok(one.id),
-        [] => bail!("{wanted} does not have this permission"),
+    match people.iter().copied().filter(is_match).collect::<Vec<_>>().as_slice() {
+        [one] => return Ok(Some(one.id)),
+        [] => {}
         _ => bail!("several users or groups are named {wanted}: specify the address"),
     }
+    let ids = session.member_ids(&[wanted.to_owned()]).await;
+    let ids = ids.with_context(|| format!("{wanted} does not have this permission"))?;
+    Ok(people.iter().map(|who| who.id).find(|id| ids.contains(id)))
+}
+
+/// Reports that there was nothing to remove.
+fn print_absent(session: &CliSession, text: &str) -> Result<()> {
+    session.client.note_changed(Some(false));
+    session.print_state(text, &Value::Null)
+}
+
+/// Reports a write whose result is a list. A list has no fields, so each item gets `changed`.
+fn print_list(session: &CliSession, text: &str, mut list: Value) -> Result<()> {
+    let changed = session.client.take_changed();
+    session.client.note_changed(changed);
+    for item in list.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+        item.insert("changed".to_owned(), json!(changed == Some(true)));
+    }
+    session.print_success(text, &list)
 }
 
 async fn mail_folders(session: &CliSession, home: &str) -> Result<MailFolderList> {
@@ -293,7 +321,13 @@ async fn folders(session: &CliSession, home: &str) -> Result<Vec<FolderRow>> {
 }
 
 fn print_folders(session: &CliSession, folders: &[FolderRow]) -> Result<()> {
-    session.print_rows(&json!(folders), folders, None, FOLDERS)
+    let shown = match folders {
+        [FolderRow { kind: FolderRowKind::All, shares, .. }, rest @ ..] if shares.is_empty() => {
+            rest
+        }
+        _ => folders,
+    };
+    session.print_rows(&json!(folders), shown, None, FOLDERS)
 }
 
 async fn find(session: &CliSession, home: &str, name: &str) -> Result<FolderRow> {
@@ -325,15 +359,17 @@ pub(super) async fn folder(session: &CliSession, command: FolderCommand) -> Resu
             let body = ShareInput { who, access: access.into() };
             let path = format!("{home}/folders/{id}/shares");
             let shares = session.post_as::<Vec<ShareView>>(&path, &body).await?;
-            session.print_success(
-                &format!("{folder} of {user} is shared with {}.", shared_with(&shares)),
-                &shares.json,
-            )
+            let text = format!("{folder} of {user} is shared with {}.", shared_with(&shares));
+            print_list(session, &sanitized(&text), shares.json)
         }
         FolderCommand::Unshare { which: FolderSelector { user, folder }, who } => {
             let home = home(session, &user).await?;
             let found = find(session, &home, &folder).await?;
-            let id = find_principal_id(found.shares.iter().map(|share| &share.who), &who)?;
+            let people = Vec::from_iter(found.shares.iter().map(|share| &share.who));
+            let Some(id) = find_principal_id(session, &people, &who).await? else {
+                let text = format!("{folder} of {user} is not shared directly with {who}.");
+                return print_absent(session, &text);
+            };
             let path = format!("{home}/folders/{}/shares/{id}", found.id);
             let gone = session.delete(&path).await?;
             session.print_success(
@@ -360,12 +396,18 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
             let path = format!("{}/delegates", home(session, &user).await?);
             let all =
                 session.post(&path, &DelegateInput { who: who.clone(), private_items }).await?;
-            session.print_success(&format!("{who} is now a delegate of {user}."), &all)
+            print_list(session, &format!("{who} is now a delegate of {user}."), all)
         }
         DelegateCommand::Remove { user, who } => {
             let home = home(session, &user).await?;
             let found = mail_folders(session, &home).await?;
-            let id = find_principal_id(found.delegates.iter(), &who)?;
+            let people = Vec::from_iter(&found.delegates);
+            let Some(id) = find_principal_id(session, &people, &who).await? else {
+                return print_absent(
+                    session,
+                    &format!("{who} is not a direct delegate of {user}."),
+                );
+            };
             let gone = session.delete(&format!("{home}/delegates/{id}")).await?;
             session.print_success(&format!("{who} is no longer a delegate of {user}."), &gone)
         }
@@ -417,10 +459,10 @@ pub(super) async fn public_folder(
 ) -> Result<()> {
     let path =
         format!("domains/{}/public-folders", domain(session, arguments.domain.as_deref()).await?);
-    let found = match arguments.command {
-        PublicFolderCommand::Add { .. } => session.post_as(&path, &json!({})).await?,
-        _ => session.get_as::<PublicFoldersView>(&path).await?,
-    };
+    let mut found = session.get_as::<PublicFoldersView>(&path).await?;
+    if found.mailbox.is_none() && matches!(arguments.command, PublicFolderCommand::Add { .. }) {
+        found = session.post_as(&path, &json!({})).await?;
+    }
     match (arguments.command, found.mailbox.map(|id| format!("users/{id}"))) {
         (PublicFolderCommand::List, None) => print_folders(session, &[]),
         (_, None) => bail!("this domain has no public folders"),

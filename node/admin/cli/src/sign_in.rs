@@ -6,14 +6,17 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     CredentialsView, OidcLinkInput, OidcProviderInput, OidcProviderView, OidcSettings,
-    TwoFactorPolicyInput,
+    TwoFactorPolicyInput, TwoFactorPolicyView,
 };
 use serde_json::json;
-use uuid::Uuid;
 
 use super::{
     CliSession,
     input_file::{read_pem, read_unicode},
+    layout::hanging,
+    lookup::pick,
+    output::sanitized,
+    time::format_utc,
 };
 
 const POLICY: &str = "two-factor-policy";
@@ -74,8 +77,8 @@ pub enum PasskeyCommand {
     Remove {
         /// The user.
         user: String,
-        /// The id of the passkey.
-        id: Uuid,
+        /// Name or ID of the passkey.
+        name: String,
     },
 }
 
@@ -168,7 +171,8 @@ impl OidcOptions {
 pub(super) async fn run(session: &CliSession, command: SignInCommand) -> Result<()> {
     match command {
         SignInCommand::TwoFactor(TwoFactorCommand::Show) => {
-            session.print_object(&session.get(POLICY).await?)
+            let policy = session.get_as::<TwoFactorPolicyView>(POLICY).await?;
+            session.print_success(&describe_policy(&policy), &policy.json)
         }
         SignInCommand::TwoFactor(TwoFactorCommand::Require(wanted)) => {
             require(session, wanted).await
@@ -189,7 +193,30 @@ async fn require(session: &CliSession, wanted: Requirement) -> Result<()> {
     }
     let input =
         TwoFactorPolicyInput { everyone, administrators, groups, grace_days, allow_kerberos };
-    session.print_object(&session.put(POLICY, &input).await?)
+    let policy = session.put_as::<TwoFactorPolicyView>(POLICY, &input).await?;
+    let text = format!("The policy was saved.\n{}", describe_policy(&policy));
+    session.print_success(&text, &policy.json)
+}
+
+fn describe_policy(policy: &TwoFactorPolicyView) -> String {
+    let line = |who: &str, from: u64| format!("  {}, from {}", sanitized(who), format_utc(from));
+    let mut lines = Vec::from_iter(policy.everyone.map(|from| line("all users", from)));
+    lines.extend(policy.administrators.map(|from| line("administrators", from)));
+    lines.extend(policy.groups.iter().map(|group| match group.name.as_str() {
+        "" => line("a deleted group", group.enforced_from),
+        name => line(&format!("the group {name}"), group.enforced_from),
+    }));
+    if lines.is_empty() {
+        return "The policy requires a second factor of nobody.".to_owned();
+    }
+    lines.insert(0, "The policy requires a second factor of:".to_owned());
+    if policy.allow_kerberos {
+        lines.push("Mail and calendar clients may sign in with Kerberos instead.".to_owned());
+    }
+    lines.push(format!("Users who have yet to set one up: {}", policy.unenrolled_total));
+    let names = Vec::from_iter(policy.unenrolled.iter().map(|user| user.name.as_str()));
+    lines.extend(hanging("  ", &names.join(", ")));
+    lines.join("\n")
 }
 
 async fn passkey(session: &CliSession, command: PasskeyCommand) -> Result<()> {
@@ -202,15 +229,18 @@ async fn passkey(session: &CliSession, command: PasskeyCommand) -> Result<()> {
                 &credentials.passkeys,
                 None,
                 &[
-                    ("ID", |passkey| json!(passkey.id)),
                     ("NAME", |passkey| json!(passkey.name)),
                     ("HOST", |passkey| json!(passkey.host)),
-                    ("CREATED", |passkey| json!(passkey.created)),
+                    ("CREATED", |passkey| json!(format_utc(passkey.created))),
+                    ("ID", |passkey| json!(passkey.id)),
                 ],
             )
         }
-        PasskeyCommand::Remove { user, id } => {
-            let path = format!("users/{}/passkeys/{id}", session.id("users", &user).await?);
+        PasskeyCommand::Remove { user, name } => {
+            let home = format!("users/{}", session.id("users", &user).await?);
+            let all = session.get_as::<CredentialsView>(&format!("{home}/credentials")).await?.body;
+            let id = pick(all.passkeys, "passkey", &name, |one| (one.id, one.name.clone()))?.id;
+            let path = format!("{home}/passkeys/{id}");
             session.print_success("The passkey was removed.", &session.delete(&path).await?)
         }
     }
@@ -218,10 +248,19 @@ async fn passkey(session: &CliSession, command: PasskeyCommand) -> Result<()> {
 
 async fn oidc(session: &CliSession, command: OidcCommand) -> Result<()> {
     match command {
-        OidcCommand::Show => session.print_object(&session.get("oidc").await?),
+        OidcCommand::Show => {
+            let provider = session.get_as::<OidcProviderView>("oidc").await?;
+            if provider.configured {
+                return session.print_object(&provider.json);
+            }
+            let text = format!("No identity provider is configured.{}", redirect_uris(&provider));
+            session.print_success(&text, &provider.json)
+        }
         OidcCommand::Set(options) => {
             let old = session.get_as::<OidcProviderView>("oidc").await?.body.settings;
-            session.print_object(&session.put("oidc", &options.apply(old)?).await?)
+            let saved = session.put_as::<OidcProviderView>("oidc", &options.apply(old)?).await?;
+            let text = format!("The identity provider was saved.{}", redirect_uris(&saved));
+            session.print_success(&text, &saved.json)
         }
         OidcCommand::Remove => session
             .print_success("The identity provider was removed.", &session.delete("oidc").await?),
@@ -232,7 +271,14 @@ async fn oidc(session: &CliSession, command: OidcCommand) -> Result<()> {
         }
         OidcCommand::Unlink { user } => {
             let path = format!("users/{}/oidc-link", session.id("users", &user).await?);
-            session.print_success("The link was removed.", &session.delete(&path).await?)
+            session.print_success("The link was removed.", &session.delete_if_present(&path).await?)
         }
     }
+}
+
+/// Returns a line for each redirect URI, each after a line break.
+fn redirect_uris(provider: &OidcProviderView) -> String {
+    let lines =
+        provider.redirect_uris.iter().map(|uri| format!("Redirect URI: {}", sanitized(uri)));
+    lines.fold(String::new(), |text, line| text + "\n" + &line)
 }

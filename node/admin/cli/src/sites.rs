@@ -129,9 +129,9 @@ pub(super) async fn rules(session: &CliSession, arguments: SiteRulesArguments) -
     session.print_rows(&Value::Null, &Vec::from_iter((1..).zip(rules.rules)), None, RULES)?;
     say!("\nAccounts:");
     print_page(session, &preview)?;
-    if saves {
-        say!("The rules were saved. No mailbox was moved; see `posthouse store misplaced`.");
-    }
+    session.print_outcome(
+        "The rules were saved. No mailbox was moved; see `posthouse store misplaced`.",
+    );
     Ok(())
 }
 
@@ -159,7 +159,10 @@ fn print_page(session: &CliSession, page: &MailboxPlacementPage) -> Result<()> {
 pub(super) async fn misplaced(session: &CliSession, limit: usize) -> Result<()> {
     let path = format!("sites/misplaced?limit={limit}");
     let page = session.get_as::<MailboxPlacementPage>(&path).await?;
-    if session.json { session.print_object(&page.json) } else { print_page(session, &page) }
+    if session.json || (page.total == 0 && page.moving == 0 && page.warnings.is_empty()) {
+        return session.print_success("No mailbox is in the wrong site.", &page.json);
+    }
+    print_page(session, &page)
 }
 
 pub(super) async fn move_to_site(
@@ -179,7 +182,10 @@ pub(super) async fn move_to_site(
         session.put(&format!("settings/{MOVE_RATE_SETTING}"), &SettingInput { value }).await?;
     }
     let input = SiteMovesInput { accounts, all };
+    let rate_changed = session.client.take_changed();
     let moves = session.post_as::<SiteMovesView>("sites/moves", &input).await?;
+    // The node cannot tell that a request which queues no move has changed nothing.
+    session.override_changed(rate_changed == Some(true) || !moves.queued.is_empty());
     let text = format!(
         "Moves queued: {}. `posthouse store moves` shows the progress.",
         moves.queued.len()

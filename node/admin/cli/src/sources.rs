@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
     DomainView, MappingPreviewInput, MappingView, ScimCredentials, ScimSourceInput, SourcePreview,
@@ -16,7 +16,9 @@ use super::{
     CliSession,
     account_rules::{self, AccountRulesArguments},
     accounts::{set_fields, verify_fields_changed},
+    client::ApiResponse,
     input_file::{read_json_file, read_toml_file},
+    lookup::pick,
     output::{TableColumn, sanitized},
     prompt::PasswordArguments,
     sites::{self, SiteRulesArguments},
@@ -42,6 +44,7 @@ pub enum SourceCommand {
     #[command(after_help = "\
 Example file:
   name = 'Company AD'
+  domain = 'example.test'
   directory_domain = 'ad.example.test'
   bind_name = 'posthouse-read@ad.example.test'
   bind_password = '…'
@@ -171,7 +174,8 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
     match command {
         SourceCommand::List => list_sources(session).await,
         SourceCommand::Add { file, dry_run } => {
-            let body = read_toml_file(&file)?;
+            let mut body = read_toml_file(&file)?;
+            session.resolve_field(&mut body, "/domain", "domains").await?;
             if dry_run {
                 let preview = session.post_as::<SourcePreview>("sources/preview", &body).await?;
                 return session
@@ -185,12 +189,18 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         }
         SourceCommand::AddScim { name, domain } => {
             let domain = session.optional_uuid("domains", domain.as_deref()).await?;
-            issue_scim_token(session, "sources/scim", &json!(ScimSourceInput { name, domain }))
-                .await
+            let input = ScimSourceInput { name, domain };
+            match session.add_with_secret::<ScimCredentials>("sources/scim", &input).await? {
+                Some(issued) => print_scim_token(session, &issued),
+                None => Ok(()),
+            }
         }
         SourceCommand::RegenerateToken { name } => {
             let id = source_id(session, &name).await?;
-            issue_scim_token(session, &format!("sources/{id}/token"), &json!({})).await
+            let issued = session
+                .post_as::<ScimCredentials>(&format!("sources/{id}/token"), &json!({}))
+                .await?;
+            print_scim_token(session, &issued)
         }
         SourceCommand::Set(change) => set_source(session, &change).await,
         SourceCommand::Sync { name } => synchronise(session, &name, "sync").await,
@@ -237,6 +247,8 @@ async fn synchronise(session: &CliSession, name: &str, operation: &str) -> Resul
     let path = format!("sources/{}", source_id(session, name).await?);
     let report =
         session.post_as::<SourceReport>(&format!("{path}/{operation}"), &json!({})).await?;
+    // The report counts the changes.
+    session.client.take_changed();
     if session.json {
         return session.print_object(&report.json);
     }
@@ -257,8 +269,7 @@ async fn mail_domain(session: &CliSession, source: &SourceView) -> Result<String
     Ok(domain.map(|domain| domain.name.clone()).unwrap_or_default())
 }
 
-async fn issue_scim_token(session: &CliSession, path: &str, body: &Value) -> Result<()> {
-    let issued = session.post_as::<ScimCredentials>(path, body).await?;
+fn print_scim_token(session: &CliSession, issued: &ApiResponse<ScimCredentials>) -> Result<()> {
     let [url, token] = [&issued.tenant_url, &issued.token].map(|text| sanitized(text));
     let text = format!("Tenant URL:   {url}\nSecret token: {token}\nThe token is shown only once.");
     session.print_success(&text, &issued.json)
@@ -305,6 +316,7 @@ async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result
     let before = session.get_as::<SourceView>(&path).await?;
     let mut wanted = before.json.clone();
     set_fields(&mut wanted, fields)?;
+    session.resolve_field(&mut wanted, "/domain", "domains").await?;
     let with_password = |wanted: &Value| -> Result<Value> {
         let user = wanted["bind_name"].as_str().unwrap_or(&before.bind_name);
         let mut wanted = wanted.clone();
@@ -331,8 +343,6 @@ fn is_rejected_field(error: &anyhow::Error, field: &str) -> bool {
 
 pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<Uuid> {
     let sources = session.get_as::<Vec<SourceView>>("sources").await?;
-    let found = sources.iter().find(|source| source.name == name);
-    found
-        .map(|source| source.id)
-        .with_context(|| format!("directory connection {name} was not found"))
+    let identify = |source: &SourceView| (source.id, source.name.clone());
+    Ok(pick(sources.body, "directory connection", name, identify)?.id)
 }

@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn evaluate(session: &CliSession, domain: Option<&str>) -> Result<()> {
     let path = format!("domains/{}/spam-evaluation", sharing::domain(session, domain).await?);
-    let mut run = session.post_as::<SpamEvaluation>(&path, &json!({})).await?;
+    let mut run = session.preview_as::<SpamEvaluation>(&path, &json!({})).await?;
     while run.state == EvaluationState::Running {
         tokio::time::sleep(POLL_INTERVAL).await;
         let shown = run.done;

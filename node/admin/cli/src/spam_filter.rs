@@ -13,7 +13,7 @@ use posthouse_filter::{
 };
 use serde_json::json;
 
-use crate::{CliSession, output::sanitized, sharing, spam_evaluation::evaluate};
+use crate::{CliSession, layout::hanging, output::sanitized, sharing, spam_evaluation::evaluate};
 
 #[derive(Debug, Subcommand)]
 pub enum SpamCommand {
@@ -179,8 +179,11 @@ fn print_status(view: &SpamFilterView, problems: &BTreeMap<String, String>) {
 }
 
 fn print_rules(view: &SpamFilterView) {
+    let width = view.rules.iter().map(|rule| rule.name.len()).max().unwrap_or_default();
+    say!("{:width$} {:>6}  MEANING", "RULE", "SCORE");
     for rule in &view.rules {
-        say!("{:22} {:>6}  {}", rule.name, format_points(rule.score), rule.description);
+        let start = format!("{:width$} {:>6}  ", rule.name, format_points(rule.score));
+        say!("{}", hanging(&start, &rule.description).join("\n"));
     }
 }
 

@@ -1,22 +1,22 @@
 //! `posthouse store`: commands for stores and mailbox moves.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::Subcommand;
-use posthouse_api_types::{ClusterOperation, MoveView};
+use posthouse_api_types::{ClusterOperation, MoveState, MoveView};
 use serde_json::json;
 use uuid::Uuid;
 
 use super::{
     CliSession,
     cluster_operation::ConfirmOptions,
-    cluster_status::{self, format_size},
+    cluster_status,
     output::TableColumn,
     sites::{self, MoveToSiteArguments},
     time::format_utc,
+    units::format_size,
 };
 
 const MOVES: &[TableColumn<MoveView>] = &[
-    ("ID", |row| json!(row.id)),
     ("MAILBOX", |row| json!(row.name)),
     ("FROM", |row| json!(row.from)),
     ("TO", |row| json!(row.to)),
@@ -25,6 +25,7 @@ const MOVES: &[TableColumn<MoveView>] = &[
     ("SIZE", |row| json!(fraction(row.bytes_done, row.bytes, format_size))),
     ("REQUESTED", |row| json!(format_utc(row.created))),
     ("PROBLEM", |row| json!(row.problem)),
+    ("ID", |row| json!(row.id)),
 ];
 
 /// Formats the progress of a move. The total is 0 if no running node knows it, and then nothing is
@@ -70,8 +71,8 @@ Examples:
     Moves,
     /// Cancel a move. The mailbox remains in its original store.
     Cancel {
-        /// The id shown by `posthouse store moves`.
-        id: String,
+        /// The user or room whose mailbox is being moved, or the ID of the move.
+        name: String,
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
@@ -140,11 +141,10 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
         StoreCommand::Misplaced { limit } => sites::misplaced(session, limit).await,
         StoreCommand::MoveToSite(arguments) => sites::move_to_site(session, arguments).await,
         StoreCommand::Moves => moves(session).await,
-        StoreCommand::Cancel { id, confirm } => {
+        StoreCommand::Cancel { name, confirm } => {
+            let id = move_id(session, &name).await?;
             let done = "The move was cancelled; the mailbox remains in its original store.";
-            session
-                .run_operation(ClusterOperation::CancelMove { id: id.parse()? }, confirm, done)
-                .await
+            session.run_operation(ClusterOperation::CancelMove { id }, confirm, done).await
         }
         StoreCommand::Drain { node, confirm } => {
             let operation = ClusterOperation::Drain { node: session.node_id(&node).await? };
@@ -189,6 +189,20 @@ pub(super) async fn mailbox_id(session: &CliSession, name: &str) -> Result<Uuid>
         Ok(id) => Ok(id),
         Err(unknown) => session.uuid("resources", name).await.map_err(|_| unknown),
     }
+}
+
+/// Returns the id of the unfinished move of a mailbox, unless `name` is already an id.
+async fn move_id(session: &CliSession, name: &str) -> Result<Uuid> {
+    if let Ok(id) = name.parse() {
+        return Ok(id);
+    }
+    let account = mailbox_id(session, name).await?;
+    let moves = session.get_as::<Vec<MoveView>>("cluster/moves").await?.body;
+    let has_ended = |one: &MoveView| {
+        matches!(one.state, MoveState::Done | MoveState::Cancelled | MoveState::Failed)
+    };
+    let found = moves.into_iter().find(|one| one.account == account && !has_ended(one));
+    Ok(found.with_context(|| format!("the mailbox of {name} is not being moved"))?.id)
 }
 
 async fn list(session: &CliSession) -> Result<()> {

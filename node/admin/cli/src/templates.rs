@@ -2,18 +2,21 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::TemplateView;
+use posthouse_directory::name::is_same;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{CliSession, input_file::read_json_file, output::TableColumn};
+use super::{
+    CliSession, input_file::read_json_file, lookup::pick, output::TableColumn, units::format_size,
+};
 
 const TEMPLATES: &[TableColumn<TemplateView>] = &[
     ("TEMPLATE", |view| json!(view.template.name)),
     ("RIGHTS", |view| json!(view.template.rights)),
-    ("QUOTA", |view| json!(view.template.quota_bytes)),
+    ("QUOTA", |view| json!(view.template.quota_bytes.map(describe_quota))),
     ("ADDRESSES", |view| json!(view.template.addresses)),
     ("PROTOCOLS OFF", |view| json!(disabled_protocols(view))),
     ("DESCRIPTION", |view| json!(view.template.description)),
@@ -29,7 +32,7 @@ Example file:
   { \"name\": \"sales\", \"quota_bytes\": 5000000000, \"groups\": [\"sales\"],
     \"addresses\": [\"{given}.{surname}\"], \"protocols\": { \"pop3\": false } }")]
     Put {
-        /// The JSON file. Groups are given by name or id.
+        /// The JSON file. The domain and the groups are given by name or ID.
         file: PathBuf,
     },
     /// Remove a template. Users created from it are not affected.
@@ -46,19 +49,16 @@ pub(super) async fn template(session: &CliSession, command: TemplateCommand) -> 
             session.print_rows(&templates.json, &templates.body, None, TEMPLATES)
         }
         TemplateCommand::Put { file } => {
-            // Read the file as untyped JSON, because it may name groups, whereas a `Template` needs
-            // their ids.
+            // A `Template` would accept no names in place of ids, and would hide unknown fields.
             let mut body = read_json_file(&file)?;
-            if let Some(groups) = body.get_mut("groups").and_then(Value::as_array_mut) {
-                for group in groups {
-                    let name = group.as_str().unwrap_or_default().to_owned();
-                    if !is_id(&name) {
-                        *group = json!(session.id("groups", &name).await?);
-                    }
-                }
+            session.resolve_field(&mut body, "/domain", "domains").await?;
+            for index in 0..body["groups"].as_array().map_or(0, Vec::len) {
+                session.resolve_field(&mut body, &format!("/groups/{index}"), "groups").await?;
             }
             let name = body["name"].as_str().unwrap_or_default().to_owned();
-            let created = match template_id(session, &name).await? {
+            let all = session.get_as::<Vec<TemplateView>>("templates").await?.body;
+            let stored = all.iter().find(|view| is_same(&view.template.name, &name));
+            let created = match stored.map(|view| view.id) {
                 Some(id) => session.put(&format!("templates/{id}"), &body).await?,
                 None => session.post("templates", &body).await?,
             };
@@ -77,16 +77,12 @@ fn disabled_protocols(view: &TemplateView) -> Vec<&String> {
     protocols.filter(|(_, is_on)| !**is_on).map(|(keyword, _)| keyword).collect()
 }
 
-fn is_id(text: &str) -> bool {
-    text.len() == 36 && text.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-')
-}
-
-async fn template_id(session: &CliSession, name: &str) -> Result<Option<Uuid>> {
-    let all = session.get_as::<Vec<TemplateView>>("templates").await?;
-    Ok(all.iter().find(|view| view.template.name == name).map(|view| view.id))
+fn describe_quota(bytes: u64) -> String {
+    if bytes == 0 { "unlimited".to_owned() } else { format_size(bytes) }
 }
 
 /// Returns the id of a template, or an error if the template does not exist.
 pub(super) async fn require_template_id(session: &CliSession, name: &str) -> Result<Uuid> {
-    template_id(session, name).await?.with_context(|| format!("template {name} was not found"))
+    let all = session.get_as::<Vec<TemplateView>>("templates").await?.body;
+    Ok(pick(all, "template", name, |view| (view.id, view.template.name.clone()))?.id)
 }

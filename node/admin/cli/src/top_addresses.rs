@@ -4,13 +4,13 @@ use anyhow::Result;
 use posthouse_api_types::{AddressTotal, TopAddresses};
 use serde_json::json;
 
-use crate::{CliSession, output::TableColumn};
+use crate::{CliSession, output::TableColumn, units::format_size};
 
 const COLUMNS: &[TableColumn<(&str, AddressTotal)>] = &[
     ("ROLE", |(role, _)| json!(role)),
     ("ADDRESS", |(_, total)| json!(total.address)),
     ("MESSAGES", |(_, total)| json!(total.messages)),
-    ("BYTES", |(_, total)| json!(total.bytes)),
+    ("SIZE", |(_, total)| json!(format_size(total.bytes))),
 ];
 
 pub(super) async fn top_addresses(session: &CliSession, days: u32) -> Result<()> {

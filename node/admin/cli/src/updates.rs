@@ -6,15 +6,29 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::{
-    InstallReleaseInput, MAX_BODY, OfferedUpdate, RollingUpdate, RollingUpdateInput, UpdateCheck,
-    UpdateDownloadInput, UpdateSettings, UpdateStatus,
+    InstallReleaseInput, MAX_BODY, NodeUpdate, OfferedUpdate, RollingUpdate, RollingUpdateInput,
+    RollingUpdateState, UpdateCheck, UpdateDownloadInput, UpdateSettings, UpdateStatus,
 };
 use serde_json::{Value, json};
 
-use super::{CliSession, client::ApiResponse};
+use super::{
+    CliSession,
+    client::ApiResponse,
+    layout::hanging,
+    output::{TableColumn, sanitized},
+};
 
 /// The interval at which the node is polled while it downloads an update.
 const DOWNLOAD_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+const NODES: &[TableColumn<NodeUpdate>] = &[
+    ("NODE", |node| json!(node.node)),
+    ("HOST", |node| json!(node.host)),
+    ("VERSION", |node| match node.on_trial {
+        true => json!(format!("{}, trial boot", node.running)),
+        false => json!(node.running),
+    }),
+];
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterUpdateCommand {
@@ -72,9 +86,10 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
             let input = RollingUpdateInput { nodes: node_ids };
             let round = session.post_as::<RollingUpdate>("updates/round", &input).await?;
             let text = format!(
-                "{} is being installed on the nodes {:?}, one at a time: see `posthouse update \
+                "{} is being installed on the nodes {}, one at a time: see `posthouse update \
                  cluster status`.",
-                round.version, round.waiting
+                round.version,
+                name_nodes(&round.waiting, &[])
             );
             session.print_success(&text, &round.json)
         }
@@ -103,13 +118,23 @@ async fn settings(
 ) -> Result<()> {
     let stored = session.get_as::<UpdateSettings>("updates/settings").await?;
     if index_url.is_none() && window.is_none() {
-        return session.print_object(&stored.json);
+        return session.print_success(&describe_settings(&stored), &stored.json);
     }
     let stored = stored.body;
     let index_url = index_url.unwrap_or(stored.index_url);
     let window = if index_url.is_empty() { window } else { window.or(stored.window) };
-    let saved = session.put("updates/settings", &UpdateSettings { index_url, window }).await?;
-    session.print_object(&saved)
+    let input = UpdateSettings { index_url, window };
+    let saved = session.put_as::<UpdateSettings>("updates/settings", &input).await?;
+    let text = format!("The settings were saved.\n{}", describe_settings(&saved));
+    session.print_success(&text, &saved.json)
+}
+
+fn describe_settings(UpdateSettings { index_url, window }: &UpdateSettings) -> String {
+    if index_url.is_empty() {
+        return "The nodes do not check for releases.".to_owned();
+    }
+    let window = window.as_deref().filter(|times| !times.is_empty()).unwrap_or("none");
+    format!("Release index: {}\nUpdate window: {}", sanitized(index_url), sanitized(window))
 }
 
 async fn check(session: &CliSession) -> Result<ApiResponse<UpdateCheck>> {
@@ -130,7 +155,8 @@ fn describe_available(check: &UpdateCheck) -> String {
 async fn install(session: &CliSession) -> Result<()> {
     let check = check(session).await?;
     let Some(release) = &check.available else {
-        return session.print_success(&describe_available(&check), &check.json);
+        session.client.note_changed(Some(false));
+        return session.print_state(&describe_available(&check), &check.json);
     };
     let version = &release.version;
     session.post("updates/install", &InstallReleaseInput { version: version.clone() }).await?;
@@ -184,12 +210,10 @@ async fn status(session: &CliSession) -> Result<()> {
     if session.json {
         return session.print_object(&status.json);
     }
+    session.print_rows(&status.json, &status.nodes, None, NODES)?;
     for node in &status.nodes {
-        let trial = if node.on_trial { ", trial boot" } else { "" };
-        say!("{:3} {:32} {}{trial}", node.node, node.host, node.running);
-        for text in [&node.work, &node.last, &node.note].into_iter().filter(|text| !text.is_empty())
-        {
-            say!("    {text}");
+        for text in [&node.work, &node.last, &node.note] {
+            print_note(&format!("Node {}: ", node.node), text);
         }
     }
     if status.check.available.is_some() {
@@ -202,20 +226,35 @@ async fn status(session: &CliSession) -> Result<()> {
         ("The last download was discarded", download_problem),
     ] {
         if !problem.is_empty() {
-            say!("{label}: {problem}");
+            say!("{label}: {}", sanitized(problem));
         }
     }
     if let Some(round) = &status.round {
-        let state = format!("{:?}", round.state).to_lowercase();
-        say!(
-            "\nUpdate to {}: {state}, updated nodes {:?}, remaining nodes {:?}",
-            round.version,
-            round.done,
-            round.waiting
-        );
-        if !round.note.is_empty() {
-            say!("    {}", round.note);
-        }
+        let state = match round.state {
+            RollingUpdateState::Running => "running",
+            RollingUpdateState::Done => "done",
+            RollingUpdateState::Stopped => "stopped",
+        };
+        say!("\nUpdate to {}: {state}", sanitized(&round.version));
+        print_note("  Updated:   ", &name_nodes(&round.done, &status.nodes));
+        print_note("  Remaining: ", &name_nodes(&round.waiting, &status.nodes));
+        print_note("  ", &round.note);
     }
     Ok(())
+}
+
+/// Prints nothing for an empty text.
+fn print_note(prefix: &str, text: &str) {
+    for line in hanging(prefix, text) {
+        say!("{line}");
+    }
+}
+
+/// Lists nodes by their host names, or by their numbers if they are not among `known`.
+fn name_nodes(ids: &[u64], known: &[NodeUpdate]) -> String {
+    let name = |id: &u64| match known.iter().find(|node| node.node == *id) {
+        Some(node) => node.host.clone(),
+        None => id.to_string(),
+    };
+    Vec::from_iter(ids.iter().map(name)).join(", ")
 }

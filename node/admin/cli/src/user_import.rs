@@ -20,8 +20,9 @@ use uuid::Uuid;
 use super::{
     CliSession,
     input_file::{CharsetArgument, confirm_table, read_table, read_toml_file},
-    output::{TableColumn, sanitized},
+    output::{NOTHING_CHANGED, TableColumn, sanitized},
     templates::require_template_id,
+    units::format_size,
 };
 
 /// The number of users created per request.
@@ -38,13 +39,15 @@ const ROWS: &[TableColumn<ImportRow>] = &[
 ];
 
 fn describe_settings(settings: &ImportSettings) -> String {
-    let quota = |amount: u64, unit: &str| match amount {
-        0 => format!("unlimited {unit}"),
-        _ => format!("{amount} {unit}"),
-    };
     let mut parts = Vec::from_iter(settings.disabled.then(|| "disabled".to_owned()));
-    parts.extend(settings.quota_bytes.map(|bytes| quota(bytes.div_ceil(1 << 20), "MB")));
-    parts.extend(settings.quota_items.map(|items| quota(items, "items")));
+    parts.extend(settings.quota_bytes.map(|bytes| match bytes {
+        0 => "unlimited size".to_owned(),
+        _ => format_size(bytes),
+    }));
+    parts.extend(settings.quota_items.map(|items| match items {
+        0 => "unlimited items".to_owned(),
+        _ => format!("{items} items"),
+    }));
     if !settings.forward_to.is_empty() {
         let verb = if settings.forward_only { "forwards only" } else { "forwards a copy" };
         parts.push(format!("{verb} to {}", settings.forward_to.join(" ")));
@@ -150,8 +153,14 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
     if rows.is_empty() {
         bail!("nothing was imported: the input contains no users");
     }
-    let bad = rows.iter().filter(|row| row.state == RowState::Bad).count();
+    let count = |state: RowState| rows.iter().filter(|row| row.state == state).count();
+    let bad = count(RowState::Bad);
     session.print_rows(&json!(rows), &rows, None, ROWS)?;
+    match (count(RowState::Made), count(RowState::Updated)) {
+        _ if session.json => {}
+        (0, 0) => say!("{NOTHING_CHANGED}"),
+        (made, updated) => say!("Created: {made}; updated: {updated}"),
+    }
     for row in &rows {
         for warning in &row.warnings {
             eprintln!("Line {}: {}", row.line, sanitized(warning));
@@ -173,6 +182,7 @@ async fn tables_from_directory(
     if let (Some(domain), Some(fields)) = (domain, body.as_object_mut()) {
         fields.insert("domain".into(), json!(domain));
     }
+    session.resolve_field(&mut body, "/domain", "domains").await?;
     let found = session.post_as::<DirectoryTable>("users/import/directory", &body).await?.body;
     for note in &found.notes {
         eprintln!("{note}");

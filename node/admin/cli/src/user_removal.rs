@@ -4,11 +4,16 @@ use anyhow::Result;
 use clap::Args;
 use posthouse_api_types::RemovalView;
 
-use super::{CliSession, cluster_status::format_size, prompt::confirm_erasure};
+use super::{
+    CliSession,
+    prompt::confirm_erasure,
+    units::format_size,
+    users::several::{NamedUser, find_users, for_each_user},
+};
 
 #[derive(Debug, Args)]
 pub struct RemoveUser {
-    /// Login names or addresses. With `--json`, each user gives one value.
+    /// Login names or addresses.
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
     /// Also delete the mailbox permanently.
@@ -29,44 +34,43 @@ pub struct RemoveUser {
 }
 
 pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Result<()> {
-    // A mistyped name stops the command before anybody is removed.
-    let mut users = Vec::new();
-    for name in &arguments.names {
-        users.push((name.clone(), session.id("users", name).await?));
-    }
-    for user in users {
-        remove_one(session, &arguments, user).await?;
-    }
-    Ok(())
-}
-
-async fn remove_one(
-    session: &CliSession,
-    arguments: &RemoveUser,
-    (name, id): (String, String),
-) -> Result<()> {
-    let &RemoveUser { with_mailbox, keep_addresses, dry_run, yes, .. } = arguments;
-    let mut path = format!("users/{id}?remove_mailbox={with_mailbox}&dry_run={dry_run}");
-    if let Some(transfer_target) = &arguments.mail_to {
-        path += &format!("&mail_to={}", session.id("users", transfer_target).await?);
+    let RemoveUser { names, with_mailbox, mail_to, keep_addresses, dry_run, yes } = arguments;
+    let mut query = format!("remove_mailbox={with_mailbox}&dry_run={dry_run}");
+    if let Some(recipient) = &mail_to {
+        query += &format!("&mail_to={}", session.id("users", recipient).await?);
     }
     if keep_addresses {
-        path += "&keep_addresses=true";
+        query += "&keep_addresses=true";
     }
-    session.warn_of_rule_targets(&id).await;
+    let users = find_users(session, &names).await?;
+    for user in &users {
+        session.warn_of_rule_targets(&user.id.to_string()).await;
+    }
     if with_mailbox && !dry_run && !yes {
-        let trial = format!("users/{id}?remove_mailbox=true&dry_run=true");
+        confirm_losses(session, &users).await?;
+    }
+    let remove = async |user: &NamedUser| {
+        let path = format!("{}?{query}", user.path());
+        let response = session.delete_as::<Option<RemovalView>>(&path).await?;
+        let text = describe_removal(&user.name, response.as_ref(), with_mailbox, dry_run);
+        Ok((text, response.json))
+    };
+    for_each_user(session, &names, remove).await
+}
+
+/// Asks once for all users, so that declining leaves all of them.
+async fn confirm_losses(session: &CliSession, users: &[NamedUser]) -> Result<()> {
+    let mut losses = Vec::new();
+    for user in users {
+        let trial = format!("{}?remove_mailbox=true&dry_run=true", user.path());
         let RemovalView { messages, bytes, .. } =
             session.delete_as::<RemovalView>(&trial).await?.body;
-        let size = format_size(bytes);
-        let loss = format!(
+        let (name, size) = (&user.name, format_size(bytes));
+        losses.push(format!(
             "The mailbox of {name} ({messages} messages, {size}) would be permanently deleted."
-        );
-        confirm_erasure(&loss, session.json)?;
+        ));
     }
-    let response = session.delete_as::<Option<RemovalView>>(&path).await?;
-    let text = describe_removal(&name, response.as_ref(), with_mailbox, dry_run);
-    session.print_success(&text, &response.json)
+    confirm_erasure(&losses.join("\n"), session.json)
 }
 
 /// Describes the outcome. The node sends no `removal` if it has removed the account at once.

@@ -1,45 +1,32 @@
 //! `posthouse user`: users, their passwords and their state.
 
-use anyhow::{Context, Result};
+mod display;
+pub(super) mod several;
+
+use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_api_types::{
     AccountInput, AccountStateInput, AdminRole, MustChange, NewPassword, PendingAccessChange,
-    SearchIndexRebuild, UserForwarding, UserInput, UserPage, UserView,
+    SearchIndexRebuild, UserForwarding, UserInput, UserView,
 };
 use serde_json::{Value, json};
 
+use self::several::{NamedUser, find_users, for_each_user};
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
     applied_rules::{self, AppliedRulesArguments},
-    cluster_status::format_size,
-    format_utc,
     input_file::read_bytes,
     leavers::{self, LeaverArguments},
-    output::{TableColumn, sanitized},
+    output::sanitized,
     passwords::{PasswordSource, read_password, report_password},
     procedures::{self, OffboardArguments, SecureArguments},
-    sites::describe_site,
     templates::require_template_id,
     user_filter::UserFilterArguments,
     user_import::{self, ExportArguments, ImportArguments},
     user_removal::{self, RemoveUser},
 };
-
-const USERS: &[TableColumn<UserView>] = &[
-    ("NAME", |user| json!(user.account.name)),
-    ("DOMAIN", |user| json!(user.account.domain_name)),
-    ("DISPLAY NAME", |user| json!(user.account.display_name)),
-    ("MAIL", |user| json!(user.account.mail)),
-    ("ENABLED", |user| json!(user.account.enabled)),
-    ("SYNCHRONISED", |user| json!(user.account.mapped)),
-    ("SITE", |user| json!(describe_site(&user.site))),
-    ("RIGHTS", |user| json!(user.effective_rights)),
-    ("SIZE", |user| json!(user.used_bytes.map(format_size))),
-    ("QUOTA", |user| json!(user.effective_quota_bytes.map(format_size))),
-    ("LAST SIGN-IN", |user| json!(user.last_login.map(format_utc))),
-];
 
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
@@ -53,13 +40,14 @@ pub enum UserCommand {
         #[command(flatten)]
         filter: UserFilterArguments,
     },
-    /// Show the details of a user.
+    /// Show the details of users.
     Show {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
     },
     /// Add a user. The password is prompted for, read from standard input, or generated and printed
-    /// once.
+    /// once. If the same user exists, it keeps its password.
     #[command(
         after_help = "Examples:\n  posthouse user add anna --display-name 'Anna Berg'\n  posthouse user add bot --generate-password --json"
     )]
@@ -100,25 +88,27 @@ Examples:
         #[arg(long, conflicts_with_all = ["to", "copy"])]
         off: bool,
     },
-    /// Set a local user's password.
+    /// Set a local user's password, or generate one for each of several users.
     #[command(
         after_help = "Example:\n  posthouse user password anna --generate-password --must-change"
     )]
     Password {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
         #[command(flatten)]
         password: PasswordSource,
         /// Require the user to change the password at the next sign-in.
         #[arg(long)]
         must_change: bool,
     },
-    /// Require a local user to change the password at the next sign-in. The web UI prompts for it,
+    /// Require local users to change the password at the next sign-in. The web UI prompts for it,
     /// and mail clients are rejected until then.
-    #[command(after_help = "Example:\n  posthouse user must-change anna")]
+    #[command(after_help = "Example:\n  posthouse user must-change anna ben")]
     MustChange {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
         /// Cancel the requirement.
         #[arg(long)]
         off: bool,
@@ -164,23 +154,26 @@ Examples:
     },
     /// Clear a lockout after failed sign-ins, and lift a block on sending external mail.
     Unlock {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
     },
-    /// Rebuild the search index of a mailbox on all replicas, in the background.
+    /// Rebuild the search indexes of mailboxes on all replicas, in the background.
     Reindex {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
     },
     /// Show which account rule, exception or default has set each value of a user.
     #[command(
         after_help = "Examples:\n  posthouse user applied-rules anna\n  posthouse user applied-rules anna --exempt device_policy\n  posthouse user applied-rules anna --follow quota_bytes"
     )]
     AppliedRules(AppliedRulesArguments),
-    /// Show a user's groups, and the other mailboxes in which the user has rights.
+    /// Show the groups of users, and the other mailboxes in which they have rights.
     Memberships {
-        /// Login name or address.
-        name: String,
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
     },
     /// Secure a compromised account: reset the password, end all sessions, and remove what gives
     /// access or sends mail elsewhere.
@@ -194,7 +187,7 @@ Examples:
         after_help = "Examples:\n  posthouse user offboard anna --dry-run\n  posthouse user offboard anna --share-with ben --yes"
     )]
     Offboard(OffboardArguments),
-    /// Remove a user. The mailbox is retained unless an option specifies otherwise.
+    /// Remove users. Their mailboxes are retained unless an option specifies otherwise.
     #[command(
         after_help = "Examples:\n  posthouse user remove anna --mail-to ben       transfer the mailbox to ben as a folder\n  \
                             posthouse user remove anna --mail-to ben --dry-run\n  posthouse user remove anna --with-mailbox"
@@ -241,37 +234,23 @@ pub struct AddUser {
 
 pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<()> {
     match command {
-        UserCommand::List { list, filter } => list_users(session, &list, filter).await,
-        UserCommand::Show { name } => session.print_object(&session.find("users", &name).await?),
+        UserCommand::List { list, filter } => display::list(session, &list, filter).await,
+        UserCommand::Show { names } => display::show(session, &names).await,
         UserCommand::Add(add) => add_user(session, add).await,
         UserCommand::Import(arguments) => user_import::import(session, arguments).await,
         UserCommand::Export(arguments) => user_import::export(session, arguments).await,
-        UserCommand::Set(change) => session.set("users", &change).await,
+        UserCommand::Set(change) => {
+            find_users(session, &change.names_and_fields().0).await?;
+            session.set("users", &change).await
+        }
         UserCommand::Forward { name, to, copy, off } => {
             let wanted = (off || !to.is_empty()).then_some(UserForwarding { to, copy });
             forward(session, &name, wanted).await
         }
-        UserCommand::Password { name, password, must_change } => {
-            let (password, generated) = read_password(&password)?;
-            let id = session.id("users", &name).await?;
-            let body = NewPassword { password: password.expose().to_owned(), must_change };
-            session.put(&format!("users/{id}/password"), &body).await?;
-            report_password(
-                session,
-                &format!("The password of {name} was set."),
-                generated.then_some(&password),
-            )
+        UserCommand::Password { names, password, must_change } => {
+            set_passwords(session, &names, &password, must_change).await
         }
-        UserCommand::MustChange { name, off } => {
-            let id = session.id("users", &name).await?;
-            let body = MustChange { must_change: !off };
-            session.put(&format!("users/{id}/must-change-password"), &body).await?;
-            let text = match off {
-                true => format!("{name} is no longer required to change the password."),
-                false => format!("{name} must change the password at the next sign-in."),
-            };
-            session.print_success(&text, &Value::Null)
-        }
+        UserCommand::MustChange { names, off } => require_change(session, &names, !off).await,
         UserCommand::Photo { name, file, .. } => photo(session, &name, file.as_deref()).await,
         UserCommand::LeaverMail { name, mail } => {
             leavers::mail(session, "users", &name, mail, None).await
@@ -284,17 +263,10 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             let state = AccountStateInput { enabled: true, because: String::new() };
             set_state(session, &names, &state, "can sign in").await
         }
-        UserCommand::Unlock { name } => {
-            let id = session.id("users", &name).await?;
-            session.post(&format!("users/{id}/unlock"), &json!({})).await?;
-            session.print_success(&format!("{name} is not locked out."), &Value::Null)
-        }
-        UserCommand::Reindex { name } => reindex(session, &name).await,
+        UserCommand::Unlock { names } => unlock(session, &names).await,
+        UserCommand::Reindex { names } => reindex(session, &names).await,
         UserCommand::AppliedRules(arguments) => applied_rules::show(session, arguments).await,
-        UserCommand::Memberships { name } => {
-            let id = session.id("users", &name).await?;
-            session.print_object(&session.get(&format!("users/{id}/memberships")).await?)
-        }
+        UserCommand::Memberships { names } => display::memberships(session, &names).await,
         UserCommand::Secure(arguments) => procedures::secure(session, arguments).await,
         UserCommand::Offboard(arguments) => procedures::offboard(session, arguments).await,
         UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
@@ -318,12 +290,59 @@ async fn forward(session: &CliSession, name: &str, wanted: Option<UserForwarding
                 Some(former) => format!("{former} (deleted account)"),
                 None => one.clone(),
             });
-            let to = Vec::from_iter(shown).join(", ");
+            let to = sanitized(&Vec::from_iter(shown).join(", "));
             format!("Mail for {name} is forwarded to {to}; the mailbox keeps {kept} copy.")
         }
         None => format!("No administrator's forwarding is set for {name}."),
     };
-    session.print_success(&text, &json!(forwarding))
+    // Without a forwarding, the result of a read is a plain `null`.
+    match session.json {
+        true => session.print_object(&json!(forwarding)),
+        false => session.print_state(&text, &Value::Null),
+    }
+}
+
+async fn set_passwords(
+    session: &CliSession,
+    names: &[String],
+    source: &PasswordSource,
+    must_change: bool,
+) -> Result<()> {
+    ensure!(
+        names.len() == 1 || source.generate_password,
+        "users must not share a password: name one user, or use --generate-password"
+    );
+    let set = async |user: &NamedUser| {
+        let (password, is_generated) = read_password(source)?;
+        let body = NewPassword { password: password.expose().to_owned(), must_change };
+        session.put(&format!("{}/password", user.path()), &body).await?;
+        let shown = is_generated.then_some(body.password);
+        let mut text = format!("The password of {} was set.", user.name);
+        text.extend(shown.iter().map(|shown| format!("\nPassword (shown only once): {shown}")));
+        Ok((text, json!({ "password": shown })))
+    };
+    for_each_user(session, names, set).await
+}
+
+async fn require_change(session: &CliSession, names: &[String], must_change: bool) -> Result<()> {
+    let message = match must_change {
+        true => "must change the password at the next sign-in",
+        false => "is no longer required to change the password",
+    };
+    let update = async |user: &NamedUser| {
+        let path = format!("{}/must-change-password", user.path());
+        session.put(&path, &MustChange { must_change }).await?;
+        Ok((format!("{} {message}.", user.name), Value::Null))
+    };
+    for_each_user(session, names, update).await
+}
+
+async fn unlock(session: &CliSession, names: &[String]) -> Result<()> {
+    let update = async |user: &NamedUser| {
+        session.post(&format!("{}/unlock", user.path()), &json!({})).await?;
+        Ok((format!("{} is not locked out.", user.name), Value::Null))
+    };
+    for_each_user(session, names, update).await
 }
 
 async fn set_state(
@@ -333,8 +352,8 @@ async fn set_state(
     message: &str,
 ) -> Result<()> {
     let sites = unreachable_sites(session).await;
-    let update = async |name: &str| {
-        let id = session.id("users", name).await?;
+    let update = async |user: &NamedUser| {
+        let (name, id) = (&user.name, user.id.to_string());
         let response = session.put(&format!("users/{id}/state"), state).await?;
         let message = match state.enabled && has_expired(session, &id).await {
             true => "is enabled, but cannot sign in until you change the expiry date",
@@ -344,18 +363,22 @@ async fn set_state(
         if !state.enabled
             && let Some(forwards) = leavers::describe_forwards(session, id).await
         {
-            return Ok(format!("{text} {forwards}"));
+            return Ok((format!("{text} {forwards}"), Value::Null));
         }
-        Ok(text)
+        Ok((text, Value::Null))
     };
-    session.for_each_name(names, update).await
+    for_each_user(session, names, update).await
 }
 
 /// Returns whether an account is known to have expired.
 async fn has_expired(session: &CliSession, id: &str) -> bool {
     let user = session.get_as::<UserView>(&format!("users/{id}")).await;
-    let now = jiff::Timestamp::now().as_millisecond().unsigned_abs();
-    user.is_ok_and(|user| user.expires.is_some_and(|expires| expires <= now))
+    user.is_ok_and(|user| user.expires.is_some_and(|expires| expires <= now()))
+}
+
+/// Returns the time in milliseconds since the Unix epoch.
+fn now() -> u64 {
+    jiff::Timestamp::now().as_millisecond().unsigned_abs()
 }
 
 /// Returns the sites that the node cannot reach. A change of access must not fail because the status
@@ -378,16 +401,6 @@ pub(super) fn pending_notice(response: Value, unreachable_sites: &[String]) -> S
         ),
         _ => String::new(),
     }
-}
-
-async fn list_users(
-    session: &CliSession,
-    list: &ListArguments,
-    filter: UserFilterArguments,
-) -> Result<()> {
-    let query = filter.query(session).await?;
-    let page = session.get_as::<UserPage>(&format!("{}{query}", list.list_path("users"))).await?;
-    session.print_rows(&page.json, &page.items, Some(page.total), USERS)
 }
 
 async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>) -> Result<()> {
@@ -425,25 +438,33 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
         ..UserInput::default()
     };
     let created = session.post("users", &input).await?;
+    let changed = session.client.take_changed();
+    session.client.note_changed(changed);
+    // An existing user keeps its password, so the generated one would not work.
+    let is_new = changed != Some(false);
+    let shown = (generated && is_new).then_some(&password);
     if session.json {
-        let shown = generated.then(|| password.expose().to_owned());
+        let shown = shown.map(|password| password.expose());
         return session.print_object(&json!({ "user": created, "password": shown }));
     }
-    report_password(
-        session,
-        &format!("The user {} was added.", add.name),
-        generated.then_some(&password),
-    )
+    if !is_new {
+        let text = format!("The user {} already exists, and keeps its password.", add.name);
+        return session.print_state(&text, &Value::Null);
+    }
+    report_password(session, &format!("The user {} was added.", add.name), shown)
 }
 
-async fn reindex(session: &CliSession, name: &str) -> Result<()> {
-    let path = format!("users/{}/search-index/rebuild", session.id("users", name).await?);
-    let response = session.post_as::<SearchIndexRebuild>(&path, &json!({})).await?;
-    anyhow::ensure!(
-        response.failed.is_empty(),
-        "the index is not being rebuilt on {}: check these nodes and repeat the command",
-        response.failed.join(", ")
-    );
-    let text = format!("The search index is being rebuilt on {}.", response.nodes.join(", "));
-    session.print_success(&text, &response.json)
+async fn reindex(session: &CliSession, names: &[String]) -> Result<()> {
+    let rebuild = async |user: &NamedUser| {
+        let path = format!("{}/search-index/rebuild", user.path());
+        let response = session.post_as::<SearchIndexRebuild>(&path, &json!({})).await?;
+        ensure!(
+            response.failed.is_empty(),
+            "the index is not being rebuilt on {}: check these nodes and repeat the command",
+            response.failed.join(", ")
+        );
+        let (name, nodes) = (&user.name, response.nodes.join(", "));
+        Ok((format!("The search index of {name} is being rebuilt on {nodes}."), response.json))
+    };
+    for_each_user(session, names, rebuild).await
 }

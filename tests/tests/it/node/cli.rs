@@ -23,7 +23,7 @@ fn sizes_and_durations_accept_units() {
     assert!(error.contains("quota_bytes") && error.contains("5GB"), "{error}");
 
     let (text, _) = run(&node, "setting set queue.lifetime_hours 2d", 0);
-    assert!(text.contains("was set to 48."), "{text}");
+    assert!(text.contains("was set to 2 days."), "{text}");
 }
 
 #[test]
@@ -60,16 +60,15 @@ fn log_is_filtered_by_text_and_category() {
 #[test]
 fn settings_are_listed_and_changed() {
     let node = TestNode::start().unwrap();
-    let row = || -> Vec<String> {
-        let (list, _) = run(&node, "setting list", 0);
-        let row = list.lines().find(|line| line.starts_with("queue.lifetime_hours ")).unwrap();
-        row.split_whitespace().take(3).map(str::to_owned).collect()
+    let first_line = || {
+        let (list, _) = run(&node, "setting list queue.lifetime_hours", 0);
+        assert!(!list.contains("smtp.max_recipients"), "{list}");
+        list.lines().find(|line| line.starts_with("queue.lifetime_hours ")).unwrap().to_owned()
     };
-    let default = row();
     run(&node, "setting set queue.lifetime_hours 47h", 0);
-    assert_eq!(row(), ["queue.lifetime_hours", "47", "120"]);
+    assert_eq!(first_line(), "queue.lifetime_hours = 47 hours (default: 5 days)");
     run(&node, "setting reset queue.lifetime_hours", 0);
-    assert_eq!(row(), default);
+    assert_eq!(first_line(), "queue.lifetime_hours = 5 days");
 }
 
 #[test]
