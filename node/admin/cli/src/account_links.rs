@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::{
     CliSession,
-    output::{TableColumn, sanitized},
+    output::{NOTHING_CHANGED, TableColumn, sanitized},
     prompt::{confirm, prompt_to_continue, read_line},
     sources::source_id,
 };
@@ -65,9 +65,9 @@ pub enum LinkCommand {
         after_help = "Examples:\n  posthouse user link anna\n  posthouse user link anna --entry anna~2e51e733\n  posthouse user link --all --dry-run"
     )]
     Link {
-        /// The account that stays.
-        #[arg(required_unless_present = "all", conflicts_with = "all")]
-        name: Option<String>,
+        /// The accounts that stay.
+        #[arg(value_name = "NAME", required_unless_present = "all", conflicts_with = "all")]
+        names: Vec<String>,
         /// The account that was created for the entry. Defaults to the proposed match.
         #[arg(long, conflicts_with = "all")]
         entry: Option<String>,
@@ -104,9 +104,9 @@ pub enum LinkCommand {
     MakeLocal(MakeLocalArguments),
     /// Link an account again to the directory entry that it had.
     Relink {
-        /// The user or group.
-        #[arg(required_unless_present = "all", conflicts_with = "all")]
-        name: Option<String>,
+        /// The users or groups.
+        #[arg(value_name = "NAME", required_unless_present = "all", conflicts_with = "all")]
+        names: Vec<String>,
         /// The distinguished name of the entry, if the account has had several.
         #[arg(long, conflicts_with = "all")]
         dn: Option<String>,
@@ -130,9 +130,9 @@ pub struct Confirmation {
 
 #[derive(Debug, Args)]
 pub struct MakeLocalArguments {
-    /// The user, group or contact.
-    #[arg(required_unless_present = "source", conflicts_with = "source")]
-    name: Option<String>,
+    /// The users, groups or contacts.
+    #[arg(value_name = "NAME", required_unless_present = "source", conflicts_with = "source")]
+    names: Vec<String>,
     /// Select all accounts of this directory connection.
     #[arg(long)]
     source: Option<String>,
@@ -179,12 +179,17 @@ pub(super) async fn run(session: &CliSession, command: LinkCommand) -> Result<()
             let found = session.get_as::<AccountMatches>(&path).await?;
             session.print_rows(&found.json, &found.body.items, None, MATCHES)
         }
-        LinkCommand::Link { name: None, mode, .. } => {
+        LinkCommand::Link { all: true, mode, .. } => {
             link_ready(session, "account-matches", mode).await
         }
-        LinkCommand::Link { name: Some(name), entry, mode, .. } => {
-            let (keep, other) = find_pair(session, &name, entry.as_deref(), false).await?;
-            apply(session, &[LinkPair { keep, other, takes_entry: true }], mode).await
+        LinkCommand::Link { names, entry, mode, .. } => {
+            ensure!(entry.is_none() || names.len() == 1, "--entry applies to only one account");
+            let mut pairs = Vec::new();
+            for name in &names {
+                let (keep, other) = find_pair(session, name, entry.as_deref(), false).await?;
+                pairs.push(LinkPair { keep, other, takes_entry: true });
+            }
+            apply(session, &pairs, mode).await
         }
         LinkCommand::Merge { name, into, mode } => {
             let (keep, other) = find_pair(session, &into, Some(&name), true).await?;
@@ -194,7 +199,7 @@ pub(super) async fn run(session: &CliSession, command: LinkCommand) -> Result<()
             dismiss(session, &name, entry.as_deref()).await
         }
         LinkCommand::MakeLocal(arguments) => make_local(session, arguments).await,
-        LinkCommand::Relink { name, dn, mode, .. } => relink(session, name, dn, mode).await,
+        LinkCommand::Relink { names, dn, mode, .. } => relink(session, &names, dn, mode).await,
     }
 }
 
@@ -279,7 +284,7 @@ async fn send(session: &CliSession, pairs: &[LinkPair], dry_run: bool) -> Result
 /// Applies exactly the pairs that the preview has shown.
 async fn apply(session: &CliSession, pairs: &[LinkPair], mode: Confirmation) -> Result<()> {
     if mode.dry_run || pairs.is_empty() {
-        return report(session, &send(session, pairs, true).await?, "Nothing was changed.");
+        return report(session, &send(session, pairs, true).await?, NOTHING_CHANGED);
     }
     if !mode.yes {
         if !session.json {
@@ -287,7 +292,7 @@ async fn apply(session: &CliSession, pairs: &[LinkPair], mode: Confirmation) -> 
         }
         ensure!(prompt_to_continue(session.json)?, "nothing was changed");
     }
-    let done = "Any mail of the removed accounts is transferred in the background.";
+    let done = "The accounts were combined. Any mail of the removed accounts is transferred in the background.";
     report(session, &send(session, pairs, false).await?, done)
 }
 
@@ -331,22 +336,24 @@ async fn dismiss(session: &CliSession, name: &str, entry: Option<&str>) -> Resul
 
 async fn make_local(session: &CliSession, arguments: MakeLocalArguments) -> Result<()> {
     const PATH: &str = "account-links/make-local";
-    let MakeLocalArguments { name, source, password_stdin, must_change, enable, mode } = arguments;
+    let MakeLocalArguments { names, source, password_stdin, must_change, enable, mode } = arguments;
+    ensure!(!password_stdin || names.len() == 1, "--password-stdin applies to only one account");
     let mut input = MakeLocalInput { must_change, enable, dry_run: true, ..Default::default() };
-    if let Some(name) = name {
-        input.accounts.push(account_id(session, &name).await?);
-    }
+    input.accounts.extend(session.group_member_ids(&names).await?);
     if let Some(source) = source {
         input.source = Some(source_id(session, &source).await?);
     }
     if password_stdin {
         input.password = Some(read_line()?.as_str().to_owned());
     }
-    let preview = session.post_as::<Vec<MakeLocalResult>>(PATH, &input).await?.body;
+    let preview = session.preview_as::<Vec<MakeLocalResult>>(PATH, &input).await?.body;
     if mode.dry_run || !(mode.yes || session.json) {
         session.print_rows(&json!(preview), &preview, None, LOCAL)?;
     }
     if mode.dry_run {
+        if !session.json {
+            say!("{NOTHING_CHANGED}");
+        }
         return ensure_all_local(&preview);
     }
     ensure!(mode.yes || prompt_to_continue(session.json)?, "nothing was changed");
@@ -365,6 +372,9 @@ async fn make_local(session: &CliSession, arguments: MakeLocalArguments) -> Resu
         }
     }
     session.print_rows(&json!(results), &results, None, LOCAL)?;
+    let done = results.iter().filter(|it| it.problem.is_none()).count();
+    session.override_changed(done > 0);
+    session.print_closing(&format!("Accounts that were made local: {done}"));
     outcome.and_then(|()| ensure_all_local(&results))
 }
 
@@ -374,9 +384,25 @@ fn ensure_all_local(results: &[MakeLocalResult]) -> Result<()> {
     Ok(())
 }
 
+/// Returns the former entries of the named accounts or, without names, of all local ones.
+async fn former_entries(session: &CliSession, names: &[String]) -> Result<Vec<FormerEntryView>> {
+    if names.is_empty() {
+        let all = session.get_as::<Vec<FormerEntryView>>("former-entries").await?.body;
+        return Ok(all.into_iter().filter(|it| it.is_local).collect());
+    }
+    let mut all = Vec::new();
+    for name in names {
+        let path = format!("former-entries?account={}", account_id(session, name).await?);
+        let found = session.get_as::<Vec<FormerEntryView>>(&path).await?.body;
+        ensure!(!found.is_empty(), "no former directory entry was found for {name}");
+        all.extend(found);
+    }
+    Ok(all)
+}
+
 async fn relink(
     session: &CliSession,
-    name: Option<String>,
+    names: &[String],
     dn: Option<String>,
     mode: Confirmation,
 ) -> Result<()> {
@@ -385,13 +411,9 @@ async fn relink(
         ("ENTRY", |row| json!(row.dn)),
         ("CONNECTION", |row| json!(row.connection)),
     ];
-    let path = match &name {
-        Some(name) => format!("former-entries?account={}", account_id(session, name).await?),
-        None => "former-entries".to_owned(),
-    };
-    let mut all = session.get_as::<Vec<FormerEntryView>>(&path).await?.body;
+    ensure!(dn.is_none() || names.len() == 1, "--dn applies to only one account");
+    let mut all = former_entries(session, names).await?;
     all.retain(|it| dn.as_ref().is_none_or(|dn| it.dn.eq_ignore_ascii_case(dn)));
-    all.retain(|it| name.is_some() || it.is_local);
     let by_account = all.chunk_by(|a, b| a.account.id == b.account.id);
     let (clear, unclear): (Vec<_>, Vec<_>) = by_account
         .partition(|entries| entries.iter().all(|it| it.dn.eq_ignore_ascii_case(&entries[0].dn)));
@@ -406,6 +428,9 @@ async fn relink(
         session.print_rows(&json!(chosen), &chosen, None, ENTRIES)?;
     }
     if mode.dry_run {
+        if !session.json {
+            say!("{NOTHING_CHANGED}");
+        }
         return Ok(());
     }
     let question = "The users will sign in with the passwords of these entries. Continue?";

@@ -7,6 +7,7 @@ use clap::Args;
 use posthouse_api_types::{
     AccountRuleView, AccountRulesPreview, AccountRulesView, SavedAccountRules,
 };
+use posthouse_directory::name;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -14,6 +15,7 @@ use super::{
     CliSession,
     applied_rules::{describe_setting, pairs},
     input_file::{read_json_file, read_toml_file},
+    lookup::pick,
     output::{TableColumn, sanitized},
     prompt::confirm,
     sources::source_id,
@@ -40,9 +42,9 @@ pub struct AccountRulesArguments {
     /// for standard input). Groups, templates and domains are given by name or id.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["add", "remove"])]
     set: Option<PathBuf>,
-    /// Remove the rule with this number.
-    #[arg(long, value_name = "NUMBER")]
-    remove: Option<usize>,
+    /// Remove the rule with this number or name.
+    #[arg(long, value_name = "RULE")]
+    remove: Option<String>,
     /// Add a rule. KIND is group, ou, office, department, title, company, postal_address,
     /// site_attribute, or everyone, which has no VALUE.
     #[arg(long, num_args = 1..=2, value_names = ["KIND", "VALUE"], action = clap::ArgAction::Set)]
@@ -108,7 +110,7 @@ pub(super) async fn rules(session: &CliSession, arguments: AccountRulesArguments
         print_preview(session, preview)?;
     }
     if saves {
-        say!("The rules were saved.");
+        session.print_closing("The rules were saved.");
     } else if is_edited {
         say!("Nothing was changed (--dry-run).");
     }
@@ -132,11 +134,25 @@ async fn read_rules(session: &CliSession, file: &Path) -> Result<AccountRulesVie
     // The output of `--json` is a valid file.
     if let Some(fields) = body.as_object_mut() {
         fields.remove("preview");
+        fields.remove("changed");
     }
     for rule in body.get_mut("rules").and_then(Value::as_array_mut).into_iter().flatten() {
         resolve_names(session, rule).await?;
+        parse_rule(rule).with_context(|| format!("{} has an invalid rule", file.display()))?;
     }
     serde_json::from_value(body).with_context(|| format!("{} has invalid rules", file.display()))
+}
+
+/// The stored types of these two sections accept unknown fields, so those are refused here.
+fn parse_rule(rule: &Value) -> Result<AccountRuleView> {
+    let parsed: AccountRuleView = serde_json::from_value(rule.clone())?;
+    let known = json!(parsed);
+    for section in ["device_policy", "disclaimer"] {
+        for (field, _) in rule[section].as_object().into_iter().flatten() {
+            ensure!(known[section].get(field).is_some(), "unknown field {field:?} in {section}");
+        }
+    }
+    Ok(parsed)
 }
 
 /// Replaces the names of a group, a template and a domain with their ids.
@@ -162,14 +178,19 @@ async fn edit(
     view: &mut AccountRulesView,
     arguments: &AccountRulesArguments,
 ) -> Result<bool> {
-    if let Some(number) = arguments.remove {
-        ensure!((1..=view.rules.len()).contains(&number), "there is no rule {number}");
-        view.rules.remove(number - 1);
+    if let Some(wanted) = &arguments.remove {
+        let rules = view.rules.iter().enumerate();
+        let index = pick(rules, "rule", wanted, |(index, rule)| match rule.name.as_str() {
+            "" => (index + 1, (index + 1).to_string()),
+            name => (index + 1, name.to_owned()),
+        })?
+        .0;
+        view.rules.remove(index);
     }
     if !arguments.add.is_empty() {
         let mut rule = new_rule(arguments)?;
         resolve_names(session, &mut rule).await?;
-        let rule = serde_json::from_value(rule).context("the new rule is invalid")?;
+        let rule = parse_rule(&rule).context("the new rule is invalid")?;
         insert(&mut view.rules, rule, arguments.at)?;
     }
     if let Some(site) = &arguments.default_site {
@@ -218,6 +239,12 @@ fn insert(
         );
         return Ok(());
     }
+    let is_taken = rules.iter().any(|other| name::is_same(&other.name, &rule.name));
+    ensure!(
+        rule.name.is_empty() || !is_taken,
+        "a different rule is named {0:?}: add --remove {0:?} to replace it",
+        rule.name
+    );
     let last = rules.len() + 1;
     let number = number.unwrap_or(last);
     ensure!((1..=last).contains(&number), "--at must be between 1 and {last}");
@@ -296,7 +323,7 @@ mod tests {
 
     fn parse(options: &str) -> Result<AccountRuleView> {
         let command = Command::try_parse_from(format!("rules office {options}").split(' '))?;
-        Ok(serde_json::from_value(new_rule(&command.arguments)?)?)
+        parse_rule(&new_rule(&command.arguments)?)
     }
 
     #[test]
@@ -310,6 +337,8 @@ mod tests {
             ),
             ("--add city Hamburg", None),
             ("--add everyone --with retenion.trash=30", None),
+            ("--add everyone --with device_policy.pin_requried=true", None),
+            ("--add everyone --with disclaimer.txt=x", None),
             ("--add everyone --with site.name=x", None),
             ("--add everyone --with site", None),
             ("--site hamburg", None),
@@ -336,6 +365,15 @@ mod tests {
             let order: String = rules.iter().map(|rule| rule.value.as_str()).collect();
             assert_eq!(inserted.ok().map(|()| order.as_str()), expected, "{office} {number:?}");
         }
+    }
+
+    #[test]
+    fn different_rule_of_the_same_name_is_refused() {
+        let rule = |site: &str| parse(&format!("--add everyone --with name=All --site {site}"));
+        let mut rules = vec![rule("hq").unwrap()];
+        insert(&mut rules, rule("hq").unwrap(), None).unwrap();
+        assert!(insert(&mut rules, rule("branch").unwrap(), None).is_err());
+        assert_eq!(rules.len(), 1);
     }
 
     #[test]

@@ -56,14 +56,18 @@ pub(super) fn set_fields(object: &mut Value, fields: &[String]) -> Result<()> {
         };
         let value = match value.as_str() {
             Some(text) if current.is_boolean() => json!(parse_switch(&key, text)?),
-            Some(text) if current.is_array() => {
-                text.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
-            }
+            Some(text) if current.is_array() => json!(list_items(text)),
             _ => value,
         };
         set(object, &key, value)?;
     }
     Ok(())
+}
+
+/// Parses a list of texts, given as JSON or separated by commas.
+fn list_items(text: &str) -> Vec<String> {
+    let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+    serde_json::from_str(text).unwrap_or_else(|_| items.map(str::to_owned).collect())
 }
 
 fn parse_switch(name: &str, text: &str) -> Result<bool> {
@@ -156,12 +160,25 @@ impl CliSession {
         }
         let mut fields = fields.to_vec();
         for field in &mut fields {
-            if let Some(domain) = field.strip_prefix("domain=") {
-                *field = format!("domain={}", self.id("domains", domain).await?);
-            }
+            *field = self.assignment_with_ids(kind, field).await?;
         }
         let set = async |name: &str| self.set_one(kind, name, &fields, change.take_over).await;
         self.for_each_name(&names, set).await
+    }
+
+    /// Replaces the names in the assignment of a field that refers to other objects with their ids.
+    async fn assignment_with_ids(&self, kind: &str, assignment: &str) -> Result<String> {
+        let parts = assignment.split_once('=').filter(|(_, text)| *text != "null");
+        let (field, text) = parts.unwrap_or_default();
+        let value = match (kind, field) {
+            (_, "domain") => json!(self.uuid("domains", text).await?),
+            ("groups", "members") => json!(self.group_member_ids(&list_items(text)).await?),
+            ("groups", "named_senders.accounts") | ("resources", "managers" | "bookers") => {
+                json!(self.member_ids(&list_items(text)).await?)
+            }
+            _ => return Ok(assignment.to_owned()),
+        };
+        Ok(format!("{field}={value}"))
     }
 
     async fn set_one(
@@ -203,6 +220,7 @@ pub(super) fn verify_fields_changed(
     fields: &[String],
     (before, wanted, after): (&Value, &Value, &Value),
 ) -> Result<()> {
+    let domain = before["domain_name"].as_str().unwrap_or_default();
     let mut unchanged = Vec::new();
     for field in fields {
         let (path, _) = parse_field(field)?;
@@ -212,7 +230,8 @@ pub(super) fn verify_fields_changed(
         }
         let [before, wanted, after] = [before, wanted, after]
             .map(|state| state.pointer(&format!("/{}", path.replace('.', "/"))));
-        if after.is_some() && after == before && !wanted.zip(before).is_some_and(is_equivalent) {
+        let was_so = || wanted.zip(before).is_some_and(|(a, b)| is_equivalent(a, b, domain));
+        if after.is_some() && after == before && !was_so() {
             unchanged.push(path);
         }
     }
@@ -230,17 +249,22 @@ pub(super) fn verify_fields_changed(
     bail!("{text}")
 }
 
-/// Returns whether the server treats two values as equal. It folds case and trims whitespace, and a
-/// limit of 0 means no limit.
-fn is_equivalent((a, b): (&Value, &Value)) -> bool {
+/// Returns whether the server treats two values as equal. It folds case, trims whitespace, sorts
+/// lists and omits the account's `domain` from addresses, and a limit of 0 means no limit.
+fn is_equivalent(a: &Value, b: &Value, domain: &str) -> bool {
+    let local = |text: &str| match text.rsplit_once('@') {
+        Some((local, host)) if name::is_same(host, domain) => local.to_owned(),
+        _ => text.to_owned(),
+    };
+    let covers = |all: &[Value], others: &[Value]| {
+        others.iter().all(|other| all.iter().any(|one| is_equivalent(one, other, domain)))
+    };
     match (a, b) {
         (Value::Number(limit), Value::Null) | (Value::Null, Value::Number(limit)) => {
             limit.as_u64() == Some(0)
         }
-        (Value::String(a), Value::String(b)) => name::is_same(a, b),
-        (Value::Array(a), Value::Array(b)) => {
-            a.len() == b.len() && a.iter().zip(b).all(is_equivalent)
-        }
+        (Value::String(a), Value::String(b)) => name::is_same(&local(a), &local(b)),
+        (Value::Array(a), Value::Array(b)) => a == b || (covers(a, b) && covers(b, a)),
         _ => a == b,
     }
 }
@@ -336,7 +360,8 @@ mod tests {
     #[test]
     fn ignored_fields_are_reported_with_a_hint() {
         let before = json!({
-            "enabled": true, "mail": "anna@a.test", "name": "anna", "addresses": ["a"], "quota_bytes": null,
+            "enabled": true, "mail": "anna@a.test", "name": "anna", "addresses": ["a", "b"], "quota_bytes": null,
+            "domain_name": "a.test",
             "person": { "phone": "1" }, "members": [{ "id": "7", "name": "x" }],
         });
         let checked = |fields: &[&str], after: &Value| {
@@ -358,6 +383,9 @@ mod tests {
         {
             checked(&[fine], &after).unwrap();
         }
-        assert!(checked(&[r#"members=["8"]"#], &after).is_err());
+        checked(&["addresses=b@a.test,A"], &after).unwrap();
+        for ignored in [r#"members=["8"]"#, "addresses=a", "addresses=a,b@b.test"] {
+            assert!(checked(&[ignored], &after).is_err(), "{ignored}");
+        }
     }
 }

@@ -73,5 +73,8 @@ pub(super) async fn convert(session: &CliSession, arguments: ConvertArguments) -
     let ConvertArguments { address, all, dry_run } = arguments;
     let input = AliasConversionInput { address: address.filter(|_| !all), dry_run };
     let list = session.post_as::<AliasConversionList>("address-conflicts/convert", &input).await?;
-    session.print_rows(&list.json, &list.items, None, CONVERSIONS)
+    session.override_changed(!dry_run && !list.items.is_empty());
+    session.print_rows(&list.json, &list.items, None, CONVERSIONS)?;
+    session.print_closing("The aliases were converted.");
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! `posthouse alert`: active alerts, alert channels and silences.
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use posthouse_alerts::api::{
     AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertEventKind,
@@ -8,23 +8,16 @@ use posthouse_alerts::api::{
 };
 use posthouse_api_types::AlertView;
 use serde_json::json;
-use uuid::Uuid;
 
 use super::{
     CliSession,
+    layout::hanging,
+    lookup::pick,
     output::{TableColumn, sanitized},
     relay::password,
-    time::format_utc,
+    time::{format_utc, format_with_age},
     units,
 };
-
-const ALERT_COLUMNS: &[TableColumn<AlertView>] = &[
-    ("SEVERITY", |alert| json!(if alert.problem.grave { "critical" } else { "warning" })),
-    ("KIND", |alert| json!(alert.problem.kind)),
-    ("SUBJECT", |alert| json!(alert.problem.subject)),
-    ("SILENCED", |alert| json!(alert.silenced)),
-    ("PROBLEM", |alert| json!(alert.problem.message)),
-];
 
 const CHANNEL_COLUMNS: &[TableColumn<AlertChannelView>] = &[
     ("NAME", |channel| json!(channel.name)),
@@ -39,16 +32,16 @@ const CHANNEL_COLUMNS: &[TableColumn<AlertChannelView>] = &[
 ];
 
 const SILENCE_COLUMNS: &[TableColumn<AlertSilenceView>] = &[
-    ("ID", |silence| json!(silence.id)),
     ("KIND", |silence| json!(silence.kind)),
     ("SUBJECT", |silence| json!(silence.subject)),
     ("EXPIRES", |silence| json!(format_utc(silence.expires))),
     ("COMMENT", |silence| json!(silence.comment)),
+    ("ID", |silence| json!(silence.id)),
 ];
 
 #[derive(Debug, Subcommand)]
 pub enum AlertCommand {
-    /// List the problems that this node observes.
+    /// List the problems of all reachable nodes, with their remedies.
     List,
     /// Manage the mail addresses, webhooks and heartbeat URLs that receive alerts.
     #[command(subcommand)]
@@ -193,8 +186,8 @@ pub enum SilenceCommand {
     },
     /// End a silence.
     Remove {
-        /// The id that `posthouse alert silence list` shows.
-        id: Uuid,
+        /// The kind, subject or id that `posthouse alert silence list` shows.
+        silence: String,
     },
 }
 
@@ -202,11 +195,27 @@ pub(super) async fn alert(session: &CliSession, command: AlertCommand) -> Result
     match command {
         AlertCommand::List => {
             let alerts = session.get_as::<Vec<AlertView>>("alerts").await?;
-            session.print_rows(&alerts.json, &alerts.body, None, ALERT_COLUMNS)
+            let blocks: Vec<_> = alerts.body.iter().map(describe_alert).collect();
+            let text = if blocks.is_empty() {
+                "No problems found.".to_owned()
+            } else {
+                blocks.join("\n\n")
+            };
+            session.print_success(&text, &alerts.json)
         }
         AlertCommand::Channel(command) => channel(session, command).await,
         AlertCommand::Silence(command) => silence(session, command).await,
     }
+}
+
+/// Renders an alert with its kind and subject, which a silence needs.
+fn describe_alert(AlertView { problem, silenced }: &AlertView) -> String {
+    let severity = if problem.grave { "CRITICAL  " } else { "warning   " };
+    let note = if *silenced { "(silenced)" } else { "" };
+    let mut lines = hanging(severity, &format!("{} {} {note}", problem.kind, problem.subject));
+    lines.extend(hanging("          ", &problem.message));
+    lines.extend(hanging("  Remedy: ", &problem.remedy));
+    lines.join("\n")
 }
 
 async fn channel(session: &CliSession, command: ChannelCommand) -> Result<()> {
@@ -246,7 +255,7 @@ async fn channel(session: &CliSession, command: ChannelCommand) -> Result<()> {
         ChannelCommand::Test { channel, event } => {
             let test = if event { "test-event" } else { "test" };
             let path = format!("alerts/channels/{}/{test}", find(session, &channel).await?.id);
-            let result = session.post_as::<AlertDeliveryResult>(&path, &json!({})).await?;
+            let result = session.preview_as::<AlertDeliveryResult>(&path, &json!({})).await?;
             if result.accepted || session.json {
                 let text = "The test was accepted. Check that it arrives.";
                 session.print_success(text, &result.json)?;
@@ -331,13 +340,7 @@ impl ChannelOptions {
 
 async fn find(session: &CliSession, wanted: &str) -> Result<AlertChannelView> {
     let all = session.get_as::<Vec<AlertChannelView>>("alerts/channels").await?.body;
-    let is_wanted = |one: &AlertChannelView| {
-        one.name.eq_ignore_ascii_case(wanted) || one.id.to_string() == wanted
-    };
-    match all.into_iter().find(is_wanted) {
-        Some(channel) => Ok(channel),
-        None => bail!("there is no alert channel {wanted:?}: see posthouse alert channel list"),
-    }
+    pick(all, "alert channel", wanted, |one| (one.id, one.name.clone()))
 }
 
 async fn silence(session: &CliSession, command: SilenceCommand) -> Result<()> {
@@ -349,9 +352,17 @@ async fn silence(session: &CliSession, command: SilenceCommand) -> Result<()> {
         SilenceCommand::Add { kind, subject, minutes, comment } => {
             let input = AlertSilenceInput { kind, subject, minutes, comment };
             let created = session.post_as::<AlertSilenceView>("alerts/silences", &input).await?;
-            session.print_success(&format!("The silence {} was added.", created.id), &created.json)
+            let text =
+                format!("The alerts are silenced until {}.", format_with_age(created.expires));
+            session.print_success(&text, &created.json)
         }
-        SilenceCommand::Remove { id } => {
+        SilenceCommand::Remove { silence: wanted } => {
+            let all = session.get_as::<Vec<AlertSilenceView>>("alerts/silences").await?.body;
+            let id = pick(all, "silence", &wanted, |one| {
+                let is_subject = one.subject.eq_ignore_ascii_case(&wanted);
+                (one.id, if is_subject { one.subject.clone() } else { one.kind.clone() })
+            })?
+            .id;
             let response = session.delete(&format!("alerts/silences/{id}")).await?;
             session.print_success("The silence has ended.", &response)
         }

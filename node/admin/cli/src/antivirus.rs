@@ -3,11 +3,12 @@
 use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{
-    AntivirusMode, AntivirusStatus, BuiltinScannerState, NodeAntivirus, SettingInput,
+    AntivirusMode, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
+    SettingInput,
 };
 use serde_json::json;
 
-use super::{CliSession, output::field_lines};
+use super::{CliSession, layout::hanging, output::sanitized, time::format_with_age};
 
 #[derive(Debug, Subcommand)]
 pub enum AntivirusCommand {
@@ -54,19 +55,53 @@ async fn status(session: &CliSession) -> Result<()> {
     if session.json {
         return session.print_object(&status.json);
     }
-    say!("{}\n", describe_mode(status.mode));
+    say!("{}", describe_mode(status.mode));
     for node in &status.nodes {
-        let mut fields = json!(node);
-        fields["builtin"] = json!(describe(node));
-        for line in field_lines(&fields, 0) {
-            say!("{line}");
-        }
-        say!("");
+        say!("\n{}", node_lines(node).join("\n"));
     }
     for host in &status.silent {
-        say!("{host} did not respond.");
+        say!("\n{} did not respond.", sanitized(host));
     }
     Ok(())
+}
+
+fn node_lines(node: &NodeAntivirus) -> Vec<String> {
+    let external = match node.external {
+        ExternalScannerState::Off => None,
+        ExternalScannerState::Unused => Some("not used yet"),
+        ExternalScannerState::Running => Some("running"),
+        ExternalScannerState::Failed => Some("FAILED"),
+    };
+    let signatures = node.signatures_at.map(|at| match node.signature_version {
+        Some(version) => format!("version {version} of {}", format_with_age(at)),
+        None => format_with_age(at),
+    });
+    let checked = match node.updating {
+        true => Some("an update is running".to_owned()),
+        false => node.checked_at.map(format_with_age),
+    };
+    let NodeAntivirus { messages_scanned, viruses_found, attachments_checked, .. } = node;
+    let counts = format!(
+        "{messages_scanned} messages, {viruses_found} with a virus; {attachments_checked} attachments"
+    );
+    let unmet = node.unmet_requirement.as_ref();
+    let parts = [
+        ("Built-in", Some(describe(node))),
+        ("Problem", unmet.map(|it| it.message.clone())),
+        ("Remedy", unmet.map(|it| it.remedy.clone())),
+        ("Error", node.error.clone()),
+        ("Failures", (node.failures > 0).then(|| node.failures.to_string())),
+        ("External", external.map(str::to_owned)),
+        ("ClamAV", node.engine_version.clone()),
+        ("Signatures", signatures),
+        ("Update check", checked),
+        ("Update error", node.update_error.clone()),
+        ("Scanned", Some(counts)),
+    ];
+    let lines = parts
+        .into_iter()
+        .flat_map(|(label, text)| hanging(&format!("  {label:14}"), &text.unwrap_or_default()));
+    std::iter::once(sanitized(&node.node)).chain(lines).collect()
 }
 
 fn describe_mode(mode: AntivirusMode) -> &'static str {

@@ -1,21 +1,21 @@
 //! `posthouse token`: API tokens for scripts and for the remote command line.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use posthouse_api_types::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 use serde_json::json;
 
-use super::{CliSession, format_utc, output::TableColumn, units};
+use super::{CliSession, format_utc, lookup::pick, output::TableColumn, units};
 
 const COLUMNS: &[TableColumn<ApiTokenView>] = &[
-    ("ID", |token| json!(token.id)),
     ("NAME", |token| json!(token.name)),
     ("OWNER", |token| json!(token.owner_name)),
     ("RIGHTS", |token| json!(token.effective_rights)),
     ("NETWORKS", |token| json!(token.networks)),
     ("EXPIRES", |token| json!(format_utc(token.expires))),
-    ("LAST USE", |token| json!(token.last_used.map(format_utc))),
+    ("LAST USED", |token| json!(token.last_used.map(format_utc))),
     ("FROM", |token| json!(token.last_address)),
+    ("ID", |token| json!(token.id)),
 ];
 
 #[derive(Debug, Args)]
@@ -76,17 +76,13 @@ async fn add(session: &CliSession, arguments: NewTokenArguments) -> Result<()> {
         networks,
         owner: Some(session.uuid("users", &owner).await?),
     };
-    let created = session.post_as::<CreatedApiToken>("api-tokens", &input).await?;
+    let created = session.add_with_secret::<CreatedApiToken>("api-tokens", &input).await?;
+    let Some(created) = created else { return Ok(()) };
     // Standard output holds only the token, so that it can be redirected to a file.
     session.print_success(&created.token, &created.json)
 }
 
 async fn find(session: &CliSession, wanted: &str) -> Result<ApiTokenView> {
-    let mut found = session.get_as::<Vec<ApiTokenView>>("api-tokens").await?.body;
-    found.retain(|token| wanted == token.name || wanted == token.id.to_string());
-    match (found.pop(), found.len()) {
-        (Some(token), 0) => Ok(token),
-        (None, _) => bail!("no matching API token was found: see posthouse token list"),
-        _ => bail!("several tokens match: specify the id that posthouse token list shows"),
-    }
+    let all = session.get_as::<Vec<ApiTokenView>>("api-tokens").await?.body;
+    pick(all, "API token", wanted, |token| (token.id, token.name.clone()))
 }

@@ -1,13 +1,13 @@
 //! `posthouse user applied-rules`: which rule, exception or default has set each value of a user.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use hyper::Method;
 use posthouse_api_types::{ExplainedSetting, SettingOrigin, UserRulesView, UserSetting};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, cluster_status::format_size, output::TableColumn, prompt::confirm};
+use super::{CliSession, output::TableColumn, prompt::confirm, units::format_size};
 
 const SETTINGS: &[TableColumn<ExplainedSetting>] = &[
     ("VALUE", |row| json!(row.effective.value())),
@@ -17,8 +17,9 @@ const SETTINGS: &[TableColumn<ExplainedSetting>] = &[
 
 #[derive(Debug, Args)]
 pub struct AppliedRulesArguments {
-    /// Login name or address.
-    name: String,
+    /// Login name or address. With --exempt or --follow, several users can be given.
+    #[arg(value_name = "NAME", required = true)]
+    names: Vec<String>,
     /// First exempt the user from the rules for this value, such as device_policy.
     #[arg(long, value_name = "VALUE", conflicts_with = "follow")]
     exempt: Option<String>,
@@ -32,20 +33,30 @@ pub struct AppliedRulesArguments {
 }
 
 pub(super) async fn show(session: &CliSession, arguments: AppliedRulesArguments) -> Result<()> {
-    let AppliedRulesArguments { name, exempt, follow, yes } = arguments;
-    let user = format!("users/{}", session.id("users", &name).await?);
+    let AppliedRulesArguments { names, exempt, follow, yes } = arguments;
+    let is_change = exempt.is_some() || follow.is_some();
+    ensure!(is_change || names.len() == 1, "specify one user, or add --exempt or --follow");
     let question = "Mail that is older than the periods of the rules will be deleted. Continue?";
     if follow.as_deref() == Some("retention") && !yes && !confirm(question, session.json)? {
         bail!("nothing was changed");
     }
-    for (method, value) in [(Method::PUT, exempt), (Method::DELETE, follow)] {
-        if let Some(value) = value {
-            let path = format!("{user}/exceptions/{}", percent::encode(&value));
-            session.client.call(method, &path, None).await?;
+    let change = async |name: &str| -> Result<String> {
+        let user = format!("users/{}", session.id("users", name).await?);
+        for (method, value) in [(Method::PUT, &exempt), (Method::DELETE, &follow)] {
+            if let Some(value) = value {
+                let path = format!("{user}/exceptions/{}", percent::encode(value));
+                session.client.call(method, &path, None).await?;
+            }
         }
-    }
-    let view = session.get_as::<UserRulesView>(&format!("{user}/applied-rules")).await?;
-    session.print_rows(&view.json, &view.settings, None, SETTINGS)
+        Ok(format!("The exceptions of {name} were changed."))
+    };
+    let [name] = names.as_slice() else { return session.for_each_name(&names, change).await };
+    let closing = change(name.as_str()).await?;
+    let path = format!("users/{}/applied-rules", session.id("users", name).await?);
+    let view = session.get_as::<UserRulesView>(&path).await?;
+    session.print_rows(&view.json, &view.settings, None, SETTINGS)?;
+    session.print_closing(&closing);
+    Ok(())
 }
 
 fn describe_origin(setting: &ExplainedSetting) -> String {

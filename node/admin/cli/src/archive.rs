@@ -10,11 +10,13 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::ErasurePreview;
 use posthouse_archive::api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
+use posthouse_directory::name;
 use posthouse_mime::utc;
 use serde_json::json;
 
 use super::{
     CliSession, Target, format_utc,
+    lookup::pick,
     output::TableColumn,
     prompt::{at_least, confirm_erasure},
 };
@@ -32,7 +34,6 @@ const VOLUMES: &[TableColumn<ArchiveVolume>] = &[
     ("PROBLEM", |volume| json!(volume.problem)),
 ];
 const HOLDS: &[TableColumn<HoldView>] = &[
-    ("ID", |hold| json!(hold.id)),
     ("ADDRESS", |hold| json!(hold.address.as_deref().unwrap_or("all"))),
     ("MAILBOX", |hold| json!(hold.mailbox)),
     ("SINCE", |hold| json!(hold.since.map(format_utc))),
@@ -40,6 +41,7 @@ const HOLDS: &[TableColumn<HoldView>] = &[
     ("REASON", |hold| json!(hold.reason)),
     ("BY", |hold| json!(hold.by)),
     ("PLACED", |hold| json!(format_utc(hold.at))),
+    ("ID", |hold| json!(hold.id)),
 ];
 const SEARCHERS: &[TableColumn<SearcherView>] = &[
     ("USER", |searcher| json!(searcher.user)),
@@ -94,7 +96,7 @@ pub enum ArchiveCommand {
         #[arg(long, value_parser = DIRECTIONS)]
         direction: Option<String>,
         /// Do not ask before shortening the period of mail that is already archived.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// List the legal holds.
@@ -113,10 +115,10 @@ pub enum ArchiveCommand {
     /// Release a legal hold.
     #[command(name = "release-hold")]
     Lift {
-        /// The id shown by `posthouse archive holds`.
-        id: uuid::Uuid,
+        /// The address, reason or id that `posthouse archive holds` shows.
+        hold: String,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// List the users who may search the archive.
@@ -176,8 +178,14 @@ fn parse_date(text: &str) -> Result<u64, String> {
         .ok_or_else(|| "expected a date such as 2026-01-31".to_owned())
 }
 
-async fn release_hold(session: &CliSession, id: uuid::Uuid, yes: bool) -> Result<()> {
-    let path = format!("archive/holds/{id}");
+async fn release_hold(session: &CliSession, wanted: &str, yes: bool) -> Result<()> {
+    let holds = session.get_as::<Vec<HoldView>>("archive/holds").await?.body;
+    let hold =
+        pick(holds, "legal hold", wanted, |hold| match name::is_same(&hold.reason, wanted) {
+            true => (hold.id, hold.reason.clone()),
+            false => (hold.id, hold.address.as_deref().unwrap_or("*").to_owned()),
+        })?;
+    let path = format!("archive/holds/{}", hold.id);
     if !yes {
         let preview_path = format!("{path}/release/preview");
         let preview = session.post_as::<ErasurePreview>(&preview_path, &json!({})).await?;
@@ -223,7 +231,7 @@ pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool
             };
             session.print_success(text, &hold.json)
         }
-        ArchiveCommand::Lift { id, yes } => release_hold(session, id, yes).await,
+        ArchiveCommand::Lift { hold, yes } => release_hold(session, &hold, yes).await,
         ArchiveCommand::Searchers => {
             let searchers = session.get_as::<Vec<SearcherView>>("archive/searchers").await?;
             session.print_rows(&searchers.json, &searchers.body, None, SEARCHERS)
@@ -235,7 +243,7 @@ pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool
         }
         ArchiveCommand::Revoke { user } => {
             let id = session.id("users", &user).await?;
-            let gone = session.delete(&format!("archive/searchers/{id}")).await?;
+            let gone = session.delete_if_present(&format!("archive/searchers/{id}")).await?;
             session.print_success(&format!("{user} may no longer search the archive."), &gone)
         }
         ArchiveCommand::Search(command) => search::run(session, command).await,

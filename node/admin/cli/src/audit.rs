@@ -1,6 +1,6 @@
 //! `posthouse audit`: the audit log.
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 
 use anyhow::{Context, Result};
 use clap::Args;
@@ -10,6 +10,7 @@ use posthouse_net::percent;
 
 use super::{
     CliSession,
+    layout::{COLUMNS, hanging, width},
     output::{sanitized, table},
     time::{format_utc, parse_instant},
 };
@@ -76,7 +77,18 @@ pub(super) async fn audit(session: &CliSession, arguments: AuditArguments) -> Re
     });
     let first_column = usize::from(!arguments.numbers);
     let rows = [headings].into_iter().chain(rows).map(|row| row[first_column..].to_vec());
-    for line in table(&Vec::from_iter(rows)) {
+    let rows: Vec<Vec<String>> = rows.collect();
+    let mut text = table(&rows);
+    // A pipe gets one line per entry.
+    if std::io::stdout().is_terminal() && text.iter().any(|line| width(line) > COLUMNS) {
+        let entries = rows.iter().skip(1).filter_map(|row| row.split_last());
+        text.clear();
+        for (action, start) in entries {
+            text.push(start.join("  "));
+            text.extend(hanging("    ", action));
+        }
+    }
+    for line in text {
         say!("{line}");
     }
     Ok(())

@@ -9,7 +9,9 @@ use posthouse_api_types::{FailureList, FindingView};
 use posthouse_net::percent;
 use serde_json::Value;
 
-use super::{CliSession, input_file::read_bytes, output::sanitized, time::format_utc};
+use super::{
+    CliSession, input_file::read_bytes, layout::fitted, output::sanitized, time::format_utc,
+};
 
 #[derive(Debug, Subcommand)]
 pub enum AuthCommand {
@@ -69,7 +71,11 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
                 .send(Method::PUT, "keytab", "application/octet-stream", keytab)
                 .await?;
             let response = serde_json::from_slice(&response).unwrap_or(Value::Null);
-            session.print_object(&response)
+            session.print_object(&response)?;
+            if !session.json {
+                say!("The keytab was installed.");
+            }
+            Ok(())
         }
     }
 }
@@ -92,10 +98,10 @@ fn print_finding(finding: &FindingView) {
     let FindingView { verdict, check, detail, directory, remedy } = finding;
     let [verdict, check, detail, directory, remedy] =
         [verdict, check, detail, directory, remedy].map(|text| sanitized(text));
-    say!("{verdict:8} {check:12} {detail}");
+    say!("{}", fitted(&format!("{verdict:8} {check:12} "), &detail).join("\n"));
     if !remedy.is_empty() {
         let directory = if directory.is_empty() { directory } else { format!("{directory}: ") };
-        say!("{:22}{directory}{remedy}", "");
+        say!("{}", fitted(&" ".repeat(22), &format!("{directory}{remedy}")).join("\n"));
     }
 }
 

@@ -1,18 +1,20 @@
 //! `posthouse auth proxy` and `posthouse auth certificate`: proxy authorization and client
 //! certificates.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Subcommand;
 use posthouse_api_types::{
     CertificateInput, CertificateView, ClientCertificates, ProxyInput, ProxyView, TrustedCaInput,
     TrustedCaView,
 };
 use posthouse_net::percent;
+use posthouse_remote_storage::net;
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::{Value, json};
 
-use super::{CliSession, format_utc, input_file::read_pem, output::TableColumn};
+use super::{CliSession, format_utc, input_file::read_pem, lookup::pick, output::TableColumn};
 
 const PROXIES: &[TableColumn<ProxyView>] = &[
     ("NAME", |proxy| json!(proxy.name)),
@@ -23,12 +25,12 @@ const PROXIES: &[TableColumn<ProxyView>] = &[
     ("DOMAINS", |proxy| json!(proxy.domain_names)),
 ];
 const CERTIFICATES: &[TableColumn<CertificateView>] = &[
-    ("ID", |certificate| json!(certificate.id)),
     ("LABEL", |certificate| json!(certificate.label)),
     ("SUBJECT", |certificate| json!(certificate.subject)),
     ("SHA-256", |certificate| json!(certificate.fingerprint)),
     ("REGISTERED", |certificate| json!(format_utc(certificate.registered))),
     ("EXPIRES", |certificate| json!(certificate.ends.map(format_utc))),
+    ("ID", |certificate| json!(certificate.id)),
 ];
 const CA_COLUMNS: &[TableColumn<TrustedCaView>] = &[
     ("SUBJECT", |ca| json!(ca.subject)),
@@ -98,8 +100,8 @@ pub enum ClientCertificateCommand {
     Remove {
         /// The user.
         name: String,
-        /// The id shown by `list`.
-        id: String,
+        /// The label or id that `list` shows.
+        certificate: String,
     },
     /// List the CAs that are trusted to issue client certificates for users.
     #[command(name = "cas")]
@@ -111,7 +113,7 @@ pub enum ClientCertificateCommand {
     },
     /// Stop trusting a CA.
     Distrust {
-        /// SHA-256 fingerprint of the CA certificate, or a prefix of it.
+        /// SHA-256 fingerprint of the CA certificate, a prefix of it, or the subject.
         fingerprint: String,
     },
 }
@@ -136,7 +138,7 @@ pub(super) async fn proxy(session: &CliSession, command: ProxyCommand) -> Result
         }
         ProxyCommand::Revoke { name, group } => {
             let id = session.id(kind(group), &name).await?;
-            session.delete(&format!("proxies/{id}")).await?;
+            session.delete_if_present(&format!("proxies/{id}")).await?;
             session
                 .print_success(&format!("{name} may no longer act as other users."), &Value::Null)
         }
@@ -155,14 +157,13 @@ pub(super) async fn certificate(
             session.print_rows(&list.json, &list.body, None, CERTIFICATES)
         }
         ClientCertificateCommand::Add { name, file, label } => {
-            let id = session.id("users", &name).await?;
-            let body = CertificateInput { certificate: read_pem(&file)?, label };
-            session.post(&format!("users/{id}/certificates"), &body).await?;
-            session.print_success("The client certificate was registered.", &Value::Null)
+            register(session, &name, &file, label).await
         }
-        ClientCertificateCommand::Remove { name, id: certificate } => {
-            let id = session.id("users", &name).await?;
-            let path = format!("users/{id}/certificates?certificate={certificate}");
+        ClientCertificateCommand::Remove { name, certificate } => {
+            let path = format!("users/{}/certificates", session.id("users", &name).await?);
+            let all = session.get_as::<Vec<CertificateView>>(&path).await?.body;
+            let id = pick(all, "certificate", &certificate, |one| (one.id, one.label.clone()))?.id;
+            let path = format!("{path}?certificate={id}");
             session.delete(&path).await?;
             session.print_success("The client certificate was removed.", &Value::Null)
         }
@@ -186,18 +187,41 @@ pub(super) async fn certificate(
     }
 }
 
+/// A certificate is identified by its fingerprint, so that its successor can have the same label.
+async fn register(session: &CliSession, user: &str, file: &Path, label: String) -> Result<()> {
+    let path = format!("users/{}/certificates", session.id("users", user).await?);
+    let certificate = read_pem(file)?;
+    let der = CertificateDer::from_pem_slice(certificate.as_bytes()).ok();
+    let fingerprint = der.map(|der| net::fingerprint(&der));
+    let all = session.get_as::<Vec<CertificateView>>(&path).await?.body;
+    if let Some(known) = all.iter().find(|one| fingerprint.as_ref() == Some(&one.fingerprint)) {
+        ensure!(
+            known.label == label,
+            "the certificate is already registered with the label {:?}; remove it first",
+            known.label
+        );
+        session.override_changed(false);
+    } else {
+        session.post(&path, &CertificateInput { certificate, label }).await?;
+    }
+    session.print_success("The client certificate was registered.", &Value::Null)
+}
+
 async fn authorities(session: &CliSession) -> Result<Vec<TrustedCaView>> {
     Ok(session.get_as::<ClientCertificates>("client-certificates").await?.body.authorities)
 }
 
-/// Returns the only fingerprint that starts with `text`. A prefix is accepted because tables
-/// truncate fingerprints.
+/// Returns the fingerprint of the only CA whose subject is `text` or whose fingerprint starts with
+/// it. A prefix is accepted because tables truncate fingerprints.
 fn find_fingerprint_by_prefix(authorities: &[TrustedCaView], text: &str) -> Result<String> {
     let text = text.trim_end_matches('…').to_uppercase();
-    let mut matching = authorities.iter().filter(|ca| ca.fingerprint.starts_with(&text));
+    ensure!(!text.is_empty(), "specify a fingerprint or a subject");
+    let mut matching = authorities
+        .iter()
+        .filter(|ca| ca.fingerprint.starts_with(&text) || ca.subject.to_uppercase() == text);
     match (matching.next(), matching.next()) {
         (Some(ca), None) => Ok(ca.fingerprint.clone()),
-        (None, _) => bail!("no trusted CA has this fingerprint"),
+        (None, _) => bail!("no trusted CA has this fingerprint or subject"),
         (Some(_), Some(_)) => {
             bail!("several CAs match this prefix: specify more of the fingerprint")
         }
@@ -211,13 +235,14 @@ mod tests {
     #[test]
     fn ca_is_found_by_fingerprint_prefix() {
         let all = ["AA:01", "AA:02"].map(|fingerprint| TrustedCaView {
-            subject: String::new(),
+            subject: format!("CN=Root {fingerprint}"),
             fingerprint: fingerprint.to_owned(),
             ends: 0,
         });
         assert_eq!(find_fingerprint_by_prefix(&all, "aa:01").unwrap(), "AA:01");
         assert_eq!(find_fingerprint_by_prefix(&all, "AA:0").ok(), None);
         assert_eq!(find_fingerprint_by_prefix(&all, "AA:02…").unwrap(), "AA:02");
+        assert_eq!(find_fingerprint_by_prefix(&all, "cn=root aa:02").unwrap(), "AA:02");
         assert!(find_fingerprint_by_prefix(&all, "BB").is_err());
     }
 }

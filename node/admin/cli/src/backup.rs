@@ -30,6 +30,7 @@ use super::{
     backup_target::{self, TargetSecret},
     format_utc,
     input_file::read_secret,
+    units::format_size,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into `posthouse backup`,
@@ -201,11 +202,9 @@ async fn create(
         Ok(bytes)
     });
     let bytes = done.inspect_err(|_| drop(fs::remove_file(&part)))?;
-    let text = format!(
-        "The backup was written to {} ({} MB).",
-        arguments.file.display(),
-        bytes / 1_000_000
-    );
+    let size = format_size(bytes);
+    let text = format!("The backup was written to {} ({size}).", arguments.file.display());
+    session.override_changed(true);
     session.print_success(&text, &json!({ "file": arguments.file, "bytes": bytes }))
 }
 
@@ -243,6 +242,6 @@ async fn check(arguments: &BackupFileArguments, json: bool) -> Result<()> {
     }
     let BackupTotals { mailboxes, messages, bytes } = contents;
     say!("The backup of {} from {} is intact.", start.domain, format_utc(start.at.0));
-    say!("{mailboxes} mailboxes with {messages} messages, {} MB", bytes / 1_000_000);
+    say!("{mailboxes} mailboxes with {messages} messages, {}", format_size(bytes));
     Ok(())
 }

@@ -17,7 +17,7 @@ use serde_json::json;
 use super::{
     CliSession,
     input_file::{CharsetArgument, confirm_guess, read_bytes},
-    output::TableColumn,
+    output::{NOTHING_CHANGED, TableColumn, sanitized},
     sharing::shared_with,
 };
 
@@ -165,8 +165,11 @@ async fn import(
     if needs_preview && !dry_run {
         report = session.upload_as::<CalendarImport>(&path(false), content).await?;
     }
+    if !dry_run {
+        session.override_changed(report.new + report.changed > 0);
+    }
     let note = if dry_run { "Nothing was imported. The result would be: " } else { "" };
-    session.print_success(&format!("{note}{}", describe_import(&report)), &report.json)
+    session.print_state(&format!("{note}{}", describe_import(&report)), &report.json)
 }
 
 /// Summarises the result of an import.
@@ -176,12 +179,12 @@ fn describe_import(report: &CalendarImport) -> String {
         vec![format!("{new} new, {changed} changed, {same} unchanged, {refused} rejected.")];
     lines.extend(reasons.iter().map(|reason| {
         let what = if reason.what.is_empty() { "(unnamed)" } else { &reason.what };
-        format!("  {what}: {}", reason.why)
+        sanitized(&format!("  {what}: {}", reason.why))
     }));
     if *refused > reasons.len() {
         lines.push("  …".to_owned());
     }
-    lines.extend(warnings.iter().map(|it| format!("Warning: {}: {}", it.what, it.why)));
+    lines.extend(warnings.iter().map(|it| sanitized(&format!("Warning: {}: {}", it.what, it.why))));
     if *left > 0 {
         lines.push(format!(
             "The import timed out with {left} items remaining: import the file again."
@@ -197,6 +200,10 @@ pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> 
             let path = format!("{}/publication", calendar_path(session, &which).await?);
             let input = PublicationInput { busy_only: busy_only || !details, descriptions };
             let published = session.put_as::<PublicationView>(&path, &input).await?;
+            // Standard output holds only the URL, also if it existed.
+            if !session.json && session.client.take_changed() == Some(false) {
+                eprintln!("{NOTHING_CHANGED}");
+            }
             session.print_success(published.address.as_deref().unwrap_or_default(), &published.json)
         }
         CalendarCommand::Withdraw { which } => {

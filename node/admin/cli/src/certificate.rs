@@ -12,12 +12,26 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::{
-    Pkcs12Input, SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsInput,
-    TlsKeyType, TlsView,
+    HandshakeFailureView, Pkcs12Input, SignedCertificateInput, SigningRequestInput,
+    SigningRequestView, TlsInput, TlsKeyType, TlsView,
 };
 use serde_json::{Value, json};
 
-use super::{CliSession, client::ApiResponse, input_file::read_bytes, relay};
+use super::{
+    CliSession,
+    client::ApiResponse,
+    input_file::read_bytes,
+    layout::fitted,
+    output::TableColumn,
+    relay,
+    time::{format_utc, format_with_age},
+};
+
+const FAILURES: &[TableColumn<HandshakeFailureView>] = &[
+    ("TIME", |failure| json!(format_utc(failure.at))),
+    ("CLIENT", |failure| json!(failure.address)),
+    ("PROBLEM", |failure| json!(failure.reason)),
+];
 
 #[derive(Debug, Subcommand)]
 pub enum CertificateCommand {
@@ -113,14 +127,7 @@ pub enum RequestCommand {
 
 pub(super) async fn certificate(session: &CliSession, command: CertificateCommand) -> Result<()> {
     match command {
-        CertificateCommand::Show => {
-            let mut view = session.get("tls").await?;
-            // `certificate request show` prints the request itself.
-            if let (false, Some(Value::Object(pending))) = (session.json, view.get_mut("request")) {
-                pending.remove("pem");
-            }
-            session.print_object(&view)
-        }
+        CertificateCommand::Show => show(session).await,
         CertificateCommand::Set { certificate, key, second } => {
             let mut input = TlsInput {
                 certificate: read_as_pem(&certificate)?,
@@ -160,6 +167,57 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
             Ok(())
         }
     }
+}
+
+async fn show(session: &CliSession) -> Result<()> {
+    let view = session.get_as::<TlsView>("tls").await?;
+    if session.json {
+        return session.print_object(&view.json);
+    }
+    for (label, text) in properties(&view).iter().filter(|(_, text)| !text.is_empty()) {
+        say!("{}", fitted(&format!("{label:14}"), text).join("\n"));
+    }
+    if !view.handshake_failures.is_empty() {
+        say!("\nRecent TLS handshake failures:");
+        session.print_rows(&view.json, &view.handshake_failures, None, FAILURES)?;
+    }
+    Ok(())
+}
+
+/// Returns the labels and values that describe the certificate. An empty value does not apply.
+fn properties(view: &TlsView) -> Vec<(&'static str, String)> {
+    let source = match (view.ordered, view.given) {
+        (true, _) => "ACME, renewed automatically",
+        (false, true) => "uploaded",
+        (false, false) => "built-in CA, renewed automatically",
+    };
+    let presented = view.presented.as_ref();
+    let ends = view.ends.or_else(|| presented.map(|it| it.ends));
+    let names = presented.map_or(&view.names, |it| &it.names);
+    let request = view.request.as_ref();
+    let request = request.map(|it| format!("pending for {}", it.names.join(", ")));
+    let mut all = vec![
+        ("Source", source.to_owned()),
+        ("Warning", view.warning.clone().unwrap_or_default()),
+        ("Expires", ends.map(format_with_age).unwrap_or_default()),
+        ("Names", names.join(", ")),
+        ("Not covered", view.missing.join(", ")),
+        ("Issuer", view.issuer.clone()),
+        ("Key types", view.kinds.join(", ")),
+        (if view.given { "SHA-256" } else { "CA's SHA-256" }, view.fingerprint.clone()),
+        ("Request", request.unwrap_or_default()),
+    ];
+    let acme = &view.orders;
+    if acme.agreed {
+        all.extend([
+            ("ACME CA", acme.directory.clone()),
+            ("ACME terms", acme.terms.clone()),
+            ("Not ordered", acme.left_out.join(", ")),
+            ("ACME problem", acme.problem.clone()),
+            ("Next attempt", acme.next.map(format_with_age).unwrap_or_default()),
+        ]);
+    }
+    all
 }
 
 async fn export(session: &CliSession, file: &Path, second: bool) -> Result<()> {

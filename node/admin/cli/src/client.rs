@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use anyhow::{Context, Result};
 use hyper::Method;
+use posthouse_datadir::client::ApiError;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -85,6 +86,37 @@ impl CliSession {
         path: &str,
     ) -> Result<ApiResponse<T>> {
         ApiResponse::parse(self.delete(path).await?)
+    }
+
+    /// Posts a request that only previews or tests, and so does not count as a write.
+    pub(super) async fn preview_as<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<ApiResponse<T>> {
+        let earlier = self.client.take_changed();
+        let response = self.post_as(path, body).await;
+        self.client.take_changed();
+        self.client.note_changed(earlier);
+        response
+    }
+
+    /// Replaces what the node has reported about the writes, for a command that knows their effect
+    /// better. The node counts every audited request as a change.
+    pub(super) fn override_changed(&self, changed: bool) {
+        self.client.take_changed();
+        self.client.note_changed(Some(changed));
+    }
+
+    /// Takes a right or a credential from an account. If it has none, nothing changes.
+    pub(super) async fn delete_if_present(&self, path: &str) -> Result<Value> {
+        match self.delete(path).await {
+            Err(error) if error.downcast_ref::<ApiError>().is_some_and(|it| it.status == 404) => {
+                self.client.note_changed(Some(false));
+                Ok(Value::Null)
+            }
+            result => result,
+        }
     }
 
     /// Creates an object whose secret is shown only once. If the same object exists, this prints that

@@ -3,9 +3,8 @@
 use anyhow::{Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::{ClockConfirmation, ClockView};
-use posthouse_mime::utc;
 
-use super::{CliSession, prompt};
+use super::{CliSession, format_utc, prompt};
 
 #[derive(Debug, Subcommand)]
 pub enum ClockCommand {
@@ -18,7 +17,7 @@ pub enum ClockCommand {
         #[arg(long)]
         restart_periods: bool,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
 }
@@ -28,7 +27,7 @@ pub(super) async fn clock(session: &CliSession, command: ClockCommand) -> Result
     if let ClockCommand::Confirm { restart_periods, yes } = command {
         let question = format!(
             "The clock shows {}. Data that has expired by then will be erased. Is the clock correct?",
-            format_time(view.now)
+            format_utc(view.now)
         );
         if !yes && !prompt::confirm(&question, session.json)? {
             bail!("nothing was changed");
@@ -37,14 +36,15 @@ pub(super) async fn clock(session: &CliSession, command: ClockCommand) -> Result
         view = session.post_as("clock/confirm", &confirmation).await?;
     }
     let text = format!(
-        "Expiry is {}. The clock shows {}, and the guarded time is {}.",
+        "Expiry is {}.\nClock         {}\nGuarded time  {}",
         if view.paused { "paused" } else { "active" },
-        format_time(view.now),
-        format_time(view.guarded_time)
+        format_utc(view.now),
+        format_utc(view.guarded_time)
     );
-    session.print_success(&text, &view.json)
-}
-
-fn format_time(millis: u64) -> String {
-    utc::format(millis / 1000, "%Y-%m-%d %H:%M UTC").unwrap_or_default()
+    if session.json {
+        return session.print_object(&view.json);
+    }
+    say!("{text}");
+    session.print_closing("The clock was confirmed.");
+    Ok(())
 }

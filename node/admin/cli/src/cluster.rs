@@ -3,8 +3,6 @@
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum, builder::BoolishValueParser};
 use posthouse_api_types::{ClusterOperation, InviteInput};
-use posthouse_net::percent;
-use serde_json::Value;
 
 use super::{
     CliSession, cluster_diverged, cluster_invites, cluster_operation::ConfirmOptions,
@@ -75,8 +73,8 @@ Examples:
         after_help = "Example:\n  posthouse cluster revoke 0199f2a1-7c1e-7000-8000-1f2e3d4c5b6a"
     )]
     Revoke {
-        /// The id shown by `posthouse cluster invites`.
-        id: String,
+        /// The id or host name that `posthouse cluster invites` shows.
+        invite: String,
     },
     /// Permanently remove a node. This is rejected while the node holds the only copy of any data.
     #[command(after_help = "\
@@ -198,10 +196,7 @@ pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Re
         ClusterCommand::Admit { host, yes } => {
             cluster_invites::admit(session, host.as_deref(), yes).await
         }
-        ClusterCommand::Revoke { id } => {
-            session.delete(&format!("cluster/invites/{}", percent::encode(&id))).await?;
-            session.print_success("The invite was revoked.", &Value::Null)
-        }
+        ClusterCommand::Revoke { invite } => cluster_invites::revoke(session, &invite).await,
         command => run_operation(session, command).await,
     }
 }

@@ -5,16 +5,22 @@ use clap::Subcommand;
 use posthouse_api_types::{ClusterOperation, DivergedReplica};
 use serde_json::json;
 
-use super::{CliSession, cluster_operation::ConfirmOptions, output::TableColumn, time::format_utc};
+use super::{
+    CliSession,
+    cluster_operation::{ConfirmOptions, node_name},
+    output::TableColumn,
+    time::format_utc,
+};
 
-const COLUMNS: &[TableColumn<DivergedReplica>] = &[
-    ("ID", |replica| json!(replica.id)),
-    ("NODE", |replica| json!(replica.node)),
-    ("STORE", |replica| replica.store.map_or(json!("configuration"), |store| json!(store))),
-    ("DETECTED", |replica| json!(format_utc(replica.detected))),
-    ("STATE", |replica| json!(replica.state)),
-    ("RESTORED", |replica| json!(replica.restored)),
-    ("PROBLEMS", |replica| json!(replica.problems.join("; "))),
+/// A row has the name of the node that keeps the replica.
+const COLUMNS: &[TableColumn<(DivergedReplica, String)>] = &[
+    ("ID", |(replica, _)| json!(replica.id)),
+    ("NODE", |(_, node)| json!(node)),
+    ("STORE", |(replica, _)| replica.store.map_or(json!("configuration"), |store| json!(store))),
+    ("DETECTED", |(replica, _)| json!(format_utc(replica.detected))),
+    ("STATE", |(replica, _)| json!(replica.state)),
+    ("RESTORED", |(replica, _)| json!(replica.restored)),
+    ("PROBLEMS", |(replica, _)| json!(replica.problems.join("; "))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -44,8 +50,11 @@ pub enum DivergedCommand {
 pub(super) async fn run(session: &CliSession, command: DivergedCommand) -> Result<()> {
     match command {
         DivergedCommand::List => {
-            let replicas = session.cluster_status().await?.diverged_replicas;
-            session.print_rows(&json!(replicas), &replicas, None, COLUMNS)
+            let status = session.cluster_status().await?;
+            let replicas = &status.diverged_replicas;
+            let row = |one: &DivergedReplica| (one.clone(), node_name(&status, one.node));
+            let rows: Vec<_> = replicas.iter().map(row).collect();
+            session.print_rows(&json!(replicas), &rows, None, COLUMNS)
         }
         DivergedCommand::Restore { id, confirm } => {
             let done =

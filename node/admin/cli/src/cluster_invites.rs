@@ -2,27 +2,55 @@
 
 use anyhow::{Result, bail, ensure};
 use posthouse_api_types::{
-    InviteInput, InviteView, NewInvite, NodeApprovalInput, SettingInput, SettingView, WaitingNode,
+    InviteInput, InviteState, InviteView, NewInvite, NodeApprovalInput, SettingInput, SettingView,
+    WaitingNode,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, prompt::prompt_to_continue, time::format_utc};
+use super::{
+    CliSession, cluster_operation::node_name, lookup::pick, output::TableColumn,
+    prompt::prompt_to_continue, time::format_utc,
+};
 
 const CLIENT_HOST_NAME: &str = "clients.host_name";
 
-const INVITES: &[TableColumn<InviteView>] = &[
-    ("ID", |invite| json!(invite.id)),
-    ("STATE", |invite| json!(invite.state)),
-    ("HOST", |invite| json!(invite.host)),
-    ("CREATED", |invite| json!(format_utc(invite.created))),
-    ("EXPIRES", |invite| json!(format_utc(invite.expires))),
-    ("NODE", |invite| json!(invite.node)),
-    ("WAITING", |invite| json!(invite.waiting.as_ref().map(|node| &node.host))),
+/// A row has the name of the node that has joined with the invite.
+const INVITES: &[TableColumn<(InviteView, Option<String>)>] = &[
+    ("STATE", |(invite, _)| json!(invite.state)),
+    ("HOST", |(invite, _)| json!(invite.host)),
+    ("EXPIRES", |(invite, _)| json!(format_utc(invite.expires))),
+    ("USED BY", |(_, node)| json!(node)),
+    ("WAITING", |(invite, _)| json!(invite.waiting.as_ref().map(|node| &node.host))),
+    ("ID", |(invite, _)| json!(invite.id)),
 ];
 
 pub(super) async fn list(session: &CliSession) -> Result<()> {
     let invites = session.get_as::<Vec<InviteView>>("cluster/invites").await?;
-    session.print_rows(&invites.json, &invites.body, None, INVITES)
+    if session.json {
+        return session.print_object(&invites.json);
+    }
+    let status = session.cluster_status().await?;
+    let row = |invite: &InviteView| (invite.clone(), invite.node.map(|id| node_name(&status, id)));
+    let rows: Vec<_> = invites.body.iter().map(row).collect();
+    session.print_rows(&invites.json, &rows, None, INVITES)
+}
+
+/// Revokes the invite with this id, or the open one for this host name.
+pub(super) async fn revoke(session: &CliSession, wanted: &str) -> Result<()> {
+    let invites = session.get_as::<Vec<InviteView>>("cluster/invites").await?.body;
+    let is_open = |one: &InviteView| one.state == InviteState::Open;
+    let has_open = invites.iter().any(|one| is_open(one) && one.host.eq_ignore_ascii_case(wanted));
+    let candidates = invites.into_iter().filter(|one| !has_open || is_open(one));
+    let invite = pick(candidates, "invite", wanted, |one| match one.host.as_str() {
+        "" => (one.id, one.id.to_string()),
+        host => (one.id, host.to_owned()),
+    })?;
+    if invite.state == InviteState::Revoked {
+        session.override_changed(false);
+    } else {
+        session.delete(&format!("cluster/invites/{}", invite.id)).await?;
+    }
+    session.print_success("The invite was revoked.", &Value::Null)
 }
 
 pub(super) async fn create(

@@ -74,7 +74,11 @@ impl CliSession {
             say!("Nothing was changed (--dry-run).");
             return Ok(None);
         }
+        let is_repeated = self.is_in_effect(&operation).await?;
         let outcome = self.submit_operation(&operation, false).await?;
+        if is_repeated {
+            self.override_changed(false);
+        }
         if let Some(invite) = &outcome.invite
             && !self.json
         {
@@ -89,7 +93,26 @@ impl CliSession {
         dry_run: bool,
     ) -> Result<ClusterOutcome> {
         let input = ClusterOperationInput { order: operation.clone(), dry_run };
-        Ok(self.post_as("cluster/orders", &input).await?.body)
+        let path = "cluster/orders";
+        match dry_run {
+            true => Ok(self.preview_as(path, &input).await?.body),
+            false => Ok(self.post_as(path, &input).await?.body),
+        }
+    }
+
+    /// Returns whether an operation declares what is already so.
+    async fn is_in_effect(&self, operation: &ClusterOperation) -> Result<bool> {
+        Ok(match operation {
+            ClusterOperation::SetSite { node, site } => {
+                let nodes = self.cluster_status().await?.nodes;
+                nodes.iter().any(|one| one.id == *node && one.site == *site)
+            }
+            ClusterOperation::SetBranch { site, independent } => {
+                let stores = self.cluster_status().await?.stores;
+                stores.iter().any(|one| one.site == *site && one.independent == *independent)
+            }
+            _ => false,
+        })
     }
 
     /// Fetches the cluster status.
@@ -104,6 +127,12 @@ impl CliSession {
         }
         find_node(&self.cluster_status().await?, name)
     }
+}
+
+/// Returns the host name of a node, or its number if it is no longer known.
+pub(super) fn node_name(status: &ClusterStatus, id: u64) -> String {
+    let node = status.nodes.iter().find(|node| node.id == id);
+    node.map_or_else(|| id.to_string(), |node| node.host.clone())
 }
 
 fn find_node(status: &ClusterStatus, name: &str) -> Result<u64> {

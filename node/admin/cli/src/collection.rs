@@ -18,12 +18,12 @@ use super::{
 };
 
 const COLUMNS: &[TableColumn<CollectionAccountView>] = &[
-    ("ID", |account| json!(account.id)),
     ("SERVER", |account| json!(account.settings.host)),
     ("USER", |account| json!(account.settings.user)),
     ("DELIVER TO", |account| json!(account.settings.deliver_to)),
     ("ENABLED", |account| json!(!account.settings.disabled)),
     ("LAST RESULT", |account| json!(account.last_result.as_ref().map(summary))),
+    ("ID", |account| json!(account.id)),
 ];
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -213,12 +213,13 @@ async fn run(session: &CliSession, name: &AccountName) -> Result<()> {
     let run = session.post_as::<CollectionRun>(&path, &json!({})).await?;
     let Some(result) = &run.result else {
         let text = "A run is in progress. posthouse collection show reports its result.";
-        return session.print_success(text, &run.json);
+        return session.print_state(text, &run.json);
     };
+    session.override_changed(result.collected > 0 || result.deleted > 0);
     let skipped = result.skipped_messages.iter();
     let skipped = skipped.map(|it| sanitized(&format!("Skipped {}: {}", it.message, it.reason)));
     let lines: Vec<String> = [counts(result)].into_iter().chain(skipped).collect();
-    session.print_success(&lines.join("\n"), &run.json)?;
+    session.print_state(&lines.join("\n"), &run.json)?;
     ensure!(result.error.is_empty(), "the run failed: {}", sanitized(&result.error));
     Ok(())
 }

@@ -13,13 +13,13 @@ use super::{
 };
 
 const COLUMNS: &[TableColumn<ConnectionView>] = &[
-    ("ID", |view| json!(view.id)),
     ("PROTOCOL", |view| json!(view.protocol)),
     ("USER", |view| json!(view.user_name)),
     ("CLIENT", |view| json!(view.address)),
     ("TLS", |view| json!(view.tls)),
     ("SINCE", |view| json!(view.since.map(format_utc))),
     ("NODE", |view| json!(view.node.as_deref().unwrap_or("all"))),
+    ("ID", |view| json!(view.id)),
 ];
 
 #[derive(Debug, Subcommand)]

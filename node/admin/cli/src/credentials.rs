@@ -1,14 +1,45 @@
 //! `posthouse auth …`: app passwords, two-factor authentication, lockouts and access rules.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{
-    AccessRuleInput, AccessRuleView, AppPasswordInput, CredentialsView, NewAppPassword, UnlockInput,
+    AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
+    NewAppPassword, UnlockInput,
 };
 use serde_json::{Value, json};
-use uuid::Uuid;
 
-use super::{CliSession, accounts::set_fields, output::sanitized};
+use super::{
+    CliSession,
+    accounts::set_fields,
+    format_utc,
+    lookup::pick,
+    output::{TableColumn, sanitized},
+};
+
+const APP_PASSWORDS: &[TableColumn<AppPasswordView>] = &[
+    ("NAME", |one| json!(one.name)),
+    ("SERVICES", |one| list_or(&one.services, "all but http")),
+    ("CREATED", |one| json!(format_utc(one.created))),
+    ("LAST USED", |one| json!(one.last_used.map(format_utc))),
+    ("FROM", |one| json!(one.last_address)),
+    ("ID", |one| json!(one.id)),
+];
+
+const ACCESS_RULES: &[TableColumn<AccessRuleView>] = &[
+    ("NAME", |rule| json!(rule.name)),
+    ("ENABLED", |rule| json!(!rule.disabled)),
+    ("USERS", |rule| match (&rule.group_name, rule.group) {
+        (Some(name), _) => json!(name),
+        (None, Some(_)) => json!("(removed group)"),
+        (None, None) => json!("all"),
+    }),
+    ("SERVICES", |rule| list_or(&rule.services, "all")),
+    ("NETWORKS", |rule| list_or(&rule.networks, "none")),
+];
+
+fn list_or(items: &[String], if_empty: &str) -> Value {
+    if items.is_empty() { json!(if_empty) } else { json!(items) }
+}
 
 #[derive(Debug, Subcommand)]
 pub enum CredentialCommand {
@@ -119,7 +150,7 @@ pub enum AccessCommand {
     Set {
         /// Name or id of the rule.
         name: String,
-        /// Fields as `name=value`, named as in the output of `list`. A value that is valid JSON is
+        /// Fields as `name=value`, named as in the output of `list --json`. A value that is valid JSON is
         /// parsed as JSON.
         #[arg(required = true)]
         fields: Vec<String>,
@@ -131,22 +162,9 @@ pub enum AccessCommand {
     },
 }
 
-/// Returns the only item that has this name or id. `key` selects the id and the name of an item.
-fn find_named<T>(items: Vec<T>, name: &str, key: fn(&T) -> (Uuid, &str)) -> Result<T> {
-    let mut found = items.into_iter().filter(|item| {
-        let (id, own_name) = key(item);
-        own_name == name || id.to_string() == name
-    });
-    match (found.next(), found.next()) {
-        (Some(item), None) => Ok(item),
-        (None, _) => bail!("{name:?} was not found"),
-        (Some(_), Some(_)) => bail!("several entries are named {name:?}; specify the id"),
-    }
-}
-
 async fn find_rule(session: &CliSession, name: &str) -> Result<AccessRuleView> {
     let rules = session.get_as::<Vec<AccessRuleView>>("access-rules").await?.body;
-    find_named(rules, name, |rule| (rule.id, &rule.name))
+    pick(rules, "access rule", name, |rule| (rule.id, rule.name.clone()))
 }
 
 async fn credentials_of(session: &CliSession, user_id: &str) -> Result<CredentialsView> {
@@ -178,13 +196,14 @@ async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Resu
         AppPasswordCommand::List { user } => {
             let id = session.id("users", &user).await?;
             let all = credentials_of(session, &id).await?;
-            session.print_object(&json!(all.app_passwords))
+            session.print_rows(&json!(all.app_passwords), &all.app_passwords, None, APP_PASSWORDS)
         }
         AppPasswordCommand::Add { user, name, services } => {
             let id = session.id("users", &user).await?;
             let body = AppPasswordInput { name, services };
             let path = format!("users/{id}/app-passwords");
-            let created = session.post_as::<NewAppPassword>(&path, &body).await?;
+            let created = session.add_with_secret::<NewAppPassword>(&path, &body).await?;
+            let Some(created) = created else { return Ok(()) };
             let password = sanitized(&created.password);
             session.print_success(
                 &format!("{password}\nThis app password is shown only once."),
@@ -194,7 +213,9 @@ async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Resu
         AppPasswordCommand::Revoke { user, name } => {
             let id = session.id("users", &user).await?;
             let all = credentials_of(session, &id).await?;
-            let credential = find_named(all.app_passwords, &name, |one| (one.id, &one.name))?.id;
+            let credential =
+                pick(all.app_passwords, "app password", &name, |one| (one.id, one.name.clone()))?
+                    .id;
             session.delete(&format!("users/{id}/app-passwords/{credential}")).await?;
             session.print_success(&format!("The app password {name} was revoked."), &Value::Null)
         }
@@ -207,11 +228,17 @@ async fn totp(session: &CliSession, command: TotpCommand) -> Result<()> {
             let id = session.id("users", &user).await?;
             let all = credentials_of(session, &id).await?;
             let state = json!({"totp": all.totp, "recovery_codes": all.recovery_codes});
-            session.print_object(&state)
+            let text = match all.totp {
+                true => format!("{user} uses an authenticator app."),
+                false => format!("{user} has no authenticator app."),
+            };
+            let (passkeys, codes) = (all.passkeys.len(), all.recovery_codes);
+            let text = format!("{text}\nPasskeys: {passkeys}\nUnused recovery codes: {codes}");
+            session.print_success(&text, &state)
         }
         TotpCommand::Off { user } => {
             let id = session.id("users", &user).await?;
-            session.delete(&format!("users/{id}/totp")).await?;
+            session.delete_if_present(&format!("users/{id}/totp")).await?;
             session.print_success(
                 &format!("Two-factor authentication was disabled for {user}."),
                 &Value::Null,
@@ -222,7 +249,10 @@ async fn totp(session: &CliSession, command: TotpCommand) -> Result<()> {
 
 async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
     match command {
-        AccessCommand::List => session.print_object(&session.get("access-rules").await?),
+        AccessCommand::List => {
+            let rules = session.get_as::<Vec<AccessRuleView>>("access-rules").await?;
+            session.print_rows(&rules.json, &rules.body, None, ACCESS_RULES)
+        }
         AccessCommand::Add { name, services, group, networks } => {
             let group = session.optional_uuid("groups", group.as_deref()).await?;
             let body = AccessRuleInput { name, services, group, networks, disabled: false };
@@ -233,6 +263,7 @@ async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
             let rule = find_rule(session, &name).await?;
             let (path, mut rule) = (format!("access-rules/{}", rule.id), json!(rule));
             set_fields(&mut rule, &fields)?;
+            session.resolve_field(&mut rule, "/group", "groups").await?;
             session.client.use_list_version(&path);
             let created = session.put(&path, &rule).await?;
             session.print_success("The access rule was changed on all nodes.", &created)

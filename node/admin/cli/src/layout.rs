@@ -1,7 +1,7 @@
 //! Fits text into the lines of a terminal. Control characters are replaced, so the text may be
 //! untrusted.
 
-use std::mem::take;
+use std::{io::IsTerminal, mem::take};
 
 use crate::output::sanitized;
 
@@ -71,9 +71,36 @@ pub(crate) fn hanging(prefix: &str, text: &str) -> Vec<String> {
     labelled(prefix, margin, wrap(text, COLUMNS.saturating_sub(margin)))
 }
 
+/// Like [`hanging`], but only on a terminal, and only for prose. Anything else stays on one line, so
+/// that it can be searched for and copied.
+pub(crate) fn fitted(prefix: &str, text: &str) -> Vec<String> {
+    if std::io::stdout().is_terminal() && needs_wrapping(width(prefix), text) {
+        return hanging(prefix, text);
+    }
+    vec![format!("{prefix}{}", sanitized(text))]
+}
+
+/// Distinguished names and filters contain spaces too, and are recognised by their `=`.
+fn needs_wrapping(margin: usize, text: &str) -> bool {
+    let fits = |text: &str| margin + width(text) <= COLUMNS;
+    !fits(text) && !text.contains('=') && text.split_whitespace().all(fits)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_long_prose_is_wrapped() {
+        for (text, expected) in [
+            ("some words ".repeat(8), true),
+            ("some  words".to_owned(), false),
+            (format!("see https://example.test/{}", "x".repeat(60)), false),
+            ("OU=Sales Team,".repeat(8), false),
+        ] {
+            assert_eq!(needs_wrapping(10, &text), expected, "{text}");
+        }
+    }
 
     #[test]
     fn text_is_wrapped_escaped_and_cut() {

@@ -2,8 +2,9 @@
 
 use anyhow::Result;
 use serde_json::Value;
+use uuid::Uuid;
 
-use super::{CliSession, time::format_utc};
+use super::{CliSession, layout::fitted, time::format_utc, units::format_value};
 
 /// A table column: its heading and a function that selects its value, such as
 /// `|user| json!(user.name)`.
@@ -14,6 +15,9 @@ pub(super) const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// The maximum width of a cell in characters. Longer values are truncated.
 const MAX_CELL_WIDTH: usize = 60;
+
+/// The fields that identify an object, which precede the others.
+const LEADING_FIELDS: &[&str] = &["name", "display_name", "mail"];
 
 /// The names that the API uses for times in milliseconds since the Unix epoch.
 const TIME_FIELDS: &[&str] = &[
@@ -52,7 +56,7 @@ const MIN_TIMESTAMP: u64 = 100_000_000_000;
 
 impl CliSession {
     /// Prints `rows` as a table or, with `--json`, the `response` that they came from. `total` is
-    /// the length of the whole list if the rows are one page of it.
+    /// the length of the whole list if the rows are one page of it. Empty columns are omitted.
     pub(super) fn print_rows<T>(
         &self,
         response: &Value,
@@ -70,7 +74,9 @@ impl CliSession {
         let headings = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
         let cells =
             |row| columns.iter().map(|(heading, select)| cell(heading, &select(row))).collect();
-        print_table(&std::iter::once(headings).chain(rows.iter().map(cells)).collect::<Vec<_>>());
+        let all: Vec<Vec<String>> =
+            std::iter::once(headings).chain(rows.iter().map(cells)).collect();
+        print_table(&without_empty_columns(&all));
         if let Some(total) = total.filter(|total| *total > rows.len()) {
             say!("({} of {total})", rows.len());
         }
@@ -82,7 +88,11 @@ impl CliSession {
         if self.json {
             return self.print_result(value);
         }
-        for line in field_lines(value, 0) {
+        let lines = field_lines(value, 0);
+        if lines.is_empty() {
+            say!("Nothing is configured.");
+        }
+        for line in lines {
             say!("{line}");
         }
         if self.client.take_changed() == Some(false) {
@@ -113,6 +123,14 @@ impl CliSession {
                 self.client.note_changed(changed);
                 self.print_success(text, value)
             }
+        }
+    }
+
+    /// Follows the text of a resulting state with `text`, or with the note that the writes have
+    /// changed nothing. It prints nothing if there were none, or with `--json`.
+    pub(super) fn print_closing(&self, text: &str) {
+        if let Some(changed) = self.client.take_changed().filter(|_| !self.json) {
+            say!("{}", if changed { text } else { NOTHING_CHANGED });
         }
     }
 
@@ -147,6 +165,13 @@ fn print_table(rows: &[Vec<String>]) {
     }
 }
 
+/// Removes the columns that have nothing below their heading.
+fn without_empty_columns(rows: &[Vec<String>]) -> Vec<Vec<String>> {
+    let is_used = |column: &usize| rows.iter().skip(1).any(|row| !row[*column].is_empty());
+    let used: Vec<usize> = (0..rows.first().map_or(0, Vec::len)).filter(is_used).collect();
+    rows.iter().map(|row| used.iter().map(|column| row[*column].clone()).collect()).collect()
+}
+
 /// Renders a table in which each column is as wide as its widest cell. The first row is the
 /// heading.
 pub(super) fn table(rows: &[Vec<String>]) -> Vec<String> {
@@ -163,7 +188,8 @@ pub(super) fn table(rows: &[Vec<String>]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
-/// Renders an object, or a list of objects, with one field per line. Empty fields are omitted.
+/// Renders an object, or a list of objects, with one field per line. Empty fields are omitted, and so
+/// are IDs whose names another field has.
 pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
     let margin = " ".repeat(indent);
     let fields = match value {
@@ -176,30 +202,54 @@ pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
         }
         _ => return vec![format!("{margin}{}", text(value))],
     };
+    let mut fields: Vec<(&String, &Value)> = fields.iter().collect();
+    fields.sort_by_key(|(name, _)| {
+        LEADING_FIELDS.iter().position(|first| *first == name.as_str()).unwrap_or(usize::MAX)
+    });
     let mut lines = Vec::new();
     for (name, field) in fields {
         match field {
+            _ if has_names(value, name) => {}
             Value::Null => {}
             Value::String(text) if text.is_empty() => {}
             Value::String(text) if text.contains('\n') => {
                 lines.push(format!("{margin}{name}:"));
                 lines.extend(block_lines(text, indent + 2));
             }
+            Value::String(text) => lines.extend(fitted(&format!("{margin}{name}: "), text)),
             Value::Array(items) if items.is_empty() => {}
             Value::Array(items) if items.iter().all(|item| !item.is_object()) => {
                 lines.push(format!("{margin}{name}: {}", text(field)));
             }
             Value::Array(_) | Value::Object(_) => {
-                lines.push(format!("{margin}{name}:"));
-                lines.extend(field_lines(field, indent + 2));
+                let inner = field_lines(field, indent + 2);
+                if inner.iter().any(|line| !line.is_empty()) {
+                    lines.push(format!("{margin}{name}:"));
+                    lines.extend(inner);
+                }
             }
             _ => {
-                let shown = timestamp(name, field).map_or_else(|| text(field), format_utc);
+                let shown = timestamp(name, field).map(format_utc);
+                let shown =
+                    shown.or_else(|| format_value(name, field)).unwrap_or_else(|| text(field));
                 lines.push(format!("{margin}{name}: {shown}"));
             }
         }
     }
     lines
+}
+
+/// Returns whether a field has IDs that another one names, as `domain_name` does for `domain`, and
+/// `manager_names` for `managers`.
+fn has_names(object: &Value, field: &str) -> bool {
+    let is_id = |value: &Value| value.as_str().is_some_and(|text| Uuid::parse_str(text).is_ok());
+    match &object[field] {
+        Value::Array(ids) => {
+            let names = &object[format!("{}_names", field.trim_end_matches('s'))];
+            ids.iter().all(is_id) && names.as_array().is_some_and(|all| all.len() == ids.len())
+        }
+        id => is_id(id) && !text(&object[format!("{field}_name")]).is_empty(),
+    }
 }
 
 /// Renders text of several lines. It is indented so that it cannot pass for other fields, except
@@ -248,10 +298,11 @@ pub(super) fn sanitized(text: &str) -> String {
     text.chars().map(sanitize_char).collect()
 }
 
-/// Replaces a control character with U+FFFD, so that untrusted text cannot send escape codes to the
-/// terminal.
+/// Replaces a control character with U+FFFD, so that untrusted text can neither send escape codes to
+/// the terminal nor reverse the text that follows it.
 pub fn sanitize_char(character: char) -> char {
-    if character.is_control() { '\u{fffd}' } else { character }
+    let sets_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    if character.is_control() || sets_direction { '\u{fffd}' } else { character }
 }
 
 #[cfg(test)]
@@ -278,6 +329,34 @@ mod tests {
     #[test]
     fn terminal_escape_codes_are_replaced() {
         assert_eq!(text(&Value::from("a\u{1b}[2Jb")), "a\u{fffd}[2Jb");
+        assert_eq!(sanitized("a\u{202e}b\u{2067}"), "a\u{fffd}b\u{fffd}");
+    }
+
+    #[test]
+    fn object_begins_with_its_name_and_omits_what_says_nothing() {
+        let id = Uuid::from_u128(1);
+        let object = json!({
+            "bookers": [id], "domain": id, "domain_name": "a.test", "mail": "r@a.test",
+            "manager_names": ["anna"], "managers": [id], "name": "r", "person": { "phone": "" },
+            "window_days": 180,
+        });
+        let bookers = format!("bookers: {id}");
+        let expected = [
+            "name: r",
+            "mail: r@a.test",
+            bookers.as_str(),
+            "domain_name: a.test",
+            "manager_names: anna",
+            "window_days: 180 days",
+        ];
+        assert_eq!(field_lines(&object, 0), expected);
+    }
+
+    #[test]
+    fn column_is_omitted_only_if_it_is_empty_in_every_row() {
+        let rows = [["A", "B", "C"], ["1", "", ""], ["2", "", "x"]];
+        let rows = rows.map(|row| row.map(str::to_owned).to_vec());
+        assert_eq!(table(&without_empty_columns(&rows)), ["A  C", "1", "2  x"]);
     }
 
     #[test]
@@ -309,7 +388,7 @@ mod tests {
     #[test]
     fn counts_and_sizes_are_not_formatted_as_times() {
         let object = json!({ "changed": 3, "quota_bytes": 1_700_000_000_000_u64 });
-        assert_eq!(field_lines(&object, 0), ["changed: 3", "quota_bytes: 1700000000000"]);
+        assert_eq!(field_lines(&object, 0), ["changed: 3", "quota_bytes: 1.5 TiB"]);
     }
 
     #[test]

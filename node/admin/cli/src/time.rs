@@ -22,10 +22,19 @@ pub(crate) fn parse_instant(text: &str) -> Result<Timestamp, &'static str> {
     at.ok_or("expected a time such as 2026-05-04T14:30 or 2026-05-04T14:30+02:00")
 }
 
+/// Returns the time of this machine in milliseconds since the Unix epoch.
+pub(crate) fn now() -> u64 {
+    u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0)
+}
+
+/// Formats a time, followed by its distance from now.
+pub(crate) fn format_with_age(at: u64) -> String {
+    format!("{} ({})", format_utc(at), format_age(at, now()))
+}
+
 /// Returns the time `days` times 24 hours ago, in milliseconds since the Unix epoch.
 pub(crate) fn days_ago(days: u16) -> u64 {
-    let now = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0);
-    now.saturating_sub(u64::from(days) * 24 * 3_600_000)
+    now().saturating_sub(u64::from(days) * 24 * 3_600_000)
 }
 
 /// Parses the expiry of an account to milliseconds since the Unix epoch, or 0 for none. An account

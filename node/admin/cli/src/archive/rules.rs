@@ -66,9 +66,9 @@ async fn set_scope(
     directions: BTreeSet<Direction>,
 ) -> Result<()> {
     let domain = domain.as_deref().map(name::canonical);
-    update(session, |rules| {
-        rules.scopes.retain(|scope| scope.domain != domain);
-        rules.scopes.push(ArchiveScope { domain, directions });
+    update(session, |rules| match rules.scopes.iter().position(|scope| scope.domain == domain) {
+        Some(index) => rules.scopes[index].directions = directions,
+        None => rules.scopes.push(ArchiveScope { domain, directions }),
     })
     .await
 }
@@ -100,6 +100,8 @@ pub(super) async fn set_retention(
             && old.address.as_deref().map(name::canonical) == new.address
             && old.direction == new.direction
     };
+    // The rule keeps its place, because another order would count as a change.
+    let place = rules.retention.iter_mut().position(is_same).unwrap_or(rules.retention.len());
     let replaced: Vec<_> = rules.retention.extract_if(.., is_same).map(|old| old.days).collect();
     let may_shorten = match period {
         // The removed rule may have overridden a shorter one.
@@ -109,7 +111,7 @@ pub(super) async fn set_retention(
         }),
     };
     if period != "none" {
-        rules.retention.push(new);
+        rules.retention.insert(place, new);
     }
     if may_shorten && !yes {
         confirm_shorter_period(session, &rules).await?;
@@ -150,8 +152,10 @@ fn print(session: &CliSession, rules: &ApiResponse<ArchiveRules>) -> Result<()> 
     }
     if rules.retention.is_empty() {
         say!("\nArchived mail is retained forever.");
-        return Ok(());
+    } else {
+        say!("");
+        session.print_rows(&rules.json, &rules.retention, None, RETENTION)?;
     }
-    say!("");
-    session.print_rows(&rules.json, &rules.retention, None, RETENTION)
+    session.print_closing("The rules were saved.");
+    Ok(())
 }

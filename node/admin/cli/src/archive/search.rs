@@ -14,7 +14,7 @@ use posthouse_net::percent;
 use serde_json::json;
 
 use super::{DIRECTIONS, DateRange, verify};
-use crate::{CliSession, format_utc, output::TableColumn};
+use crate::{CliSession, format_utc, output::TableColumn, units::format_size};
 
 const RESULT_COLUMNS: &[TableColumn<ArchivedMessage>] = &[
     ("ID", |message| json!(message.id)),
@@ -172,12 +172,12 @@ async fn download_to_file(session: &CliSession, path: &str, file: &Path) -> Resu
     let opened =
         fs::OpenOptions::new().mode(0o600).write(true).create(true).truncate(true).open(&part);
     let mut out = opened.with_context(|| format!("cannot write {}", file.display()))?;
-    let (mut bytes, show_progress) = (0, !session.json && std::io::stderr().is_terminal());
+    let (mut bytes, show_progress) = (0_u64, !session.json && std::io::stderr().is_terminal());
     let write_chunk = |chunk: &[u8]| {
-        let before = bytes / 1_000_000;
-        bytes += chunk.len();
-        if show_progress && bytes / 1_000_000 > before {
-            eprint!("{} MB\r", bytes / 1_000_000);
+        let before = bytes >> 20;
+        bytes += chunk.len() as u64;
+        if show_progress && (bytes >> 20) > before {
+            eprint!("{:12}\r", format_size(bytes));
         }
         out.write_all(chunk)
     };

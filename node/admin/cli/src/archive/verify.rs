@@ -105,7 +105,7 @@ pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Res
             let VolumeResult { messages, erased, problems, .. } = &result;
             say!("{month} {id}: {messages} messages read, {erased} purged by retention");
             for problem in problems {
-                say!("  {problem}");
+                say!("  {}", sanitized(problem));
             }
         }
         results.push(result);

@@ -1,7 +1,7 @@
 //! `posthouse backup browse` and `posthouse backup restore-items`: restores parts of a restore
 //! point into the running cluster.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use posthouse_backup::{
     api::SavedFolders,
@@ -24,21 +24,21 @@ use super::{
 };
 use crate::{
     CliSession, client::ApiResponse, format_utc, output::TableColumn, output::sanitized,
-    prompt::confirm,
+    prompt::confirm, units::format_size,
 };
 
 const MAILBOXES: &[TableColumn<SavedMailboxView>] = &[
     ("MAILBOX", |mailbox| json!(mailbox.address)),
     ("NAME", |mailbox| json!(mailbox.name)),
     ("ITEMS", |mailbox| json!(mailbox.messages)),
-    ("BYTES", |mailbox| json!(mailbox.bytes)),
+    ("SIZE", |mailbox| json!(format_size(mailbox.bytes))),
     ("REMOVED", |mailbox| json!(mailbox.removed)),
 ];
 const FOLDERS: &[TableColumn<SavedFolderView>] = &[
     ("FOLDER", |folder| json!(folder.name)),
     ("KIND", |folder| json!(folder.kind)),
     ("ITEMS", |folder| json!(folder.items)),
-    ("BYTES", |folder| json!(folder.bytes)),
+    ("SIZE", |folder| json!(format_size(folder.bytes))),
 ];
 const ITEMS: &[TableColumn<SavedItemHit>] = &[
     ("FOLDER", |hit| json!(hit.folder)),
@@ -81,7 +81,7 @@ pub enum GranularRestoreCommand {
         /// Name or id, as listed by `posthouse backup deleted-groups`.
         name: String,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
         #[command(flatten)]
         from: RestorePointSelector,
@@ -139,7 +139,7 @@ pub struct RestoreArguments {
     #[arg(long, conflicts_with = "yes")]
     preview: bool,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
     #[command(flatten)]
     from: RestorePointSelector,
@@ -296,7 +296,7 @@ async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Res
     if let Some(to) = &arguments.to {
         request.to = Some(session.id("users", to).await?.parse()?);
     }
-    let id = session.post_as::<RestoreView>("restores", &request).await?.id;
+    let id = session.preview_as::<RestoreView>("restores", &request).await?.id;
     let restore = wait_until_idle(session, id).await?;
     if restore.state != RestoreState::Ready {
         return print_result(session, &restore);
@@ -310,8 +310,9 @@ async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Res
              restore."
         );
     }
-    if arguments.preview || !(arguments.yes || confirm("Start the restore?", session.json)?) {
+    if arguments.preview {
         return Ok(());
     }
+    ensure!(arguments.yes || confirm("Start the restore?", session.json)?, "nothing was restored");
     start(session, id).await
 }

@@ -19,9 +19,12 @@ use crate::{
     CliSession,
     backup_target::{self, TargetSecret},
     format_utc,
+    layout::fitted,
+    lookup::pick,
     output::sanitized,
     prompt::{at_least, confirm_erasure},
-    units,
+    time::format_with_age,
+    units::{self, format_size},
 };
 
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -55,7 +58,7 @@ pub enum PlanCommand {
         #[arg(long)]
         new_passphrase: bool,
         /// Do not ask if a shorter retention deletes restore points.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Remove a backup job. Its backups remain at the destination.
@@ -159,12 +162,14 @@ impl PlanSettings {
     }
 }
 
-/// Returns the plan with this name or, if no name is given, the only plan.
+/// Returns the plan with this name or id or, if none is given, the only plan.
 pub(crate) async fn find(session: &CliSession, name: Option<&str>) -> Result<PlanView> {
     let mut all = session.get_as::<BackupPlans>("backup-plans").await?.body.items;
     ensure!(!all.is_empty(), "no backup job exists: create one with `posthouse backup plan add`");
+    if let Some(wanted) = name {
+        return pick(all, "backup job", wanted, |plan| (plan.id, plan.name.clone()));
+    }
     let names = all.iter().map(|plan| plan.name.clone()).collect::<Vec<_>>().join(", ");
-    all.retain(|plan| name.is_none_or(|name| plan.name.eq_ignore_ascii_case(name)));
     all.pop()
         .filter(|_| all.is_empty())
         .with_context(|| format!("specify one of these backup jobs: {names}"))
@@ -184,11 +189,14 @@ fn print_plan(plan: &PlanView) {
         plan.timetable.time,
         plan.zone
     );
-    say!("  next run: {}", plan.next.map_or("paused".to_owned(), |next| format_utc(next.0)));
-    say!(
-        "  last successful backup: {}",
-        plan.last_good.as_ref().map_or("none".to_owned(), describe_point)
-    );
+    say!("  next run: {}", plan.next.map_or("paused".to_owned(), |next| format_with_age(next.0)));
+    match &plan.last_good {
+        Some(point) => {
+            say!("  last successful backup: {}", format_with_age(point.at.0));
+            say!("    {}", describe_contents(point));
+        }
+        None => say!("  last successful backup: none"),
+    }
     if let Some(progress) = &plan.progress {
         say!("  running: {}, {} of {} mailboxes", progress.step, progress.done, progress.mailboxes);
     }
@@ -196,18 +204,19 @@ fn print_plan(plan: &PlanView) {
         say!("  time left: about {} min", seconds.div_ceil(60).max(1));
     }
     for problem in &plan.alerts {
-        print_sanitized(&format!("  ! {}. {}", problem.message, problem.remedy));
+        let text = format!("{}. {}", problem.message, problem.remedy);
+        say!("{}", fitted("  ! ", &text).join("\n"));
     }
 }
 
 fn describe_point(point: &RestorePointInfo) -> String {
-    let RestorePointInfo { at, mailboxes, messages, bytes, complete, .. } = point;
+    format!("{}, {}", format_utc(point.at.0), describe_contents(point))
+}
+
+fn describe_contents(point: &RestorePointInfo) -> String {
+    let RestorePointInfo { mailboxes, messages, bytes, complete, .. } = point;
     let lack = if *complete { "" } else { ", incomplete" };
-    format!(
-        "{}, {mailboxes} mailboxes with {messages} messages, {} MB{lack}",
-        format_utc(at.0),
-        bytes / 1_000_000
-    )
+    format!("{mailboxes} mailboxes with {messages} messages, {}{lack}", format_size(*bytes))
 }
 
 /// Asks if the new retention of a plan may delete restore points.
@@ -277,6 +286,7 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
         return session.print_object(&plan.json);
     }
     print_plan(&plan);
+    session.print_closing("The backup job was saved.");
     Ok(())
 }
 
@@ -329,17 +339,19 @@ pub(super) async fn wait_for_job(
             plan.progress.as_ref().filter(|_| !session.json && plan.progress != last_progress)
         {
             say!(
-                "… {}: {} of {} mailboxes, {} MB",
+                "… {}: {} of {} mailboxes, {}",
                 now.step,
                 now.done,
                 now.mailboxes,
-                now.bytes / 1_000_000
+                format_size(now.bytes)
             );
             last_progress = plan.progress.clone();
         }
     }
     let is_new = (&plan.last, &plan.restore_test) != (&before.last, &before.restore_test);
     ensure!(is_new, "the run was cancelled because the backup job was paused");
+    // The request changes nothing if the same run was already pending.
+    session.override_changed(true);
     Ok(plan)
 }
 
@@ -360,8 +372,8 @@ fn print_backup_report(session: &CliSession, run: &BackupReport) -> Result<()> {
         session.print_object(&serde_json::to_value(run)?)?;
     } else if let Some(point) = &run.point {
         say!("Restore point {}: {}", point.id, describe_point(point));
-        let [read, sent, stored] = [run.read, run.sent, run.stored].map(|bytes| bytes / 1_000_000);
-        say!("{read} MB were read and {sent} MB sent; all restore points use {stored} MB.");
+        let [read, sent, stored] = [run.read, run.sent, run.stored].map(format_size);
+        say!("{read} were read and {sent} sent; all restore points use {stored}.");
         run.damaged
             .iter()
             .for_each(|file| print_sanitized(&format!("was missing or damaged: {file}")));

@@ -25,7 +25,7 @@ pub struct TakeoverArguments {
     #[arg(long)]
     dry_run: bool,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
     /// Take over although the address of an original node accepts connections.
     #[arg(long)]
@@ -65,7 +65,8 @@ fn print_steps(steps: &[TakeoverStep]) {
 pub(super) async fn take_over(session: &CliSession, arguments: TakeoverArguments) -> Result<()> {
     let preview = session.get_as::<Takeover>("takeover").await?;
     let Some(backup) = preview.backup else {
-        return session.print_success("This cluster is not on standby.", &preview.json);
+        session.client.note_changed((!arguments.dry_run).then_some(false));
+        return session.print_state("This cluster is not on standby.", &preview.json);
     };
     if !session.json && (arguments.dry_run || !arguments.yes) {
         say!("This cluster was restored from the backup of {}.", format_utc(backup));
@@ -80,6 +81,7 @@ pub(super) async fn take_over(session: &CliSession, arguments: TakeoverArguments
     ensure!(arguments.yes || prompt_to_continue(session.json)?, "nothing was changed");
     let input = TakeoverInput { force: arguments.force };
     let result = session.post_as::<Takeover>("takeover", &input).await?;
+    session.override_changed(true);
     session.print_success("This cluster has taken over.", &result.json)?;
     if !session.json {
         print_steps(&result.steps);

@@ -15,7 +15,10 @@ use posthouse_net::percent;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::{CliSession, client::ApiResponse, format_utc, output::TableColumn, output::sanitized};
+use crate::{
+    CliSession, client::ApiResponse, format_utc, output::TableColumn, output::sanitized,
+    units::format_size,
+};
 
 const FOLDER_COLUMNS: &[TableColumn<PreviewLine>] = &[
     ("MAILBOX", |line| json!(line.address)),
@@ -31,10 +34,10 @@ const CHANGES: &[TableColumn<RestoreChangeView>] = &[
     ("SUBJECT", |change| json!(change.item.subject)),
 ];
 const RESTORES: &[TableColumn<RestoreView>] = &[
-    ("ID", |restore| json!(restore.id)),
     ("REQUESTED", |restore| json!(format_utc(restore.asked.0))),
     ("STATE", |restore| json!(restore.state)),
     ("SCOPE", |restore| json!(restore.what)),
+    ("ID", |restore| json!(restore.id)),
 ];
 
 /// Commands for restore jobs.
@@ -74,8 +77,12 @@ pub(super) async fn command(session: &CliSession, command: RestoreJobCommand) ->
         RestoreJobCommand::Changes { id } => print_changes(session, id).await,
         RestoreJobCommand::Start { id } => start(session, id).await,
         RestoreJobCommand::Cancel { id } => {
+            let state = fetch(session, id).await?.state;
             let restore = session.post_as(&format!("restores/{id}/cancel"), &json!({})).await?;
-            print_report(session, &restore)
+            session.override_changed(state.is_active() || state == RestoreState::Ready);
+            print_report(session, &restore)?;
+            session.print_closing("The restore job was cancelled.");
+            Ok(())
         }
     }
 }
@@ -154,14 +161,14 @@ pub(super) fn print_report(session: &CliSession, restore: &ApiResponse<RestoreVi
         say!("(and more folders)");
     }
     let RestoreCounts { added, changed, removed, same, bytes, .. } = report.counts;
-    let size = bytes / 1_000_000;
+    let size = format_size(bytes);
     let lead = match (&restore.report, restore.state) {
         (None, _) => "Preview",
         (Some(_), RestoreState::Running) => "So far",
         (Some(_), _) => "Total",
     };
     say!(
-        "{lead}: {added} added ({size} MB), {changed} changed, {removed} moved to recoverable \
+        "{lead}: {added} added ({size}), {changed} changed, {removed} moved to recoverable \
          items, {same} unchanged."
     );
     for note in &report.notes {
