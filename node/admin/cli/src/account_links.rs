@@ -374,7 +374,7 @@ async fn make_local(session: &CliSession, arguments: MakeLocalArguments) -> Resu
     session.print_rows(&json!(results), &results, None, LOCAL)?;
     let done = results.iter().filter(|it| it.problem.is_none()).count();
     session.override_changed(done > 0);
-    session.print_closing(&format!("Accounts that were made local: {done}"));
+    session.print_outcome(&format!("Accounts that were made local: {done}"));
     outcome.and_then(|()| ensure_all_local(&results))
 }
 

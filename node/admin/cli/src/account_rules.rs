@@ -110,7 +110,7 @@ pub(super) async fn rules(session: &CliSession, arguments: AccountRulesArguments
         print_preview(session, preview)?;
     }
     if saves {
-        session.print_closing("The rules were saved.");
+        session.print_outcome("The rules were saved.");
     } else if is_edited {
         say!("Nothing was changed (--dry-run).");
     }

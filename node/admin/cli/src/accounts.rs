@@ -29,7 +29,7 @@ pub struct SetArguments {
 
 impl SetArguments {
     /// Splits the arguments into the names of the objects and the field assignments.
-    fn names_and_fields(&self) -> (Vec<String>, &[String]) {
+    pub(super) fn names_and_fields(&self) -> (Vec<String>, &[String]) {
         let others = self.fields.iter().take_while(|text| !text.contains('=')).count();
         let (others, fields) = self.fields.split_at_checked(others).unwrap_or_default();
         (std::iter::once(&self.name).chain(others).cloned().collect(), fields)

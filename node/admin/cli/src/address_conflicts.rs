@@ -75,6 +75,6 @@ pub(super) async fn convert(session: &CliSession, arguments: ConvertArguments) -
     let list = session.post_as::<AliasConversionList>("address-conflicts/convert", &input).await?;
     session.override_changed(!dry_run && !list.items.is_empty());
     session.print_rows(&list.json, &list.items, None, CONVERSIONS)?;
-    session.print_closing("The aliases were converted.");
+    session.print_outcome("The aliases were converted.");
     Ok(())
 }

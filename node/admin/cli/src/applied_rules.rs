@@ -55,7 +55,7 @@ pub(super) async fn show(session: &CliSession, arguments: AppliedRulesArguments)
     let path = format!("users/{}/applied-rules", session.id("users", name).await?);
     let view = session.get_as::<UserRulesView>(&path).await?;
     session.print_rows(&view.json, &view.settings, None, SETTINGS)?;
-    session.print_closing(&closing);
+    session.print_outcome(&closing);
     Ok(())
 }
 

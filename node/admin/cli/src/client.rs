@@ -101,13 +101,6 @@ impl CliSession {
         response
     }
 
-    /// Replaces what the node has reported about the writes, for a command that knows their effect
-    /// better. The node counts every audited request as a change.
-    pub(super) fn override_changed(&self, changed: bool) {
-        self.client.take_changed();
-        self.client.note_changed(Some(changed));
-    }
-
     /// Takes a right or a credential from an account. If it has none, nothing changes.
     pub(super) async fn delete_if_present(&self, path: &str) -> Result<Value> {
         match self.delete(path).await {

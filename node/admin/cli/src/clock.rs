@@ -45,6 +45,6 @@ pub(super) async fn clock(session: &CliSession, command: ClockCommand) -> Result
         return session.print_object(&view.json);
     }
     say!("{text}");
-    session.print_closing("The clock was confirmed.");
+    session.print_outcome("The clock was confirmed.");
     Ok(())
 }

@@ -126,14 +126,6 @@ impl CliSession {
         }
     }
 
-    /// Follows the text of a resulting state with `text`, or with the note that the writes have
-    /// changed nothing. It prints nothing if there were none, or with `--json`.
-    pub(super) fn print_closing(&self, text: &str) {
-        if let Some(changed) = self.client.take_changed().filter(|_| !self.json) {
-            say!("{}", if changed { text } else { NOTHING_CHANGED });
-        }
-    }
-
     fn print_result(&self, value: &Value) -> Result<()> {
         print_json(&with_changed(value, self.client.take_changed()))
     }

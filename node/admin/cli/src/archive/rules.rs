@@ -156,6 +156,6 @@ fn print(session: &CliSession, rules: &ApiResponse<ArchiveRules>) -> Result<()> 
         say!("");
         session.print_rows(&rules.json, &rules.retention, None, RETENTION)?;
     }
-    session.print_closing("The rules were saved.");
+    session.print_outcome("The rules were saved.");
     Ok(())
 }

@@ -286,7 +286,7 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
         return session.print_object(&plan.json);
     }
     print_plan(&plan);
-    session.print_closing("The backup job was saved.");
+    session.print_outcome("The backup job was saved.");
     Ok(())
 }
 

@@ -81,7 +81,7 @@ pub(super) async fn command(session: &CliSession, command: RestoreJobCommand) ->
             let restore = session.post_as(&format!("restores/{id}/cancel"), &json!({})).await?;
             session.override_changed(state.is_active() || state == RestoreState::Ready);
             print_report(session, &restore)?;
-            session.print_closing("The restore job was cancelled.");
+            session.print_outcome("The restore job was cancelled.");
             Ok(())
         }
     }
