@@ -12,7 +12,7 @@ use posthouse_api_types::{
 };
 use posthouse_auth::{Authenticator, CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_cluster::Environment;
-use posthouse_directory::{Actor, Change, Directory, key};
+use posthouse_directory::{Actor, Change, Directory, Writes, key, note_write};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use crate::{
@@ -137,6 +137,13 @@ async fn install(
     pair: &KeyPair,
 ) -> Result<(), CertificateError> {
     let info = leaf_info(pair)?;
+    let bytes = pair.to_bytes();
+    // An outdated replica must not decide that a certificate is installed already.
+    let is_installed = || context.auth.secret(SERVER_CERTIFICATE_SECRET).as_ref() == Some(&bytes);
+    if is_installed() && context.directory.catch_up().await.is_ok() && is_installed() {
+        note_write(Writes::Unchanged);
+        return Ok(());
+    }
     let text = format!(
         "installed the TLS certificate {} for {}, issued by {} and valid until {}",
         info.fingerprint,
@@ -144,7 +151,7 @@ async fn install(
         info.issuer,
         validity::date(info.validity.1)
     );
-    store(context, actor, &pair.to_bytes(), text).await
+    store(context, actor, &bytes, text).await
 }
 
 /// Replaces the certificate for all nodes, together with an audit entry that describes the change.

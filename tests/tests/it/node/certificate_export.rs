@@ -31,7 +31,9 @@ fn only_an_installed_certificate_is_exported_and_the_export_is_audited() -> Resu
         .args(["-out", &chain, "-keyout", &key])
         .output()?;
     assert!(created.status.success());
-    node.json(["certificate", "set", &chain, &key])?;
+    for changed in [true, false] {
+        assert_eq!(node.json(["certificate", "set", &chain, &key])?["changed"], changed);
+    }
     node.json(export)?;
     assert_eq!(
         fs::read_to_string(&exported)?,
