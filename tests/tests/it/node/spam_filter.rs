@@ -59,7 +59,8 @@ fn stored_mail_trains_once_and_moving_it_out_of_junk_reverses_that() -> Result<(
         anyhow::Ok(json!([state["ham"], state["spam"], state["marked_ham"], state["active"]]))
     };
     for _ in 0..2 {
-        assert_eq!(node.json(["spam", "train", "example.test"])?, json!({ "ham": 2, "spam": 2 }));
+        let read = node.json(["spam", "train", "example.test"])?;
+        assert_eq!(json!([read["ham"], read["spam"]]), json!([2, 2]));
         assert_eq!(counts()?, json!([2, 2, 0, false]));
     }
     imap.ok("SELECT Junk")?;
