@@ -6,12 +6,11 @@ use posthouse_api_types::{
     ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore,
 };
 
-pub(super) use super::units::format_size;
 use super::{
     format_utc,
     layout::hanging,
     output::{sanitized, table},
-    units::format_duration,
+    units::{format_duration, format_size},
 };
 
 /// The placeholder for a value that no node reported.
