@@ -1,5 +1,40 @@
-//! The configuration file.
+//! The configuration file: export, comparison and application.
+//!
+//! This crate knows no object. A table of kinds names the API's operations for each section, the
+//! OpenAPI document supplies their types, and every read and write is one of those operations.
 #![forbid(unsafe_code)]
 
 pub mod api;
+mod apply;
+mod compare;
+mod dependencies;
+mod errors;
+mod export;
+#[doc(hidden)]
+pub mod fuzz;
 pub mod history;
+mod interface;
+mod json_schema;
+mod kind;
+mod kinds;
+mod model;
+mod names;
+mod parts;
+mod plan;
+mod prune;
+mod reader;
+mod requests;
+mod shape;
+mod state;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod values;
+mod writer;
+
+pub use interface::{Api, Error, Request, Response, StoredSecret};
+pub use model::Model;
+pub use syntax::{SecretReference, difference, secret_references};
+
+/// The size of the largest file.
+pub const MAX_FILE_BYTES: usize = 16 << 20;

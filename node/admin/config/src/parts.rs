@@ -1,0 +1,92 @@
+//! The fields of an account that its update does not write.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::{
+    Request,
+    interface::fill_path,
+    kind::Operation,
+    values::{items, text},
+};
+
+/// The longest list that a request may have.
+const MAX_ADDRESSES: usize = 500;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Part {
+    State,
+    Forwarding,
+    Delegates,
+    Subscribers,
+}
+
+impl Part {
+    /// Returns the field in the file.
+    pub(crate) fn field(self) -> &'static str {
+        match self {
+            Self::State => "enabled",
+            Self::Forwarding => "forwarding",
+            Self::Delegates | Self::Subscribers => "members",
+        }
+    }
+
+    pub(crate) fn operations(self) -> &'static [Operation] {
+        match self {
+            Self::State => &[("PUT", "/users/{id}/state")],
+            Self::Forwarding => &[("PUT", "/users/{id}/forwarding")],
+            Self::Delegates => {
+                &[("POST", "/users/{id}/delegates"), ("DELETE", "/users/{id}/delegates/{who}")]
+            }
+            Self::Subscribers => &[("POST", "/mailing-lists/{id}/members")],
+        }
+    }
+
+    /// Returns the request, and the field in it, that has the part's type.
+    pub(crate) fn schema(self) -> (Operation, Option<&'static str>) {
+        match self {
+            Self::State => (self.operations()[0], Some("enabled")),
+            Self::Forwarding => (self.operations()[0], None),
+            Self::Delegates => (("POST", "/shared-mailboxes"), Some("members")),
+            Self::Subscribers => (self.operations()[0], Some("add")),
+        }
+    }
+
+    /// Returns the requests that change the field of the account `id`. Access is taken away first.
+    pub(crate) fn requests(self, id: &str, before: &Value, after: &Value) -> Vec<Request> {
+        let (method, path) = self.operations()[0];
+        let send = |body: Value| Request {
+            method,
+            path: fill_path(path, id),
+            body: Some(body),
+            if_match: None,
+        };
+        let (removed, added) = (without(before, after), without(after, before));
+        match self {
+            Self::State => vec![send(json!({ "enabled": after }))],
+            Self::Forwarding if after.is_null() => vec![send(json!({ "to": [] }))],
+            Self::Forwarding => vec![send(after.clone())],
+            Self::Delegates => {
+                let (method, path) = self.operations()[1];
+                let remove = |who: &&str| {
+                    let path = fill_path(&fill_path(path, id), who);
+                    Request { method, path, body: None, if_match: None }
+                };
+                let add = added.iter().map(|who| send(json!({ "who": who })));
+                removed.iter().map(remove).chain(add).collect()
+            }
+            Self::Subscribers => {
+                let remove = removed.chunks(MAX_ADDRESSES).map(|all| json!({ "remove": all }));
+                let add = added.chunks(MAX_ADDRESSES).map(|all| json!({ "add": all }));
+                remove.chain(add).map(send).collect()
+            }
+        }
+    }
+}
+
+/// Returns the texts of one list that another lacks.
+pub(crate) fn without<'a>(all: &'a Value, others: &Value) -> Vec<&'a str> {
+    let others: BTreeSet<_> = items(others).iter().map(text).collect();
+    items(all).iter().map(text).filter(|one| !others.contains(one)).collect()
+}
