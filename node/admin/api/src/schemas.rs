@@ -19,6 +19,10 @@ struct Document {
     components: Value,
 }
 
+/// The operations that read a directory which the request describes. They store nothing, but a misspelt
+/// filter would select other accounts.
+const SOURCE_READERS: &[&str] = &["/sources/preview", "/users/import/directory"];
+
 static DOCUMENT: LazyLock<Document> = LazyLock::new(|| {
     let mut document = crate::openapi::document();
     let bodies = |operation: &&'static Operation| {
@@ -27,6 +31,10 @@ static DOCUMENT: LazyLock<Document> = LazyLock::new(|| {
             item.pointer(&format!("/{body}/content/application~1json/schema")).cloned()
         };
         let responses = match operation.method {
+            "POST" if SOURCE_READERS.contains(&operation.path) => {
+                let created = &document["paths"]["/sources"]["post"]["responses"]["201"];
+                vec![created["content"]["application/json"]["schema"].clone()]
+            }
             "POST" => vec![schema("post/responses/201")?],
             _ => {
                 ["get/responses/200", "put/responses/200"].into_iter().filter_map(schema).collect()

@@ -8,8 +8,8 @@ use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
-    CliSession, lookup::to_writable, output::NOTHING_CHANGED, time::parse_expiry,
-    units::parse_value,
+    CliSession, lookup::to_writable, time::parse_expiry, units::parse_value,
+    users::several::report_each,
 };
 
 /// The objects and fields to change.
@@ -121,35 +121,13 @@ impl CliSession {
         if let [name] = names {
             return self.print_success(&action(name).await?, &Value::Null);
         }
-        let (mut outcomes, mut failed) = (Vec::new(), Vec::new());
-        for name in names {
-            let outcome = action(name).await;
-            let changed = self.client.take_changed() == Some(true);
-            let problem = outcome.as_ref().err().map(|error| format!("{error:#}"));
-            match &outcome {
-                _ if self.json => {}
-                Ok(text) if changed => say!("{text}"),
-                Ok(_) => say!("{name}: {NOTHING_CHANGED}"),
-                Err(error) => say!("{name}: FAILED: {error:#}"),
-            }
-            failed.extend(problem.is_some().then_some(name.as_str()));
-            let done = problem.is_none();
-            outcomes.push(
-                json!({ "name": name, "done": done, "changed": changed, "problem": problem }),
-            );
-        }
-        if self.json {
-            self.print_object(&json!(outcomes))?;
-        }
-        if failed.is_empty() {
-            return Ok(());
-        }
-        bail!(
-            "the command failed for {} of {} names: {}",
-            failed.len(),
-            names.len(),
-            failed.join(", ")
-        )
+        let describe = async |name: &String| {
+            let text = action(name.as_str()).await?;
+            let changed = self.client.take_changed();
+            self.client.note_changed(changed);
+            Ok((if changed == Some(false) { format!("{name}:") } else { text }, Value::Null))
+        };
+        report_each(self, names, String::as_str, describe).await
     }
 
     /// Changes fields of the named objects.

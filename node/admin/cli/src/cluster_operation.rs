@@ -107,6 +107,18 @@ impl CliSession {
                 let nodes = self.cluster_status().await?.nodes;
                 nodes.iter().any(|one| one.id == *node && one.site == *site)
             }
+            ClusterOperation::SetStoreSite { store, site } => {
+                let stores = self.cluster_status().await?.stores;
+                stores.iter().any(|one| one.id == *store && one.site == *site)
+            }
+            ClusterOperation::SetReplicas { store, replicas } => {
+                let stores = self.cluster_status().await?.stores;
+                stores.iter().any(|one| one.id == *store && one.wanted == *replicas)
+            }
+            ClusterOperation::Transfer { store, node } => {
+                let stores = self.cluster_status().await?.stores;
+                stores.iter().any(|one| one.id == *store && one.leader == Some(*node))
+            }
             ClusterOperation::SetBranch { site, independent } => {
                 let stores = self.cluster_status().await?.stores;
                 stores.iter().any(|one| one.site == *site && one.independent == *independent)

@@ -96,7 +96,7 @@ Examples:
         #[arg(long, requires = "full")]
         confirm_device_id: Option<String>,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Remove the account from all devices of a user.
@@ -104,7 +104,7 @@ Examples:
         /// Name or address of the user.
         user: String,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Cancel a wipe that the device has not acknowledged.

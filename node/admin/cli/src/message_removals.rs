@@ -50,7 +50,7 @@ pub struct RemovalArguments {
     #[arg(long, value_name = "SENDER")]
     block: Vec<String>,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
 }
 

@@ -14,7 +14,7 @@ pub struct PasswordSource {
     password_stdin: bool,
     /// Generate a password and print it once.
     #[arg(long)]
-    generate_password: bool,
+    pub(super) generate_password: bool,
 }
 
 pub(super) fn report_password(

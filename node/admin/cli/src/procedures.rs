@@ -48,7 +48,7 @@ struct ProcedureArguments {
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
 }
 
@@ -189,8 +189,11 @@ async fn run_for(
     let user = format!("users/{}", session.id("users", name).await?);
     let path = format!("{user}/access-review?procedure={procedure}");
     let json = review(session, &path, arguments).await?;
-    if arguments.dry_run || !(arguments.yes || prompt_to_continue(session.json)?) {
+    if arguments.dry_run {
         return Ok(Outcome { json, is_complete: true });
+    }
+    if !arguments.yes && !prompt_to_continue(session.json)? {
+        bail!("nothing was changed");
     }
     let result = session.post_as::<ProcedureResult>(&format!("{user}/{procedure}"), input).await?;
     if !session.json {

@@ -122,7 +122,7 @@ Examples:
         #[command(flatten)]
         choice: ItemSelection,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Show who moved or deleted messages in the last 30 days, and with which client. The access is

@@ -108,7 +108,7 @@ pub enum RetainedMailboxCommand {
         /// The former user's name or address, or the mailbox id.
         name: String,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
 }

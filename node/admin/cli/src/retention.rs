@@ -97,7 +97,7 @@ pub enum RetentionCommand {
         #[arg(long)]
         dry_run: bool,
         /// Do not ask if the policy deletes messages now or shortens the recovery period.
-        #[arg(long, conflicts_with = "dry_run")]
+        #[arg(long, short, conflicts_with = "dry_run")]
         yes: bool,
     },
     /// Apply the retention policies now and wait for completion. The job continues if this command

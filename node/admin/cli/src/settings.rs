@@ -32,7 +32,7 @@ pub enum SettingCommand {
         /// The new value. Sizes and durations accept units, such as 500MB or 2h; 1 MB is 1024 KB.
         value: String,
         /// Do not ask before shortening a retention period.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Reset a setting to its default.
@@ -40,7 +40,7 @@ pub enum SettingCommand {
         /// Name of the setting.
         name: String,
         /// Do not ask before shortening a retention period.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
 }

@@ -29,7 +29,7 @@ pub struct RemoveUser {
     #[arg(long)]
     dry_run: bool,
     /// Do not ask before deleting the mailbox.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
 }
 

@@ -23,6 +23,7 @@ use super::{
     passwords::{PasswordSource, read_password, report_password},
     procedures::{self, OffboardArguments, SecureArguments},
     templates::require_template_id,
+    time::now,
     user_filter::UserFilterArguments,
     user_import::{self, ExportArguments, ImportArguments},
     user_removal::{self, RemoveUser},
@@ -374,11 +375,6 @@ async fn set_state(
 async fn has_expired(session: &CliSession, id: &str) -> bool {
     let user = session.get_as::<UserView>(&format!("users/{id}")).await;
     user.is_ok_and(|user| user.expires.is_some_and(|expires| expires <= now()))
-}
-
-/// Returns the time in milliseconds since the Unix epoch.
-fn now() -> u64 {
-    jiff::Timestamp::now().as_millisecond().unsigned_abs()
 }
 
 /// Returns the sites that the node cannot reach. A change of access must not fail because the status

@@ -22,7 +22,7 @@ use crate::{CliSession, prompt};
 #[derive(Debug, Args)]
 pub struct Approval {
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
     /// Apply the plan with this id without asking, and refuse any other plan.
     #[arg(long, value_name = "ID")]

@@ -6,13 +6,13 @@ use posthouse_api_types::{
 };
 use serde_json::{Map, Value, json};
 
-use super::{now, several::find_users};
+use super::several::find_users;
 use crate::{
     CliSession,
     accounts::ListArguments,
     output::TableColumn,
     sites::describe_site,
-    time::{format_age, format_utc},
+    time::{format_age, format_utc, now},
     units::format_size,
     user_filter::UserFilterArguments,
 };
