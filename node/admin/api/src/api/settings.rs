@@ -7,7 +7,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_certificates::admin::record_acme_consent;
 use posthouse_directory::{Change, Rights, SETTINGS, SettingChange, SettingSpec, SettingType, key};
-use posthouse_filter::scan::ScannerAddress;
+use posthouse_filter::{scan::ScannerAddress, spamhaus};
 use posthouse_logging::{Redactor, SyslogServer};
 use serde_json::Value;
 
@@ -42,6 +42,9 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     };
     let json = |text: &str| serde_json::from_str(text).unwrap_or(Value::Null);
     let default = json(context.directory.setting_default(spec));
+    let mut value =
+        context.directory.setting(spec.name).map_or(default.clone(), |text| json(&text));
+    spamhaus::hide_key_in_setting(spec.name, &mut value);
     SettingView {
         name: spec.name.to_owned(),
         description: spec.description.trim().to_owned(),
@@ -49,7 +52,7 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
         choices: choices.iter().map(|&choice| choice.to_owned()).collect(),
         min,
         max,
-        value: context.directory.setting(spec.name).map_or(default.clone(), |text| json(&text)),
+        value,
         default,
     }
 }
@@ -129,6 +132,7 @@ async fn set_setting(
     if let (SettingType::Hosts { .. }, Value::String(list)) = (&spec.kind, &mut input.value) {
         *list = without_trailing_dots(list);
     }
+    spamhaus::restore_key_in_setting(&context.directory, spec.name, &mut input.value);
     if let Some(text) = input.value.as_str() {
         validate_syntax(spec.name, text).map_err(|problem| Problem::invalid("value", problem))?;
     }
