@@ -55,7 +55,7 @@ fn subject(refusal: &Refusal) -> &str {
     }
 }
 
-/// Returns whether much mail is affected. A stranger's server cannot cause such a refusal.
+/// Returns whether much mail is affected. An arbitrary server cannot cause such a refusal.
 fn is_critical(group: &[Refusal]) -> bool {
     group.iter().any(|refusal| !matches!(refusal.destination, Destination::Host(_)))
 }
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_of_strangers_raise_few_findings_and_no_critical_one() {
+    fn arbitrary_hosts_raise_few_findings_and_no_critical_one() {
         let host = |at: u64| refusal(Destination::Host(format!("mx{}.test", 99 - at)), Spf, at);
         let relay = Destination::Relay { host: "relay.test".to_owned(), user: String::new() };
         let found = refused((0..50).map(host).chain([refusal(relay, Spf, 60)]).collect());

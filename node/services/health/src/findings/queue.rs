@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
@@ -96,9 +97,13 @@ pub async fn queue_summary(health: &Health) -> QueueSummary {
     // Mail that waits by policy counts only after the queue lifetime, because it never expires.
     let counts = |entry: &&SpoolEntry| !gate.holds(entry) || now.since(entry.accepted) > lifetime;
     let mut summary = QueueSummary::default();
-    for store in all {
-        let spool = stores.in_store(store).spool(SpoolId::base(store), MAX_COUNTED_QUEUE, None);
-        let Ok(entries) = spool.await else {
+    let read = |store: GroupId| {
+        stores.in_store(store).spool(SpoolId::base(store), MAX_COUNTED_QUEUE, None)
+    };
+    // All at once, so that the timeouts of unreachable stores do not add up.
+    let spools = join_all(all.clone().into_iter().map(read)).await;
+    for (store, spool) in all.into_iter().zip(spools) {
+        let Ok(entries) = spool else {
             summary.is_incomplete = true;
             continue;
         };
