@@ -11,7 +11,6 @@ use crate::{BackupRetention, BackupSchedule, RestorePointInfo};
 
 /// The settings of a backup plan.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 #[schema(as = BackupPlanInput)]
 pub struct PlanInput {
     /// The name of the plan.

@@ -316,10 +316,11 @@ async fn create_alert_silence(
         expires: now.after(Duration::from_secs(u64::from(input.minutes) * 60)),
         comment: validate::line("comment", &input.comment)?,
     };
-    // Nothing else removes expired silences.
-    let expired = context.directory.get_all::<Silence>().into_iter();
-    let expired = expired.filter(|(_, old)| old.expires <= now);
-    let mut changes: Vec<_> = expired.map(|(id, _)| Change::remove::<Silence>(id)).collect();
+    // It replaces an earlier one for the same alert. Nothing else removes expired silences.
+    let ended = context.directory.get_all::<Silence>().into_iter().filter(|(_, old)| {
+        old.expires <= now || (old.kind == silence.kind && old.subject == silence.subject)
+    });
+    let mut changes: Vec<_> = ended.map(|(id, _)| Change::remove::<Silence>(id)).collect();
     let text = format!("silenced {} for {} minutes", describe(&silence), input.minutes);
     changes.extend([Change::put(id, &silence), Change::Audit(text)]);
     context.directory.change(caller.actor, Change::All(changes)).await?;

@@ -21,7 +21,7 @@ use utoipa::IntoParams;
 use crate::{
     Caller, HttpContext, Input, Problem,
     config_history::{self, log, pin},
-    configuration::{Operations, Turn, model},
+    configuration::{self, Operations, Turn, model},
     problem::{Params, PathParams},
     validate,
 };
@@ -101,11 +101,7 @@ async fn restore_config_object(
     Input(input): Input<ConfigRestoreInput>,
 ) -> Result<Json<ConfigOutcome>, Problem> {
     let (object, input) = state_to_restore(&context, id, input).await?;
-    config_history::before_apply(&context).await;
-    let operations = Operations::for_request(context.clone(), &parts);
-    let outcome = model().apply_object(&operations, &object, &input).await?;
-    config_history::after_apply(&context, &outcome).await;
-    Ok(Json(outcome))
+    configuration::apply(&context, &parts, Some(&object), &input).await.map(Json)
 }
 
 /// Returns the pinned configuration file, and how the configuration differs from it now.

@@ -60,6 +60,7 @@ pub async fn set_exempt(
     let directory = &context.directory;
     let user = account::find_modifiable(context, "user", id)?;
     if directory.contains::<LeaverExemption>(user.id) == exempt {
+        posthouse_directory::note_write(posthouse_directory::Writes::Unchanged);
         return Ok(());
     }
     let name = address_or_name(directory, &user);

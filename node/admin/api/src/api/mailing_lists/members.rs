@@ -196,6 +196,10 @@ async fn change_mailing_list_members(
     if !add.is_empty() || !remove.is_empty() {
         changes.push(groups::member_change(&context.admin(&caller), id, &add, &remove)?);
     }
+    if changes.is_empty() && applicants.is_empty() {
+        posthouse_directory::note_write(posthouse_directory::Writes::Unchanged);
+        return view(&context, &accounts::find(&context, &caller, "group", id)?).map(Json);
+    }
     let named: Vec<&str> = wanted.keys().map(String::as_str).take(10).collect();
     let (count, named) = (wanted.len(), named.join(", "));
     changes.push(Change::Audit(format!(
