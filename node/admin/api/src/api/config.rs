@@ -36,8 +36,9 @@ async fn accept(input: Result<Input<ConfigInput>, Problem>) -> Result<ConfigInpu
     }
 }
 
-/// Returns the configuration as a TOML file. Secrets appear only as references.
-#[operation(GET "/config", Read, tag = "config")]
+/// Returns the configuration as a TOML file. Secrets appear only as references. It needs full
+/// rights, as reading a relay does, whose user name can be an access token.
+#[operation(GET "/config", Full, tag = "config")]
 async fn export_config(
     State(context): State<Arc<HttpContext>>,
     _turn: Turn,

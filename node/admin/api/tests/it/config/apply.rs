@@ -90,11 +90,11 @@ async fn rights_and_audit_entries_are_those_of_the_single_operations() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn read_only_administrator_exports_and_plans() {
+async fn read_only_administrator_only_plans() {
     let node = TestNode::start().await;
     node.user("reader", Rights::ReadOnly, node.domain).await;
     let mut reader = node.login("reader").await;
-    assert!(export(&mut reader).await.contains(r#"[users."reader@example.test"]"#));
+    send(&mut reader, "GET", "config", Value::Null, 403).await;
     let planned = plan(&mut reader, &file(COMPANY)).await;
     assert_eq!((planned.errors, planned.steps.len()), (Vec::new(), 6));
     send(&mut reader, "POST", "config/apply", json!(file(COMPANY)), 403).await;
