@@ -8,7 +8,7 @@ use posthouse_backup::file::{BackupTotals, FullRestore};
 use posthouse_cli::{
     TARGET_HELP, Target,
     backup::{BackupApiCommand, RepositoryArguments},
-    format_utc, sanitize_char, say,
+    format_size, format_utc, sanitize_char, say,
 };
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 
@@ -83,7 +83,7 @@ async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
     config.profile = listen.unwrap_or(config.profile);
     let on_progress = |found: &BackupTotals| {
         if !json && found.mailboxes.is_power_of_two() {
-            say!("… {} mailboxes, {} MB", found.mailboxes, found.bytes / 1_000_000);
+            say!("… {} mailboxes, {}", found.mailboxes, format_size(found.bytes));
         }
     };
     let restored = restore::restore(&layout, &config, backup, &on_progress).await?;

@@ -136,6 +136,7 @@ pub use self::{
     source_preview::source_preview_lines,
     target::Target,
     time::format_utc,
+    units::format_size,
     updates::{ClusterUpdateCommand, updates},
 };
 

@@ -141,7 +141,7 @@ pub(super) fn parse_days(text: &str) -> Result<u32, String> {
 }
 
 /// Formats a number of bytes with a binary unit.
-pub(super) fn format_size(bytes: u64) -> String {
+pub fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = UNITS[0];
