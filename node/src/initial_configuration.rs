@@ -23,8 +23,6 @@ const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 60);
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time, the file would overwrite what an administrator has configured meanwhile.
 const MAX_WAIT: Duration = Duration::from_secs(24 * 3600);
-/// How long a failure is reported, unless an administrator applies a file before.
-const REPORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 const MAX_REPORTED_ERRORS: usize = 20;
 
 /// Starts the job, if setup has left work for it.
@@ -34,8 +32,7 @@ pub(crate) fn start(layout: &DataDirectory, parts: &NodeState, tasks: &mut Servi
     if posthouse_appliance::is_appliance() {
         discard(&data.join(ANSWERS_FILE));
     }
-    let files = [PENDING_CONFIGURATION_FILE, CONFIGURATION_ERROR_FILE];
-    if files.iter().any(|name| data.join(name).exists()) {
+    if data.join(PENDING_CONFIGURATION_FILE).exists() {
         let state = (layout.clone(), parts.clone());
         tasks.spawn_job("initial-configuration", &state, |(layout, parts)| run(layout, parts));
     }
@@ -53,8 +50,6 @@ async fn run(layout: DataDirectory, parts: NodeState) {
         discard(&path);
         posthouse_jobs::finish_run();
     }
-    parts.env.clock.sleep(REPORT_PERIOD).await;
-    discard(&report);
     // The node stops when a job ends.
     std::future::pending::<()>().await;
 }
@@ -118,6 +113,7 @@ fn conclude(name: &str, outcome: &ConfigOutcome) -> Result<()> {
 }
 
 /// Reports a failure in the log, and in the file that the appliance console and the finding read.
+/// The file stays until an administrator applies a configuration.
 fn record_failure(report: &Path, error: &anyhow::Error) {
     let problem = format!("{error:#}");
     for line in problem.lines() {

@@ -19,10 +19,10 @@ use posthouse_config::{
     api::{ConfigInput, ConfigOutcome},
 };
 use posthouse_datadir::notice::CONFIGURATION_ERROR_FILE;
-use posthouse_directory::{AccountFilter, Writes, note_write, observe_writes};
+use posthouse_directory::{AccountFilter, Rights, Writes, note_write, observe_writes};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::{HttpContext, Problem, config_history};
+use crate::{Caller, HttpContext, Problem, config_history};
 
 /// A run holds the whole configuration in memory and keeps a core busy.
 static RUNS: Semaphore = Semaphore::const_new(2);
@@ -59,11 +59,18 @@ pub(crate) async fn apply(
     let outcome = observe_writes(run).await.0?;
     let is_complete = outcome.errors.is_empty() && outcome.missing_secrets.is_empty();
     if object.is_none() && is_complete && outcome.next_plan.is_none() {
-        // This file supersedes one from the answers that could not be applied.
-        let _ = std::fs::remove_file(context.data_dir.join(CONFIGURATION_ERROR_FILE));
+        end_initial_failure(context, parts);
     }
     note_write(if outcome.changed { Writes::Changed } else { Writes::Unchanged });
     Ok(outcome)
+}
+
+/// Ends the finding about the configuration of the answers file, which the request's file has
+/// superseded. The file of a domain administrator cannot do that.
+pub(crate) fn end_initial_failure(context: &HttpContext, parts: &Parts) {
+    if parts.extensions.get::<Caller>().is_some_and(|caller| caller.rights == Rights::Full) {
+        let _ = std::fs::remove_file(context.data_dir.join(CONFIGURATION_ERROR_FILE));
+    }
 }
 
 /// The permission to work on the whole configuration, with the memory for it. The extractor waits

@@ -112,7 +112,10 @@ pub(super) async fn run(session: &CliSession, command: ConfigCommand) -> Result<
             apply::diff(session, &Input::read(&file)?.into_request(prune)).await
         }
         ConfigCommand::Apply { file, prune, approval } => {
-            apply::apply(session, Input::read(&file)?.into_request(prune), &approval).await
+            let mut request = Input::read(&file)?.into_request(prune);
+            // A plan without changes is the only request, so the node must know its purpose.
+            request.plan_path.push_str("?applying=true");
+            apply::apply(session, request, &approval).await
         }
         ConfigCommand::Schema => print_json(&session.get("config/schema").await?),
         ConfigCommand::History { object, limit, before } => {

@@ -180,16 +180,25 @@ fn setup_checks_the_included_configuration_and_the_next_start_applies_it() -> Re
 fn refused_configuration_of_the_answers_raises_a_finding_until_a_file_is_applied() -> Result<()> {
     let group = |member: &str| format!("[groups.\"sales@example.test\"]\nmembers = ['{member}']\n");
     let extra_answers = format!("[configuration]\ntext = '''\n{}'''\n", group("ana@example.test"));
-    let node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+    let mut node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
     wait_until_concluded(&node)?;
     node.wait_for_log(&["configuration.text:2: ", "anna@example.test"])?;
+    node.stop()?;
+    node.spawn()?;
     let is_reported = || -> Result<bool> {
         Ok(node.json(["status"])?["problems"].to_string().contains("could not apply the conf"))
     };
-    assert!(is_reported()?);
-
+    let report = node.data().join("configuration-problem.txt");
+    let errors = fs::read(&report)?;
     fs::write(node.scratch().join("mail.toml"), group("anna@example.test"))?;
-    run(node.scratch(), "config apply mail.toml --yes", &[], 0);
-    assert!(!is_reported()?);
+
+    // The second time, there is nothing to change.
+    for code in [3, 0] {
+        run(node.scratch(), "config diff mail.toml", &[], code);
+        assert!(is_reported()?);
+        run(node.scratch(), "config apply mail.toml --yes --exit-code", &[], code);
+        assert!(!is_reported()?);
+        fs::write(&report, &errors)?;
+    }
     Ok(())
 }

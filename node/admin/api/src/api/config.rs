@@ -8,17 +8,30 @@ use posthouse_config::{
     MAX_FILE_BYTES,
     api::{ConfigExport, ConfigInput, ConfigOutcome, ConfigPlan},
 };
+use serde::Deserialize;
 use serde_json::Value;
+use utoipa::IntoParams;
 
 use crate::{
     HttpContext, Input, Problem,
     configuration::{self, Operations, Turn, model},
+    problem::Params,
 };
 
 /// JSON escapes every quote and line break of the file.
 const MAX_REQUEST_BYTES: usize = 2 * MAX_FILE_BYTES;
 /// How much larger than other content of its size a parsed file is.
 const PARSED_FACTOR: usize = 4;
+
+/// The purpose of a plan.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ConfigPlanPurpose {
+    /// Whether the client is applying the file. If there is nothing to change, the file then counts
+    /// as applied, which ends the finding `initial_configuration_failed`.
+    #[serde(default)]
+    applying: bool,
+}
 
 /// Waits for the memory to work on the file.
 async fn accept(input: Result<Input<ConfigInput>, Problem>) -> Result<ConfigInput, Problem> {
@@ -56,18 +69,23 @@ async fn config_schema() -> Json<Value> {
 }
 
 /// Validates a configuration file and lists the changes that applying it would make. It changes
-/// nothing. Secrets are compared only for a caller who could set them.
+/// no configuration. Secrets are compared only for a caller who could set them.
 #[operation(POST "/config/plan", SeeAccounts, max_body = MAX_REQUEST_BYTES, tag = "config",
     request_body = ConfigInput)]
 async fn plan_config(
     State(context): State<Arc<HttpContext>>,
+    Params(purpose): Params<ConfigPlanPurpose>,
     _turn: Turn,
     parts: Parts,
     input: Result<Input<ConfigInput>, Problem>,
 ) -> Result<Json<ConfigPlan>, Problem> {
     let input = accept(input).await?;
-    let operations = Operations::for_request(context, &parts);
-    Ok(Json(model().plan(&operations, &input).await?))
+    let operations = Operations::for_request(context.clone(), &parts);
+    let plan = model().plan(&operations, &input).await?;
+    if purpose.applying && !plan.changed && plan.errors.is_empty() {
+        configuration::end_initial_failure(&context, &parts);
+    }
+    Ok(Json(plan))
 }
 
 /// Applies a configuration file through the single operations, each with its own permission and

@@ -90,7 +90,9 @@ export function PlanDialog({ target, close }: { target: Target; close: () => voi
   const missing = valid?.missing_secrets ?? [];
   // A secret can add steps or errors, so it is part of the plan before that is applied.
   const needsRevision = missing.length > 0 || secrets !== input.secrets;
-  const canSubmit = mayChange && !isComplete && (needsRevision || plan.isPending || valid?.changed);
+  // Applying a file without changes still ends the finding about a refused initial configuration.
+  const canApply = valid !== undefined && (valid.changed || (isFile && !run));
+  const canSubmit = mayChange && !isComplete && (needsRevision || plan.isPending || canApply);
   const submit = (): void => {
     if (needsRevision) revise({ secrets });
     else if (valid && !isRunning) apply(valid);
