@@ -83,8 +83,8 @@ pub struct ChannelOptions {
     /// backup.succeeded, backup.failed. Or all, or none, which is the default.
     #[arg(long, value_name = "EVENTS", value_parser = parse_events)]
     events: Option<EventList>,
-    /// Read the signing secret of a JSON webhook from standard input, after the URL. A new channel
-    /// otherwise gets a generated one.
+    /// Read the signing secret of a JSON webhook from standard input, after the URL. Otherwise,
+    /// one is generated with the channel's first events.
     #[arg(long)]
     signing_secret_stdin: bool,
 }

@@ -65,7 +65,8 @@ pub struct AlertChannelInput {
     #[serde(default)]
     pub events: Vec<AlertEventKind>,
     /// The secret with which a JSON webhook's requests are signed: `whsec_`, then 24 to 64 random
-    /// bytes in Base64. If it is omitted, the stored one is kept, or one is generated.
+    /// bytes in Base64. If it is omitted, the stored one is kept. A webhook that has events and no
+    /// secret gets a generated one.
     pub signing_secret: Option<String>,
 }
 

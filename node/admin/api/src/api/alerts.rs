@@ -14,7 +14,7 @@ use posthouse_alerts::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::AlertView;
-use posthouse_directory::{Change, Feature, name, new_id};
+use posthouse_directory::{Change, name, new_id};
 use posthouse_health::findings::findings_of_cluster;
 use uuid::Uuid;
 
@@ -176,11 +176,8 @@ async fn put_channel(
         events: EventKind::ALL.into_iter().filter(|kind| input.events.contains(kind)).collect(),
         sealed_signing_secret: sealed_signing_secret(context, &input, before.as_ref())?,
     };
-    // A channel of an earlier release gets its secret with its first events.
-    let is_new = before.is_none() && context.directory.supports(Feature::Events);
-    let needs_secret = channel.kind == ChannelKind::Json
-        && channel.sealed_signing_secret.is_empty()
-        && (is_new || !channel.events.is_empty());
+    // Events are always signed. For alerts, a secret is optional.
+    let needs_secret = channel.sealed_signing_secret.is_empty() && !channel.events.is_empty();
     let new_signing_secret = needs_secret.then(|| generate_secret(context, &mut channel));
     let state = if channel.disabled { "disabled" } else { "enabled" };
     let text = format!("saved the alert channel {} ({state})", channel.name);

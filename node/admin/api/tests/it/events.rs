@@ -198,6 +198,13 @@ async fn secret_is_shown_once_kept_replaced_and_signs_alerts_too() {
     assert!(!send(&node, "PUT", &path, Some(channel), 200).await.to_string().contains(&own));
     check(&own).await;
 
+    let mut channel = json!({"name": "d", "kind": "json", "url": "http://127.0.0.1:9/"});
+    let unsigned = send(&node, "POST", "alerts/channels", Some(channel.clone()), 201).await;
+    assert!(unsigned["signed"] == false && unsigned["new_signing_secret"].is_null());
+    channel["events"] = json!(["backup.failed"]);
+    let other = format!("alerts/channels/{}", unsigned["id"].as_str().unwrap());
+    assert!(send(&node, "PUT", &other, Some(channel), 200).await["new_signing_secret"].is_string());
+
     for (kind, field, value) in [
         ("json", "signing_secret", json!("whsec_short")),
         ("slack", "signing_secret", json!(own)),

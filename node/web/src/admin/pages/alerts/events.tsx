@@ -36,6 +36,10 @@ export function EventFields(props: {
   error: unknown;
 }): ReactNode {
   const { before } = props;
+  const withoutSecret =
+    props.events.length > 0
+      ? t("Leave empty to generate a secret")
+      : t("Leave empty to send unsigned alerts");
   return (
     <>
       <Checkbox.Group
@@ -53,11 +57,7 @@ export function EventFields(props: {
       </Checkbox.Group>
       <PasswordInput
         label={t("Signing secret")}
-        placeholder={
-          before?.signed
-            ? t("Leave empty to keep the stored secret")
-            : t("Leave empty to generate a secret")
-        }
+        placeholder={before?.signed ? t("Leave empty to keep the stored secret") : withoutSecret}
         value={props.secret}
         error={fieldError(props.error, "signing_secret")}
         onChange={(event) => props.setSecret(event.currentTarget.value)}
