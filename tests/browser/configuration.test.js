@@ -61,16 +61,23 @@ scenario("a file is checked, applied and pinned, and a later change is found and
     assert.ok((await text(await download.createReadStream())).includes(`[users."${user}"]`));
   });
 
-  await step("a change differs from the pinned file, also for a read-only administrator", async () => {
+  await step("a change differs from the pinned file", async () => {
     await choose(page, "Pin a file", file);
     await dialog.getByRole("checkbox", { name: "only a part" }).check();
     await press(dialog, "Pin the file");
     await pin.getByText("The configuration matches the pinned file.").waitFor();
     await api("PUT", `/settings/${SETTING}`, { value: 175 });
+    await page.reload();
+    await expect(pin.getByRole("table", { name: "Changes" })).toContainText(/175.*200/u);
+  });
+
+  await step("a read-only administrator can only compare", async () => {
     const reader = (await openConsole(browser, { ...PAGE, name: "observer", viewport: PHONE })).page;
+    await reader.getByText("Only full administrators can export it").waitFor();
+    await expect(reader.getByRole("region", { name: /^(Pinned file|History)/u })).toHaveCount(0);
+    await choose(reader, "Choose a configuration file", file);
     await expect(reader.getByRole("list", { name: "Changes" })).toContainText(/175.*200/u);
-    await expect(reader.getByRole("list", { name: "History" })).toContainText("175");
-    await expect(reader.getByRole("button", { name: /^(Pin|Unpin|Restore|Review)/u })).toHaveCount(0);
+    await expect(reader.getByRole("button", { name: /^(Download the configuration|Apply)/u })).toHaveCount(0);
     await assertFits(reader);
   });
 

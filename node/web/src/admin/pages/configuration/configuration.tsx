@@ -24,6 +24,7 @@ const DOWNLOADS = {
 };
 
 function Export(): ReactElement {
+  const mayExport = useRights().full;
   const download = useMutation({
     mutationFn: async (name: keyof typeof DOWNLOADS) => saveText(name, await DOWNLOADS[name]()),
   });
@@ -43,8 +44,13 @@ function Export(): ReactElement {
           "The TOML file contains no secrets, defaults or mail, and does not replace a backup. With the JSON Schema, an editor can complete and check it.",
         )}
       </Text>
+      {!mayExport && (
+        <Text size="sm">
+          {t("Only full administrators can export it, and see the history and the pinned file.")}
+        </Text>
+      )}
       <Group>
-        {button("posthouse.toml", t("Download the configuration"))}
+        {mayExport && button("posthouse.toml", t("Download the configuration"))}
         {button("posthouse.schema.json", t("Download the JSON Schema"))}
       </Group>
       <ProblemAlert error={download.error} />
@@ -70,8 +76,8 @@ export function ConfigurationPage(): ReactElement {
           onChosen={({ name, text }) => setTarget({ name, text })}
         />
       </Panel>
-      <Pin onReview={setTarget} />
-      <History onRestore={setTarget} />
+      {mayChange && <Pin onReview={setTarget} />}
+      {mayChange && <History onRestore={setTarget} />}
       {target && <PlanDialog target={target} close={() => setTarget(undefined)} />}
     </Page>
   );

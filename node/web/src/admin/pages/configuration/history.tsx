@@ -10,7 +10,6 @@ import { when } from "../../../shared/format";
 import { said, t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
-import { useRights } from "../../../shared/session";
 import { Panel } from "../dashboard/panel";
 import { Fields } from "./differences";
 import type { Step, Target } from "./requests";
@@ -31,7 +30,6 @@ interface HistoryProps {
 
 function ChangeCell({ change, onRestore }: HistoryProps & { change: Change }): ReactElement {
   const { id, at, step, shortened, restorable } = change;
-  const mayChange = useRights().full;
   const label = t("Restore the earlier state");
   return (
     <Stack gap={2} align="flex-start">
@@ -41,7 +39,7 @@ function ChangeCell({ change, onRestore }: HistoryProps & { change: Change }): R
       <Fields step={step} />
       {shortened && <Text size="sm">{t("Long values or further fields are left out.")}</Text>}
       {!restorable && <Text size="sm">{t("The object was too large to be restorable.")}</Text>}
-      {mayChange && restorable && (
+      {restorable && (
         <Button
           variant="default"
           size="compact-sm"

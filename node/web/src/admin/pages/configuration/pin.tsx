@@ -11,7 +11,6 @@ import { Editor } from "../../../shared/parts/editor";
 import { Facts } from "../../../shared/parts/facts";
 import { Loaded } from "../../../shared/parts/feedback";
 import { RemoveButton } from "../../../shared/parts/remove";
-import { useRights } from "../../../shared/session";
 import { Panel } from "../dashboard/panel";
 import { ChooseFile } from "./choose-file";
 import { Errors, Steps, Unmanaged } from "./differences";
@@ -110,7 +109,6 @@ function PinDialog({ file: { name, text }, onPinned, close }: PinDialogProps): R
 }
 
 export function Pin({ onReview }: { onReview: (file: ConfigFile) => void }): ReactElement {
-  const mayChange = useRights().full;
   const [chosen, setChosen] = useState<ConfigFile>();
   const [success, setSuccess] = useState("");
   const status = useQuery({
@@ -140,32 +138,28 @@ export function Pin({ onReview }: { onReview: (file: ConfigFile) => void }): Rea
       <Loaded query={status}>
         {() => (pin ? <Drift pin={pin} /> : <Text fw={600}>{t("No file is pinned.")}</Text>)}
       </Loaded>
-      {mayChange ? (
-        <ChooseFile label={pin ? t("Pin another file") : t("Pin a file")} onChosen={choose}>
-          {download}
-          {pin && pin.steps.length > 0 && (
-            <Button
-              variant="default"
-              onClick={() => onReview({ name: PINNED_FILE_NAME, text: pin.text })}
-            >
-              {t("Review and apply")}
-            </Button>
-          )}
-          {/* A pinned file that cannot be read or compared must still be removable. */}
-          {(pin || status.isError) && (
-            <RemoveButton
-              what={PINNED_FILE_NAME}
-              label={t("Unpin|file")}
-              title={t("Unpin the file?")}
-              consequence={t("The configuration stays as it is, and is no longer compared.")}
-              remove={() => api("delete", "/config/pin")}
-              onRemoved={() => setSuccess(t("The file was unpinned."))}
-            />
-          )}
-        </ChooseFile>
-      ) : (
-        download && <div>{download}</div>
-      )}
+      <ChooseFile label={pin ? t("Pin another file") : t("Pin a file")} onChosen={choose}>
+        {download}
+        {pin && pin.steps.length > 0 && (
+          <Button
+            variant="default"
+            onClick={() => onReview({ name: PINNED_FILE_NAME, text: pin.text })}
+          >
+            {t("Review and apply")}
+          </Button>
+        )}
+        {/* A pinned file that cannot be read or compared must still be removable. */}
+        {(pin || status.isError) && (
+          <RemoveButton
+            what={PINNED_FILE_NAME}
+            label={t("Unpin|file")}
+            title={t("Unpin the file?")}
+            consequence={t("The configuration stays as it is, and is no longer compared.")}
+            remove={() => api("delete", "/config/pin")}
+            onRemoved={() => setSuccess(t("The file was unpinned."))}
+          />
+        )}
+      </ChooseFile>
       {chosen && (
         <PinDialog file={chosen} onPinned={setSuccess} close={() => setChosen(undefined)} />
       )}
