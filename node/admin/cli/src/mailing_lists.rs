@@ -18,6 +18,7 @@ use super::{
     CliSession,
     accounts::set_fields,
     groups::member_summary,
+    input_file::read_bytes,
     output::{TableColumn, sanitized},
     quarantine,
 };
@@ -188,8 +189,9 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
             let table = session.get_as::<ListMemberTable>(&path).await?;
             // Spreadsheets recognise UTF-8 only by its byte order mark.
             let csv = format!("\u{feff}{}", table.csv);
-            let is_current =
-                file.is_file() && std::fs::read_to_string(&file).is_ok_and(|old| old == csv);
+            let existing = file.canonicalize().ok().filter(|path| path.is_file());
+            let is_current = existing
+                .is_some_and(|path| read_bytes(&path).is_ok_and(|old| old == csv.as_bytes()));
             std::fs::write(&file, csv)
                 .with_context(|| format!("cannot write {}", file.display()))?;
             session.override_changed(!is_current);

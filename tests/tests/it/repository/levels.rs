@@ -28,6 +28,8 @@ const LEVEL_USERS: &[&str] = &[
     "directory/src/machine/context.rs",
     "directory/src/machine/replay.rs",
     "directory/src/machine/replay/",
+    // A condition that only saves a write, and must not raise the level of a single node.
+    "directory/src/directory/writes.rs",
     // The former defaults of settings.
     "directory/src/machine/config.rs",
     "directory/src/settings/stored.rs",
