@@ -198,7 +198,7 @@ async fn change_mailing_list_members(
     }
     if changes.is_empty() && applicants.is_empty() {
         posthouse_directory::note_write(posthouse_directory::Writes::Unchanged);
-        return view(&context, &accounts::find(&context, &caller, "group", id)?).map(Json);
+        return view(&context, &*accounts::find(&context, &caller, "group", id)?).map(Json);
     }
     let named: Vec<&str> = wanted.keys().map(String::as_str).take(10).collect();
     let (count, named) = (wanted.len(), named.join(", "));
