@@ -242,6 +242,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/alerts/channels/{id}/signing-secret": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Replaces the signing secret of a JSON webhook with a generated one, which only this response
+         *     contains.
+         */
+        post: operations["replace_signing_secret"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/alerts/channels/{id}/test": {
         parameters: {
             query?: never;
@@ -256,6 +276,26 @@ export interface paths {
          *     accepted it.
          */
         post: operations["test_alert_channel"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/channels/{id}/test-event": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sends a signed event of the type `test` from this node to a JSON webhook, and reports whether
+         *     the receiver accepted it.
+         */
+        post: operations["send_test_event"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1299,6 +1339,154 @@ export interface paths {
         put?: never;
         /** Collects the mail of a provider mailbox now, regardless of its schedule. */
         post: operations["run_collection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the configuration as a TOML file. Secrets appear only as references. It needs full
+         *     rights, as reading a relay does, whose user name can be an access token.
+         */
+        get: operations["export_config"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Applies a configuration file through the single operations, each with its own permission and
+         *     audit entry. A long plan takes several requests: repeat this one with `next_plan` as its `plan`.
+         *     It fails with status 412 if `plan` is stale.
+         */
+        post: operations["apply_config"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the changes of the configuration, newest first. */
+        get: operations["list_config_changes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/history/{id}/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Shows what putting back the state of an object before or after a change would do. */
+        post: operations["plan_config_restore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/history/{id}/restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Puts back the state of an object before or after a change. It never deletes a mailbox. */
+        post: operations["restore_config_object"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/pin": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the pinned configuration file, and how the configuration differs from it now. */
+        get: operations["get_config_pin"];
+        /** Pins a configuration file, so that a difference from it raises a finding. It is not applied. */
+        put: operations["pin_config"];
+        post?: never;
+        /** Unpins the configuration file. */
+        delete: operations["unpin_config"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Validates a configuration file and lists the changes that applying it would make. It changes
+         *     no configuration. Secrets are compared only for a caller who could set them.
+         */
+        post: operations["plan_config"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/config/schema": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the JSON Schema of the configuration file, for editors. */
+        get: operations["config_schema"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -7917,6 +8105,8 @@ export interface components {
         };
         /** @description The fields common to all accounts. */
         AccountView: {
+            /** @description Those of `addresses` that an administrator has added to an account from an external directory. */
+            added_addresses?: string[];
             /** @description The addresses besides the username: local parts in the account's domain, or full addresses. */
             addresses: string[];
             /**
@@ -8066,12 +8256,20 @@ export interface components {
             addresses?: string[];
             /** @description Whether the channel is disabled. */
             disabled?: boolean;
+            /** @description The events that a JSON webhook receives, from now on. */
+            events?: components["schemas"]["AlertEventKind"][];
             /** @description How the channel delivers alerts. It cannot be changed later. */
             kind: components["schemas"]["AlertChannelKind"];
             /** @description The lowest severity that the channel receives. */
             min_severity?: components["schemas"]["AlertSeverity"];
             /** @description A unique name. */
             name: string;
+            /**
+             * @description The secret with which a JSON webhook's requests are signed: `whsec_`, then 24 to 64 random
+             *     bytes in Base64. If it is omitted, the stored one is kept. A webhook that has events and no
+             *     secret gets a generated one.
+             */
+            signing_secret?: string | null;
             /** @description The URL of a webhook or heartbeat. If it is omitted, the stored URL is kept. */
             url?: string | null;
         };
@@ -8088,6 +8286,8 @@ export interface components {
             built_in: boolean;
             /** @description Whether the channel is disabled. */
             disabled: boolean;
+            /** @description The events that a JSON webhook receives. */
+            events?: components["schemas"]["AlertEventKind"][];
             /**
              * Format: uuid
              * @description The ID of the channel.
@@ -8100,6 +8300,15 @@ export interface components {
             min_severity: components["schemas"]["AlertSeverity"];
             /** @description The name of the channel. */
             name: string;
+            /** @description The signing secret, only in the response to the request that generated it. */
+            new_signing_secret?: string | null;
+            /** @description Whether the requests are signed. */
+            signed?: boolean;
+            /**
+             * Format: int64
+             * @description The number of events that the receiver has not accepted yet.
+             */
+            waiting_events?: number;
         };
         /** @description The result of an attempt to send through a channel. */
         AlertDeliveryResult: {
@@ -8113,6 +8322,11 @@ export interface components {
             /** @description The reason for the failure; empty if the message was accepted. */
             error: string;
         };
+        /**
+         * @description A kind of event to which a JSON webhook can subscribe.
+         * @enum {string}
+         */
+        AlertEventKind: "account.created" | "account.disabled" | "account.enabled" | "account.removed" | "role.changed" | "permission.changed" | "backup.succeeded" | "backup.failed";
         /**
          * @description How urgent a finding is.
          * @enum {string}
@@ -9901,6 +10115,180 @@ export interface components {
             total: number;
         };
         /**
+         * @description What a step does to its object.
+         * @enum {string}
+         */
+        ConfigAction: "add" | "change" | "remove";
+        /** @description A recorded change of one object. */
+        ConfigChange: {
+            /**
+             * Format: int64
+             * @description When the change was made, or else noticed, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /**
+             * Format: int64
+             * @description The number of the change. Later changes have higher numbers.
+             */
+            id: number;
+            /** @description Whether the states are stored. Those of a very large object are not. */
+            restorable: boolean;
+            /** @description Whether long values or further fields were left out of the differences. */
+            shortened: boolean;
+            /** @description The object and its differences. */
+            step: components["schemas"]["ConfigStep"];
+            /** @description Who made it, if the audit log leaves no doubt. */
+            who?: string | null;
+        };
+        /** @description An error in a configuration file, or the refusal of one of its objects. */
+        ConfigError: {
+            /** @description The TOML key, such as `users."alice@example.com".quota_bytes`. Empty for a syntax error. */
+            key: string;
+            /** @description The line, counted from 1. An object that is to be removed has none. */
+            line?: number | null;
+            /** @description What is wrong. */
+            message: string;
+            /** @description What to do, such as the nearest known name. */
+            remedy?: string | null;
+        };
+        /** @description The configuration as a file. */
+        ConfigExport: {
+            /** @description The TOML text. */
+            text: string;
+        };
+        /** @description The change of one field. Values are TOML text, and a secret appears only as its reference. */
+        ConfigFieldChange: {
+            /** @description The later value, unless it is the default. */
+            after?: string | null;
+            /** @description The earlier value, unless it was the default. */
+            before?: string | null;
+            /** @description The key within the object. */
+            field: string;
+        };
+        /** @description A page of the configuration's history. */
+        ConfigHistory: {
+            /** @description The changes, newest first. */
+            changes: components["schemas"]["ConfigChange"][];
+            /**
+             * Format: int64
+             * @description The value of `before` that returns the next page, if there is one.
+             */
+            next?: number | null;
+            /** @description Why the latest changes could not be recorded, and may be missing. */
+            warning?: string | null;
+        };
+        /** @description A configuration file to compare or apply. It does not implement `Debug`, because it has secrets. */
+        ConfigInput: {
+            /** @description The id of the plan that was approved. If it is given, a different plan is not applied. */
+            plan?: string | null;
+            /** @description Whether to remove or reset what the file does not mention. Mailboxes are never deleted. */
+            prune?: boolean;
+            /**
+             * @description The values of the file's secrets, by reference: `env:NAME` or `file:PATH`. The server reads
+             *     neither variables nor files. A stored secret whose value is absent here stays as it is.
+             */
+            secrets?: {
+                [key: string]: string;
+            };
+            /** @description The TOML text. */
+            text: string;
+        };
+        /** @description The result of applying a file, or the next part of a long plan. */
+        ConfigOutcome: {
+            /** @description The changes that this request made. */
+            applied: components["schemas"]["ConfigStep"][];
+            /** @description Whether this request changed something. */
+            changed: boolean;
+            /** @description The errors of the file, or the refusal at which the run stopped. */
+            errors: components["schemas"]["ConfigError"][];
+            /** @description The references of the secrets without which nothing was applied. */
+            missing_secrets: string[];
+            /** @description If the request ran out of time: the id of the plan with which the next one continues. */
+            next_plan?: string | null;
+            /** @description The number of steps that remain. */
+            remaining: number;
+        };
+        /** @description The pinned file, and how the configuration differs from it now. */
+        ConfigPin: {
+            /**
+             * Format: int64
+             * @description When it was pinned, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /** @description Whether there are errors, steps or unmanaged objects. */
+            differs: boolean;
+            /** @description Why the file can no longer be applied, such as that it refers to a removed object. */
+            errors: components["schemas"]["ConfigError"][];
+            /** @description Whether the file is the whole configuration. */
+            prune: boolean;
+            /** @description What applying the file would change: `before` is the server's value, `after` the file's. */
+            steps: components["schemas"]["ConfigStep"][];
+            /** @description The TOML text. */
+            text: string;
+            /** @description What only the server has and pruning does not remove. It is empty for a partial file. */
+            unmanaged: components["schemas"]["UnmanagedConfig"][];
+            /** @description Who pinned it. */
+            who: string;
+        };
+        /** @description A configuration file to pin. */
+        ConfigPinInput: {
+            /**
+             * @description Whether the file is the whole configuration, so that whatever it does not mention is a
+             *     difference too. That is the default; `false` is for a partial file.
+             */
+            prune?: boolean;
+            /** @description The TOML text. */
+            text: string;
+        };
+        /** @description The state of the pin, and the result of changing it. */
+        ConfigPinStatus: {
+            /** @description Whether this request pinned, replaced or unpinned a file. */
+            changed: boolean;
+            /** @description The errors for which the request's file was not pinned. */
+            errors: components["schemas"]["ConfigError"][];
+            pin?: components["schemas"]["ConfigPin"] | null;
+        };
+        /** @description What applying a file would do. */
+        ConfigPlan: {
+            /** @description Whether applying the file would change something. */
+            changed: boolean;
+            /** @description The errors of the file, in the order of their lines. A file with errors is not applied. */
+            errors: components["schemas"]["ConfigError"][];
+            /** @description Identifies the steps and the states that they start from. */
+            id: string;
+            /** @description The references of the secrets that the steps need and the request did not supply. */
+            missing_secrets: string[];
+            /** @description The changes, in the order in which they are made. */
+            steps: components["schemas"]["ConfigStep"][];
+            /** @description What the server has, the file does not mention, and the steps leave as it is. */
+            unmanaged: components["schemas"]["UnmanagedConfig"][];
+        };
+        /** @description The state of an object to put back. It does not implement `Debug`, because it has secrets. */
+        ConfigRestoreInput: {
+            /** @description The id of the plan that was approved. If it is given, a different plan is not applied. */
+            plan?: string | null;
+            /** @description The values of the secrets that the plan lists as missing, by reference. */
+            secrets?: {
+                [key: string]: string;
+            };
+            /** @description Which state of the change. */
+            state?: components["schemas"]["ConfigSide"];
+        };
+        /**
+         * @description One of the two states that a change has.
+         * @enum {string}
+         */
+        ConfigSide: "before" | "after";
+        /** @description The change of one object. */
+        ConfigStep: {
+            /** @description What happens to it. */
+            action: components["schemas"]["ConfigAction"];
+            /** @description The fields that differ. */
+            fields: components["schemas"]["ConfigFieldChange"][];
+            /** @description The object's TOML key, such as `users."alice@example.com"` or `relay`. */
+            object: string;
+        };
+        /**
          * @description Distinguishes network connections from web sessions.
          * @enum {string}
          */
@@ -10614,7 +11002,10 @@ export interface components {
              *     `listed-twice`, `sender-listed` and `link-listed` apply.
              */
             score?: number | null;
-            /** @description The DNS zone, including the access key if the list requires one. */
+            /**
+             * @description The DNS zone, including the access key if the list requires one. A zone of the Spamhaus Data
+             *     Query Service is shown without its key, and gets the stored key if it is sent in that form.
+             */
             zone: string;
         };
         /**
@@ -12024,6 +12415,8 @@ export interface components {
         /** @description An address on a mailing list. */
         ListMemberView: {
             address: string;
+            /** @description Whether the address is on the list only as a member of a nested group. */
+            in_nested_group?: boolean;
             /** @description The full name, which may be empty. */
             name: string;
             status: components["schemas"]["MemberStatus"];
@@ -16855,12 +17248,15 @@ export interface components {
             /**
              * @description Uses the Spamhaus lists ZEN and DBL with this key for the Data Query Service, or their public
              *     mirrors if it is empty. They replace the Spamhaus zones that were used for these lists before.
+             *     If the service is already in use, a new key adds and enables no list. It is write-only.
              * @default null
              */
             spamhaus_key: string | null;
         };
         /** @description The configuration and training state of the spam filter. */
         SpamFilterView: {
+            /** @description Whether a key for the Spamhaus Data Query Service is stored. No response contains it. */
+            has_spamhaus_key?: boolean;
             /** @description The lists in the settings `filter.dnsbl` and `filter.uribl`. */
             lists: components["schemas"]["DnsblEntry"][];
             /** @description Whether an administrator has decided to use no list. */
@@ -17416,6 +17812,15 @@ export interface components {
         UnlockInput: {
             /** @description A user name or an IP address. */
             name: string;
+        };
+        /** @description An object, or some of its fields, that only the server has. */
+        UnmanagedConfig: {
+            /** @description The fields that the file does not mention. Empty if it does not mention the object. */
+            fields: string[];
+            /** @description The object's TOML key. */
+            object: string;
+            /** @description Why pruning does not remove it either, such as that it has a mailbox. */
+            protection?: string | null;
         };
         /** @description The sites of which no node responds. They may still be working. */
         UnreachableSites: {
@@ -18643,7 +19048,67 @@ export interface operations {
             };
         };
     };
+    replace_signing_secret: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertChannelView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     test_alert_channel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertDeliveryResult"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    send_test_event: {
         parameters: {
             query?: never;
             header?: never;
@@ -21009,6 +21474,322 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["CollectionRun"];
                 };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_config: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigExport"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    apply_config: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConfigInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_config_changes: {
+        parameters: {
+            query?: {
+                /** @description Matches the objects whose TOML key contains this text, ignoring case. */
+                object?: string;
+                /** @description Returns only changes with a lower number. */
+                before?: number;
+                /** @description The maximum number of changes: 50 by default, and up to 200. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigHistory"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    plan_config_restore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: number;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConfigRestoreInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigPlan"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    restore_config_object: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: number;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConfigRestoreInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_config_pin: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigPinStatus"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    pin_config: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConfigPinInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigPinStatus"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    unpin_config: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigPinStatus"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    plan_config: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Whether the client is applying the file. If there is nothing to change, the file then counts
+                 *     as applied, which ends the finding `initial_configuration_failed`.
+                 */
+                applying?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConfigInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConfigPlan"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    config_schema: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description JSON Schema */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
