@@ -51,15 +51,22 @@ struct Watcher {
 }
 
 impl Watcher {
+    /// Returns whether the export may differ without an audit entry. A restart alone is no reason,
+    /// and an export would occupy memory on a node that is otherwise idle.
+    fn distrusts_audit(&self, now: Duration, is_same_release: bool, has_sources: bool) -> bool {
+        let is_due = self.compared.is_none_or(|at| now >= at + SYNC_INTERVAL);
+        !is_same_release || (has_sources && is_due)
+    }
+
     /// Returns whether there was work.
     async fn run(&mut self, context: &Arc<HttpContext>) -> Result<bool, Problem> {
         let (directory, now) = (&context.directory, context.env.clock.monotonic());
         let audit_sequence = last_audit_sequence(directory).await?;
         let is_recorded = recorder::has_reached(directory, audit_sequence);
         let inputs = Inputs { audit_sequence, pin: pin::document(directory) };
-        let distrusts_audit = self
-            .compared
-            .is_none_or(|at| now >= at + SYNC_INTERVAL && !directory.sources().is_empty());
+        let is_same_release = recorder::is_of_release(directory, &context.version);
+        let has_sources = !directory.sources().is_empty();
+        let distrusts_audit = self.distrusts_audit(now, is_same_release, has_sources);
         if !distrusts_audit && is_recorded && self.inputs.as_ref() == Some(&inputs) {
             return Ok(false);
         }
@@ -148,4 +155,26 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, Problem> {
     let joined = tokio::task::spawn_blocking(work).await;
     joined.map_err(|error| Problem::internal(&error.to_string()))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_release_or_a_directory_causes_an_export_without_an_audit_entry() {
+        let (long_ago, just_now) = (Some(Duration::ZERO), Some(SYNC_INTERVAL));
+        for (compared, is_same_release, has_sources, expected) in [
+            (None, true, false, false),
+            (long_ago, true, false, false),
+            (just_now, true, true, false),
+            (None, true, true, true),
+            (long_ago, true, true, true),
+            (just_now, false, false, true),
+        ] {
+            let watcher = Watcher { compared, ..Watcher::default() };
+            let exports = watcher.distrusts_audit(SYNC_INTERVAL, is_same_release, has_sources);
+            assert_eq!(exports, expected, "{compared:?} {is_same_release} {has_sources}");
+        }
+    }
 }

@@ -12,7 +12,8 @@ use uuid::Uuid;
 const MAX_NAMED_OBJECTS: usize = 3;
 const MAX_KEY_BYTES: usize = 200;
 const DRIFT_REMEDY: &str = "See the differences with posthouse config pin, or in the admin \
-    console. Apply the pinned file to undo them, or pin a file that has them.";
+    console. To undo them, apply the pinned file, with pruning unless it is partial. To keep them, \
+    pin a file that has them.";
 const UNCHECKED_REMEDY: &str = "See the error with posthouse config pin, and remove its cause.";
 
 /// Who has pinned the file, and how the configuration differs from it.

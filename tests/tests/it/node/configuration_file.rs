@@ -95,7 +95,7 @@ fn commands_plan_apply_and_tell_changed_from_unchanged() -> Result<()> {
     assert_has(&config("pin all.toml", 0), &["was pinned", "matches"]);
     assert_has(&config("history alice", 0), &["+ users.\"alice@example.test\""]);
     node.json(["user", "set", "alice", "display_name=Other"])?;
-    assert_has(&config("pin", 0), &["differs", "Other"]);
+    assert_has(&config("pin", 0), &["differs", "with --prune", "Other"]);
     let change = node.json(["config", "history", "alice"])?["changes"][0]["id"].to_string();
     config(&format!("restore {change} --yes --exit-code"), 3);
     assert_eq!(node.json(["user", "show", "alice"])?["display_name"], "Alice Example");

@@ -71,16 +71,23 @@ async fn compare_stored(
     compare(context, text, prune).await
 }
 
+/// An election, a restart or a long import interrupts a comparison, which is no finding. If that
+/// lasts, the job has one.
+fn with_result(stored: PinnedFile, result: Result<&ConfigPlan, &Problem>) -> PinnedFile {
+    match result {
+        Ok(plan) => PinnedFile { drift: drift(plan), is_unchecked: false, ..stored },
+        Err(problem) if problem.status == StatusCode::SERVICE_UNAVAILABLE.as_u16() => stored,
+        Err(_) => PinnedFile { is_unchecked: true, ..stored },
+    }
+}
+
 /// Compares the configuration with the pinned file, and stores the result for the finding.
 pub(crate) async fn check(context: &Arc<HttpContext>) -> Result<Option<ConfigPin>, Problem> {
     let directory = &context.directory;
     let read = document(directory);
     let Some(stored) = directory.get::<PinnedFile>(PinnedFile::KEY)? else { return Ok(None) };
     let result = compare_stored(context, stored.prune).await;
-    let checked = match &result {
-        Ok((_, plan)) => PinnedFile { drift: drift(plan), is_unchecked: false, ..stored.clone() },
-        Err(_) => PinnedFile { is_unchecked: true, ..stored.clone() },
-    };
+    let checked = with_result(stored.clone(), result.as_ref().map(|(_, plan)| plan));
     if checked != stored && directory.read_only_reason().is_none() {
         // If the document has changed meanwhile, the job checks again.
         let (key, value) = (PinnedFile::KEY.as_bytes().to_vec(), read.map(|text| text.to_string()));
@@ -138,4 +145,23 @@ pub(crate) async fn remove(directory: &Directory, actor: Actor) -> Result<bool, 
     changes.extend([Change::remove::<PinnedFile>(PinnedFile::KEY), entry]);
     directory.change(actor, Change::All(changes)).await?;
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_cluster::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn failed_comparison_keeps_the_drift_and_is_reported_unless_it_is_temporary() {
+        let (actor, drift) = (Actor::System("test".into()), Drift::of(std::iter::once("relay")));
+        let pin = PinnedFile { prune: true, at: Timestamp(0), actor, drift, is_unchecked: false };
+        for (status, is_unchecked) in
+            [(StatusCode::SERVICE_UNAVAILABLE, false), (StatusCode::CONFLICT, true)]
+        {
+            let checked = with_result(pin.clone(), Err(&Problem::new(status, "code", "message")));
+            assert_eq!(checked, PinnedFile { is_unchecked, ..pin.clone() });
+        }
+    }
 }

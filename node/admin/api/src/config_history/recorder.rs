@@ -62,6 +62,11 @@ pub(super) fn has_reached(directory: &Directory, audit_sequence: u64) -> bool {
     read_head(directory).0.audit_sequence >= Some(audit_sequence)
 }
 
+/// Returns whether the release with this version has recorded the state.
+pub(super) fn is_of_release(directory: &Directory, version: &str) -> bool {
+    read_head(directory).0.version == version
+}
+
 /// A part of the state that differs from what is recorded.
 struct Shard {
     number: u8,

@@ -53,7 +53,8 @@ fn differences(pin: &ConfigPin) -> Vec<String> {
     }
     let mut lines = vec!["The configuration differs from it.".to_owned()];
     lines.extend(error_lines("pinned file", &pin.errors).lines().map(str::to_owned));
-    lines.extend((!pin.steps.is_empty()).then(|| "Applying it would change:".to_owned()));
+    let option = if pin.prune { " with --prune" } else { "" };
+    lines.extend((!pin.steps.is_empty()).then(|| format!("Applying it{option} would change:")));
     lines.extend(pin.steps.iter().flat_map(render::step));
     lines.extend(render::unmanaged(&pin.unmanaged));
     let mut fields = pin.steps.iter().flat_map(|step| &step.fields);
