@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_cluster::Backoff;
-use posthouse_config::api::ConfigOutcome;
+use posthouse_config::api::{ConfigError, ConfigOutcome};
 use posthouse_datadir::{
     DataDirectory, client, erase,
     notice::{ANSWERS_FILE, CONFIGURATION_ERROR_FILE, PENDING_CONFIGURATION_FILE},
@@ -99,7 +99,19 @@ async fn attempt(
         }
     }
     client::check_ready(layout, READY_TIMEOUT).await?;
-    posthouse_cli::apply_unattended(&layout.data, &pending.file).await.map(Some)
+    let outcome = posthouse_cli::apply_unattended(&layout.data, &pending.file).await?;
+    ensure!(
+        !is_interrupted(&outcome.errors),
+        "{}",
+        error_lines(&pending.file.name, &outcome.errors)
+    );
+    Ok(Some(outcome))
+}
+
+/// Returns whether a run has stopped for a reason outside the file, such as a list that a
+/// synchronisation changed while it was read. Such errors name neither a line nor an object.
+fn is_interrupted(errors: &[ConfigError]) -> bool {
+    !errors.is_empty() && errors.iter().all(|error| error.line.is_none() && error.key.is_empty())
 }
 
 fn conclude(name: &str, outcome: &ConfigOutcome) -> Result<()> {
@@ -131,5 +143,29 @@ fn discard(path: &Path) {
         && let Err(error) = erase(path)
     {
         tracing::error!(target: "error", "{error:#}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interrupted_run_is_repeated_and_a_refused_one_is_not() {
+        let error = |line, key: &str| ConfigError {
+            line,
+            key: key.to_owned(),
+            message: String::new(),
+            remedy: None,
+        };
+        for (errors, expected) in [
+            (vec![], false),
+            (vec![error(None, "")], true),
+            (vec![error(Some(1), "")], false),
+            (vec![error(None, "relay")], false),
+            (vec![error(Some(1), "relay"), error(None, "")], false),
+        ] {
+            assert_eq!(is_interrupted(&errors), expected, "{errors:?}");
+        }
     }
 }
