@@ -15,8 +15,8 @@ use serde_json::json;
 use super::{ad_join::release_spns, transports::trust_answer};
 
 const EVERY_KIND: &str = include_str!("../../../../node/admin/config/tests/every-kind.toml");
-/// This lab has no identity provider and no address service.
-const UNAVAILABLE: [&str; 2] = ["oidc", "floating_addresses"];
+/// This lab has no identity provider and no address service, and a new cluster has no public folder.
+const UNAVAILABLE: [&str; 3] = ["oidc", "floating_addresses", "newsgroups"];
 /// Only this unit is synchronised, because the lab's other accounts have the names of local ones.
 const UNIT: &str = "Configured";
 
@@ -61,7 +61,7 @@ fn variables(text: &str, lab: &AdLab) -> Vec<(String, String)> {
         let value = if has(&["JOIN", "DIRECTORIES"]) {
             if name.ends_with("USER") { "Administrator".into() } else { lab.admin_password.clone() }
         } else if has(&["BLOCK_LISTS", "DNSBL"]) {
-            format!("{}.zen.dq.spamhaus.net", "k".repeat(26))
+            format!("{}.dnsbl.example.test", "k".repeat(26))
         } else if has(&["SIGNING"]) {
             format!("whsec_{}", "c2lnbmVk".repeat(4))
         } else if has(&["WEBHOOK", "URL"]) {
