@@ -90,11 +90,19 @@ impl CommandContext<'_> {
         }
         let [old, new] = [before, after].map(|one| one.map_or(Rights::None, own_rights));
         if self.effect.events.roles.is_none()
-            && (old != new || self.granted_rights(account)? != Rights::None)
+            && (old != new
+                || self.granted_rights(account)? != Rights::None
+                // A sync may store a group in an earlier batch than its new member.
+                || (before.is_none() && self.is_group_member(account.id)?))
         {
             self.note_roles()?;
         }
         Ok(())
+    }
+
+    pub(super) fn is_group_member(&self, id: AccountId) -> CommandResult<bool> {
+        let sql = "select grp from member where member = ? limit 1";
+        Ok(!rows::query_ids(self.db, sql, [id.0.as_bytes()])?.is_empty())
     }
 
     /// Must precede the write or removal of a document.

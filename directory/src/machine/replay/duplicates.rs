@@ -75,8 +75,7 @@ impl CommandContext<'_> {
     fn is_special_alias(&self, alias: &Account) -> CommandResult<bool> {
         let id = alias.id.0.as_bytes();
         Ok(self.has_document(DocumentSpace::SenderRestrictions, id)?
-            || !rows::query_ids(self.db, "select grp from member where member = ?", [id])?
-                .is_empty())
+            || self.is_group_member(alias.id)?)
     }
 
     /// Sources are never merged, because each has accounts of its own.

@@ -135,6 +135,12 @@ fn each_change_gives_its_events() {
         (share(Share::ALL), &["permission.changed anna Granted MailboxAccess bob"]),
         (share(7), &[]),
         (Change::RemoveAccount(anna), &["account.removed anna"]),
+        (put(group(22, "early", &[], &[14])), &["account.created early"]),
+        (role(id(22), Rights::Full), &[]),
+        (
+            sync(vec![entry(14, "dora", &[])], &[]),
+            &["account.created dora", "role.changed dora None Full"],
+        ),
         (backup(None), &["backup.succeeded nightly"]),
         (backup(Some("no space")), &["backup.failed nightly"]),
     ];
