@@ -28,7 +28,17 @@ pub(super) fn differences(kind: &Kind, wanted: &Value, object: &Value) -> Vec<St
     let defaults = kind.account_defaults.map(|defaults| defaults()).unwrap_or_default();
     let mut comparison = Comparison { kind, object, found: Vec::new() };
     comparison.add("", wanted, object, &defaults);
+    // An omitted field asks for the empty value, such as a rule for all services.
+    let omitted = kind.exact.iter().filter(|field| {
+        let pointer = format!("/{}", field.replace('.', "/"));
+        wanted.pointer(&pointer).is_none() && object.pointer(&pointer).is_some_and(is_set)
+    });
+    comparison.found.extend(omitted.map(|field| (*field).to_owned()));
     comparison.found
+}
+
+fn is_set(value: &Value) -> bool {
+    !is_empty(value) && *value != false && *value != "none"
 }
 
 /// Returns whether a request and an object have the same value in a field of their key.

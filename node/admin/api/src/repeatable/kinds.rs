@@ -19,7 +19,7 @@ pub(super) struct Kind {
     /// For an account, the request that states nothing but a name. An account is edited after its
     /// creation, so a field that a request leaves at this default is not compared.
     pub(super) account_defaults: Option<fn() -> Value>,
-    /// The fields in which an empty value means something, such as "all services".
+    /// The fields in which an empty or omitted value means something, such as "all services".
     pub(super) exact: &'static [&'static str],
     /// The fields that hold a stored secret, which the object's view omits.
     pub(super) secrets: &'static [&'static str],
@@ -44,9 +44,12 @@ fn defaults<T: Serialize + DeserializeOwned>() -> Value {
 }
 
 const KINDS: &[Kind] = &[
-    Kind { exact: &["group", "networks", "services"], ..named("/access-rules", "access rule") },
     Kind {
-        exact: &["events"],
+        exact: &["disabled", "group", "networks", "services"],
+        ..named("/access-rules", "access rule")
+    },
+    Kind {
+        exact: &["disabled", "events"],
         secrets: &["url", "signing_secret"],
         ..named("/alerts/channels", "alert channel")
     },
@@ -66,7 +69,7 @@ const KINDS: &[Kind] = &[
             "/settings/folders",
             "/settings/deliver_to",
         ],
-        exact: &["settings.sorting", "settings.at", "settings.during"],
+        exact: &["settings.sorting", "settings.at", "settings.during", "settings.disabled"],
         secrets: &["password"],
         ..named("/collection", "collection account")
     },
@@ -74,7 +77,7 @@ const KINDS: &[Kind] = &[
     named("/domains", "domain"),
     Kind {
         key: &["/server/host", "/domains"],
-        exact: &["at", "during", "server.user"],
+        exact: &["at", "disabled", "during", "server.user"],
         secrets: &["server.password"],
         ..named("/etrn", "ETRN server")
     },
@@ -97,6 +100,7 @@ const KINDS: &[Kind] = &[
             "max_message_bytes",
             "quota_bytes",
             "quota_items",
+            "rights",
         ],
         ..named("/templates", "template")
     },

@@ -157,6 +157,32 @@ async fn same_object_again_changes_nothing_and_a_different_one_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn omitting_a_field_that_the_object_has_asks_for_a_different_object() {
+    let node = TestNode::start().await;
+    let ben = node.user("ben", Rights::None, node.domain).await.0;
+    let app_passwords = format!("/users/{ben}/app-passwords");
+    let rule =
+        json!({"name": "r", "services": ["pop3"], "networks": ["10.0.0.0/8"], "disabled": true});
+    let mut client = node.command_line();
+    for (path, body, fields) in [
+        ("/access-rules", rule, vec!["services", "networks", "disabled"]),
+        ("/archive/holds", json!({"address": "*", "reason": "Case", "since": 1000}), vec!["since"]),
+        ("/templates", json!({"name": "t", "rights": "read_only"}), vec!["rights"]),
+        (app_passwords.as_str(), json!({"name": "phone", "services": ["imap"]}), vec!["services"]),
+    ] {
+        let first = repeatably(&mut client, "POST", path, &body).await;
+        assert_eq!(first.status, 201, "{path}: {}", first.text());
+        for field in fields {
+            let mut shorter = body.clone();
+            shorter.as_object_mut().unwrap().remove(field);
+            let refusal = repeatably(&mut client, "POST", path, &shorter).await.json();
+            assert_eq!(refusal["code"], "name_taken", "{path} {field}: {refusal}");
+            assert!(refusal["message"].as_str().unwrap().ends_with(field), "{path}: {refusal}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn simultaneous_creations_make_one_object() {
     let node = TestNode::start().await;
     let (mut one, mut two, body) = (node.command_line(), node.command_line(), json!({"name": "t"}));
