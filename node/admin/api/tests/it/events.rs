@@ -9,7 +9,7 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_alerts::{Dispatcher, EventKind, Observation, event_findings, kind};
-use posthouse_directory::{AccountState, BackupEnd, Change, Delegate, Rights, Standby};
+use posthouse_directory::{AccountState, BackupEnd, Change, Delegate, EventQueue, Rights, Standby};
 use ring::hmac;
 use serde_json::{Value, json};
 use tokio::{
@@ -168,6 +168,15 @@ async fn events_arrive_signed_and_in_order_and_a_refused_one_is_repeated() {
     let late = event_findings(directory, now.after(Duration::from_secs(3600)));
     let late = Vec::from_iter(late.iter().map(|it| (it.kind, it.subject.as_str())));
     assert_eq!(late, [(kind::EVENTS_DELAYED, "failing")]);
+
+    let channel: uuid::Uuid = working.path.rsplit('/').next().unwrap().parse().unwrap();
+    let queue = directory.get::<EventQueue>(channel).unwrap().unwrap();
+    node.change(Change::put(channel, &EventQueue { overflowed: Some(now), ..queue })).await;
+    for (hours, expected) in [(23, vec!["working"]), (24, vec![])] {
+        let found = event_findings(directory, now.after(Duration::from_secs(hours * 3600)));
+        let lost = found.iter().filter(|it| it.kind == kind::EVENTS_LOST);
+        assert_eq!(Vec::from_iter(lost.map(|it| it.subject.as_str())), expected, "{hours} hours");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
