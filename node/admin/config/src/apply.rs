@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use serde_json::Value;
+
 use crate::{
     Api, Error, Model, Request,
     api::{ConfigError, ConfigInput, ConfigOutcome},
@@ -87,7 +89,8 @@ enum Attempt {
 
 /// An object before it was written.
 struct Earlier {
-    fields: Option<Packed>,
+    /// Its fields, and the protocols that account rules turn off for it.
+    fields: Option<(Packed, Value)>,
     /// The number of its secrets that differed from the file's.
     other_secrets: usize,
 }
@@ -233,7 +236,9 @@ impl Application<'_> {
             true => self.run.compare(&subject, &mut Errors::default()).await.secrets.len(),
             false => 0,
         };
-        Earlier { fields: subject.present.map(|object| object.fields.clone()), other_secrets }
+        let fields =
+            subject.present.map(|one| (one.fields.clone(), one.notes["off_by_rule"].clone()));
+        Earlier { fields, other_secrets }
     }
 
     /// Reads what has been written, which is of one section, to learn its ids and what has changed.

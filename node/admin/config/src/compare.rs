@@ -137,8 +137,34 @@ impl Run<'_> {
         self.derive_wanted_fields(subject, &mut result);
         if !entry.has_errors {
             check_fields(subject, &result, errors);
+            self.check_signing_secret(subject, &result, errors).await;
         }
         result
+    }
+
+    /// The server would generate a secret, and nobody would see it.
+    async fn check_signing_secret(
+        &self,
+        subject: &Subject<'_>,
+        result: &Comparison,
+        errors: &mut Errors,
+    ) {
+        const FIELD: &str = "signing_secret";
+        let section = subject.section;
+        if !section.kind.secrets.contains(&FIELD)
+            || items(&result.after["events"]).is_empty()
+            || subject.entry.secrets.iter().any(|(field, _)| field == FIELD)
+        {
+            return;
+        }
+        if let Some(object) = subject.present
+            && self.state.holds_secret(section, object, FIELD, None).await
+        {
+            return;
+        }
+        let message = format!("the field {FIELD} is required for a channel with events");
+        let remedy = "Refer to a secret of the form whsec_ and 24 to 64 random bytes in Base64.";
+        errors.add(|| subject.error("events", message, Some(remedy.to_owned())));
     }
 
     /// Checks that the object exists, or can.
@@ -250,6 +276,9 @@ impl Run<'_> {
             let all: Vec<_> = keys.iter().map(prefixed).collect();
             let message = format!("several accounts have the name {}", shown(name));
             (message, Some(format!("Write {}.", all.join(" or "))))
+        } else if is_id(name.split('@').next().unwrap_or_default()) {
+            let message = format!("this {} had been removed before the export", target.noun());
+            (message, Some("Replace its id with a name, or remove what refers to it.".to_owned()))
         } else {
             let keys = self.state.objects.keys().chain(self.file.entries.keys());
             let keys = keys.filter(|key| model.of(key).kind.targets.contains(&target));
@@ -305,16 +334,17 @@ impl Run<'_> {
         for (field, secret) in &subject.entry.secrets {
             let Secret::Reference(reference) = secret else { continue };
             let value = self.secret_value(reference);
+            let is_readable =
+                section.is_settings() || section.kind.sensitive.contains(&field.as_str());
             let (is_stored, is_same) = match subject.present {
-                _ if section.is_settings() => {
-                    let is_stored = !result.before["value"].is_null();
-                    result.mentioned["value"] =
-                        value.map_or(result.before["value"].clone(), Value::from);
+                _ if is_readable => {
+                    let stored = &result.before[field];
+                    let default = section.shape.field(field).and_then(|one| one.default.as_ref());
+                    let is_stored = !stored.is_null() && Some(stored) != default;
+                    result.mentioned[field] = value.map_or(stored.clone(), Value::from);
                     (
                         is_stored,
-                        value.map_or(is_stored, |value| {
-                            is_stored_as(&value.into(), &result.before["value"])
-                        }),
+                        value.map_or(is_stored, |value| is_stored_as(&value.into(), stored)),
                     )
                 }
                 Some(_) if section.kind.credentials.contains(&field.as_str()) => continue,
@@ -328,8 +358,8 @@ impl Run<'_> {
                 }
                 None => (false, false),
             };
-            if is_same && section.is_settings() {
-                result.mentioned["value"] = result.before["value"].clone();
+            if is_same && is_readable {
+                result.mentioned[field] = result.before[field].clone();
             } else if !is_same {
                 result.missing_secrets.extend(value.is_none().then(|| reference.to_string()));
                 result.secrets.push(ConfigFieldChange {
@@ -366,6 +396,12 @@ impl Run<'_> {
                 without(&after["members"], &stay).into_iter().map(Into::into).collect();
             after["members"] = stay;
         }
+        // Only the file's own word turns on a protocol that an account rule turns off.
+        for keyword in items(&notes["off_by_rule"]).iter().map(text) {
+            if mentioned["protocols"][keyword] == true {
+                before["protocols"][keyword] = false.into();
+            }
+        }
         for (name, value) in after.as_object_mut().into_iter().flatten() {
             if kind.parameters.contains(&name.as_str()) && !*is_new {
                 before[name] = value.clone();
@@ -375,6 +411,10 @@ impl Run<'_> {
         }
         result.after = after;
     }
+}
+
+fn is_id(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
 }
 
 fn check_fields(subject: &Subject<'_>, result: &Comparison, errors: &mut Errors) {

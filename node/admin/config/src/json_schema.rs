@@ -49,6 +49,9 @@ impl Model {
 /// `is_whole` is set within lists. Elsewhere, a file can leave out what the server already has.
 fn schema(shape: &Shape, is_whole: bool) -> Value {
     let mut schema = form_schema(&shape.form, is_whole);
+    if shape.is_sensitive {
+        schema = json!({ "anyOf": [schema, { "$ref": "#/definitions/secret" }] });
+    }
     if shape.is_unset_by_false() {
         schema = json!({ "anyOf": [schema, { "const": false }] });
     }

@@ -109,6 +109,10 @@ pub(crate) struct Kind {
     pub(crate) references: &'static [(&'static str, Target)],
     /// The secrets that the server stores.
     pub(crate) secrets: Fields,
+    /// Texts that are secrets if they look like an access token, or contain one.
+    pub(crate) sensitive: Fields,
+    /// Whether its defaults can delete mail, so that pruning needs an empty table to reset it.
+    pub(crate) keeps_mail: bool,
     /// The secrets that only the creation uses.
     pub(crate) credentials: Fields,
     /// Fields that accompany a write and are never compared.
@@ -154,6 +158,8 @@ impl Kind {
             ignored: &[],
             references: &[],
             secrets: &[],
+            sensitive: &[],
+            keeps_mail: false,
             credentials: &[],
             parameters: &[],
             fixed: &[],

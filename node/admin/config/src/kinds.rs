@@ -19,6 +19,8 @@ pub(crate) static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| {
 const fn relay(section: &'static str, path: &'static str) -> Kind {
     Kind {
         secrets: &["password"],
+        // Some providers take their token as both the user and the password.
+        sensitive: &["user"],
         caseless: &["host", "spf_include"],
         defaults: r#"{"port": 0, "dkim": "rsa", "spf_include": "",
             "oauth.scope": "https://outlook.office365.com/.default"}"#,
@@ -32,7 +34,11 @@ const fn appearance(section: &'static str, path: &'static str) -> Kind {
 }
 
 const fn retention(section: &'static str, path: &'static str) -> Kind {
-    Kind { adapt: |view| *view = view["set"].take(), ..Kind::single(section, path) }
+    Kind {
+        keeps_mail: true,
+        adapt: |view| *view = view["set"].take(),
+        ..Kind::single(section, path)
+    }
 }
 
 const fn senders(section: &'static str, path: &'static str) -> Kind {
@@ -76,6 +82,7 @@ const FOUNDATIONS: &[Kind] = &[
     Kind {
         targets: &[Target::Template],
         references: &[("domain", Target::Domain), ("groups", Target::Group)],
+        adapt: adapters::template,
         ..Kind::posted("templates", "/templates", "/templates/{id}")
     },
 ];
@@ -206,7 +213,11 @@ const MAIL: &[Kind] = &[
         adapt: adapters::hold,
         ..Kind::single("archive_holds", "/archive/holds")
     },
-    Kind { sets: &["scopes.directions"], ..Kind::single("archive_rules", "/archive/rules") },
+    Kind {
+        keeps_mail: true,
+        sets: &["scopes.directions"],
+        ..Kind::single("archive_rules", "/archive/rules")
+    },
     Kind {
         naming: Naming::Holder,
         update: Some(("POST", "/archive/searchers")),
@@ -234,7 +245,11 @@ const OPERATION: &[Kind] = &[
         defaults: r#"{"kind": "mail"}"#,
         ..Kind::posted("alert_channels", "/alerts/channels", "/alerts/channels/{id}")
     },
-    Kind { defaults: r#"{"window": ""}"#, ..Kind::single("updates", "/updates/settings") },
+    Kind {
+        sensitive: &["index_url"],
+        defaults: r#"{"window": ""}"#,
+        ..Kind::single("updates", "/updates/settings")
+    },
     Kind {
         naming: Naming::Label("site"),
         // It is the setting `clients.host_name`.

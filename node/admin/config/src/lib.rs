@@ -6,6 +6,7 @@
 
 pub mod api;
 mod apply;
+mod claims;
 mod compare;
 mod dependencies;
 mod errors;

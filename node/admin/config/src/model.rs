@@ -128,6 +128,9 @@ impl Section {
         for path in kind.secrets.iter().chain(kind.credentials) {
             self.edit(path, |shape| shape.form = Form::Secret { may_be_text: *path == "user" });
         }
+        for path in kind.sensitive {
+            self.edit(path, |shape| shape.is_sensitive = true);
+        }
         for path in kind.sets {
             self.edit(path, |shape| shape.is_set = true);
         }

@@ -5,10 +5,10 @@ use serde_json::Value;
 use crate::{
     Model, SecretReference,
     kind::{Naming, Target},
-    kinds::adapters::is_secret_setting,
+    kinds::adapters::{is_secret_setting, is_token},
     model::{Key, Section},
     state::State,
-    values::set_at,
+    values::{set_at, text},
 };
 
 /// Begins the stand-in for the id of an object that does not exist yet. The name follows.
@@ -99,13 +99,18 @@ impl State<'_> {
         }
     }
 
-    /// Returns fields as a file has them: with names, and without the secret of a setting.
+    /// Returns fields as a file has them: with names, and without the secrets among their texts.
     pub(crate) fn presented(&self, section: &Section, name: &str, mut fields: Value) -> Value {
         section
             .shape
             .convert_references(&mut fields, &mut |target, id| self.reference_to(target, id));
         if section.is_settings() && is_secret_setting(name, &fields["value"]) {
             set_at(&mut fields, "value", section.variable(name, "").to_value());
+        }
+        for field in section.kind.sensitive {
+            if is_token(text(&fields[field])) {
+                set_at(&mut fields, field, section.variable(name, field).to_value());
+            }
         }
         fields
     }

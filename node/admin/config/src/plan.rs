@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::{
     Api, Error, Model,
     api::{ConfigAction, ConfigError, ConfigInput, ConfigPlan, ConfigStep, UnmanagedConfig},
+    claims::Claims,
     compare::{Comparison, Run, Subject},
     dependencies::Dependencies,
     errors::{Errors, shown},
@@ -39,6 +40,7 @@ pub(crate) struct Plan {
     pub(crate) referred: HashSet<Key>,
     /// The objects that cannot be rehearsed, because of an error or a missing secret.
     unready: HashSet<Key>,
+    claims: Claims,
 }
 
 impl Plan {
@@ -159,6 +161,7 @@ impl Run<'_> {
             }
             self.plan_entry(&subject, &mut plan).await;
         }
+        plan.claims = Claims::default();
         // The old primary domain changes by itself once there is a new one.
         let is_promotion = |step: &Step| {
             step.shown.fields.iter().any(|one| one.field == "primary" && one.after.is_some())
@@ -186,6 +189,7 @@ impl Run<'_> {
     async fn plan_entry(&self, subject: &Subject<'_>, plan: &mut Plan) {
         let count = plan.errors.count();
         let mut comparison = self.compare(subject, &mut plan.errors).await;
+        plan.claims.add(subject, &comparison, &mut plan.errors);
         if subject.entry.has_errors
             || plan.errors.count() > count
             || !comparison.missing_secrets.is_empty()

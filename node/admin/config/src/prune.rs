@@ -72,6 +72,9 @@ impl Run<'_> {
         if let Removal::Never(reason) = model.of(key).kind.removal {
             return Some(reason);
         }
+        if model.of(key).kind.keeps_mail && self.scope.is_none() {
+            return Some("its defaults could delete mail; an empty table resets it");
+        }
         if !object.is_implicit && plan.referred.contains(key) {
             return Some("the file refers to it");
         }

@@ -21,6 +21,8 @@ pub(crate) struct Shape {
     pub(crate) is_set: bool,
     /// Whether the server stores a text in lower case.
     pub(crate) is_caseless: bool,
+    /// Whether a reference to a secret can stand for a text.
+    pub(crate) is_sensitive: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -63,6 +65,7 @@ impl Shape {
             default: None,
             is_set: false,
             is_caseless: false,
+            is_sensitive: false,
         }
     }
 

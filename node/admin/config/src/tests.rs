@@ -3,6 +3,7 @@
 mod coverage;
 mod reader;
 mod runs;
+mod safety;
 
 use std::sync::LazyLock;
 

@@ -75,6 +75,9 @@ pub struct UserView {
     /// `jmap`, `activesync`, `ews` and `nntp`. Access rules apply in addition.
     #[serde(default)]
     pub protocols: BTreeMap<String, bool>,
+    /// Those of `protocols` that only an account rule turns off.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub protocols_off_by_rule: Vec<String>,
     /// The end of a lockout after failed sign-ins, in milliseconds since the Unix epoch.
     pub locked_until: Option<u64>,
     /// Whether external mail is refused because the user far exceeded the sending limit.

@@ -23,6 +23,7 @@ use posthouse_api_types::{
     UserView,
 };
 use posthouse_archive::MailboxHolds;
+use posthouse_auth::Service;
 use posthouse_directory::{Account, AccountId, MailLimits, User};
 use posthouse_filter::rules::sending_lock;
 use posthouse_store::{MailboxId, QuotaUsage};
@@ -50,6 +51,13 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
     let states =
         UserStates::of(&context.directory, &context.auth, account, context.env.clock.now());
+    let protocols = restrictions::protocols(&context.auth, account.id);
+    let is_own = |keyword: &str| {
+        let own = context.auth.own_disabled_services(account.id);
+        Service::from_keyword(keyword).is_some_and(|service| own.contains(service))
+    };
+    let off_by_rule = protocols.iter().filter(|(keyword, is_on)| !**is_on && !is_own(keyword));
+    let protocols_off_by_rule = off_by_rule.map(|(keyword, _)| keyword.clone()).collect();
     UserView {
         account: accounts::account_view(context, account),
         purpose: match account {
@@ -75,7 +83,8 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
             .and_then(|last| last.service)
             .map(|service| service.keyword().to_owned()),
         last_sign_ins: restrictions::last_sign_ins(&context.auth, account.id),
-        protocols: restrictions::protocols(&context.auth, account.id),
+        protocols,
+        protocols_off_by_rule,
         locked_until: context.auth.locked_until(account.id).map(|until| until.0),
         sending_locked: sending_lock::is_locked(&context.directory, account.id),
         on_hold: None,

@@ -228,9 +228,23 @@ pub(super) const KINDS: &[Kind] = &[
 fn user(view: &mut Value) {
     view["enabled"] = view["enabled_locally"].clone();
     view["must_change_password"] = false.into();
-    view["notes"] = view["effective_quota_bytes"].is_null().into();
+    let off_by_rule = view["protocols_off_by_rule"].take();
+    omit_protocols(view, &off_by_rule);
+    // Most users have no rule, and a flag takes less memory than a table.
+    let is_unlimited = view["effective_quota_bytes"].is_null();
+    view["notes"] = match items(&off_by_rule) {
+        [] => is_unlimited.into(),
+        _ => json!({ "is_unlimited": is_unlimited, "off_by_rule": off_by_rule }),
+    };
     if view["members"].is_array() {
         view["members"] = ids(&view["members"]);
+    }
+}
+
+/// What an account rule supplies is no setting of the user.
+fn omit_protocols(fields: &mut Value, off_by_rule: &Value) {
+    if let Some(Value::Object(protocols)) = fields.get_mut("protocols") {
+        protocols.retain(|keyword, _| !items(off_by_rule).iter().any(|one| one == keyword));
     }
 }
 
@@ -302,8 +316,10 @@ fn spell_user(fields: &mut Value, context: &Context<'_>) {
     fields["primary_address"] = if primary == name { "" } else { &primary }.into();
     spell_addresses(fields, context, &[name, primary]);
     spell_forwarding(fields, context);
+    omit_protocols(fields, &context.notes["off_by_rule"]);
     // The server does not store "unlimited" while nothing else would set a limit.
-    for (field, is_unlimited) in [("quota_bytes", *context.notes == true), ("quota_items", true)] {
+    let has_no_quota = *context.notes.get("is_unlimited").unwrap_or(context.notes) == true;
+    for (field, is_unlimited) in [("quota_bytes", has_no_quota), ("quota_items", true)] {
         let is_present = !context.before.is_null() && context.before[field].is_null();
         if fields[field] == 0 && is_present && is_unlimited {
             fields[field] = Value::Null;
@@ -336,6 +352,7 @@ fn spell_added_addresses(fields: &mut Value, context: &Context<'_>) {
     let primary = short_address(&fields["primary_address"], context);
     fields["primary_address"] = primary.as_str().into();
     spell_addresses(fields, context, &[primary]);
+    omit_protocols(fields, &context.notes["off_by_rule"]);
     spell_forwarding(fields, context);
 }
 

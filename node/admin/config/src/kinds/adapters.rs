@@ -49,15 +49,24 @@ fn public_zone(zone: &str) -> &str {
     zone.split_once('.').filter(|_| has_key).map_or(zone, |(_, name)| name)
 }
 
-/// Returns whether a value of a setting contains an access key or credentials.
-pub(crate) fn is_secret_setting(name: &str, value: &Value) -> bool {
+fn is_url_with_secret(word: &str) -> bool {
     let is_key = |part: &str| {
         part.len() >= MIN_KEY_CHARS && part.bytes().all(|byte| byte.is_ascii_alphanumeric())
     };
-    text(value).split([',', ' ', '\t', '\n']).any(|word| match word.split_once("://") {
-        Some((_, url)) => url.contains(['@', '?']) || url.split('/').any(is_key),
-        None => BLOCK_LIST_SETTINGS.contains(&name) && public_zone(word) != word,
-    })
+    let url = word.split_once("://").map(|(_, url)| url);
+    url.is_some_and(|url| url.contains(['@', '?']) || url.split('/').any(is_key))
+}
+
+/// Returns whether a value of a setting contains an access key or credentials.
+pub(crate) fn is_secret_setting(name: &str, value: &Value) -> bool {
+    let has_key = |word| BLOCK_LIST_SETTINGS.contains(&name) && public_zone(word) != word;
+    text(value).split([',', ' ', '\t', '\n']).any(|word| is_url_with_secret(word) || has_key(word))
+}
+
+/// Returns whether a text is a token, such as a UUID, or a URL with credentials.
+pub(crate) fn is_token(text: &str) -> bool {
+    let is_hexadecimal = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    (is_hexadecimal && text.len() >= MIN_KEY_CHARS) || is_url_with_secret(text)
 }
 
 pub(super) fn block_list(view: &mut Value) {
@@ -77,6 +86,12 @@ pub(super) fn two_factor_policy(view: &mut Value) {
         view[scope] = view[scope].is_number().into();
     }
     view["groups"] = ids(&view["groups"]);
+}
+
+/// A group that has been removed has no name, and no effect.
+pub(super) fn template(view: &mut Value) {
+    let all = items(&view["groups"]).iter().zip(items(&view["group_names"]));
+    view["groups"] = all.filter(|(_, name)| *name != "").map(|(id, _)| id.clone()).collect();
 }
 
 pub(super) fn disclaimer(view: &mut Value) {

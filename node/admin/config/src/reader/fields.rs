@@ -67,6 +67,10 @@ impl Reader<'_> {
                 self.read_secret(path, line, syntax::to_json(value), *may_be_text);
                 None
             }
+            (_, value @ DeValue::Table(_)) if shape.is_sensitive => {
+                self.read_secret(path, line, syntax::to_json(value), false);
+                None
+            }
             (Form::Reference(_), DeValue::String(name)) => {
                 self.entry.lines.push((format!("@{name}").into(), line));
                 Some(name.as_ref().into())

@@ -12,7 +12,8 @@ const EXCLUSIONS: &[(&str, &str)] = &[
     ("a user acts for themselves", "/session, /session/*, /list-link/*, /quarantine-link/*"),
     (
         "a test or a preview",
-        "/alerts/channels/{id}/test, /archive/holds/{id}/release/preview, /archive/rules/preview,
+        "/alerts/channels/{id}/test, /alerts/channels/{id}/test-event,
+        /archive/holds/{id}/release/preview, /archive/rules/preview,
         /backup-destinations/test, /backup-plans/{id}/retention/preview, /collection/test,
         /directories/discover, /directories/preview, /domains/{id}/disclaimer/preview,
         /domains/{id}/leaver-policy/preview, /domains/{id}/spam-evaluation,
@@ -52,7 +53,8 @@ const EXCLUSIONS: &[(&str, &str)] = &[
     ),
     (
         "a credential or a device",
-        "/api-tokens, /api-tokens/{id}, /keytab, /outlook/free-busy/secret, /sources/{id}/keys,
+        "/alerts/channels/{id}/signing-secret,
+        /api-tokens, /api-tokens/{id}, /keytab, /outlook/free-busy/secret, /sources/{id}/keys,
         /sources/{id}/token, /tls, /tls/*, /users/{id}/activesync/*, /users/{id}/app-passwords,
         /users/{id}/app-passwords/*, /users/{id}/certificates, /users/{id}/devices/*,
         /users/{id}/must-change-password, /users/{id}/oidc-link, /users/{id}/passkeys/*,

@@ -13,15 +13,15 @@ const GONE: &str = "00000000-0000-7000-8000-000000000003";
 
 /// Answers reads from a table. A write replaces the entries that `effects` lists for it.
 #[derive(Default)]
-struct Server {
-    reads: Mutex<BTreeMap<String, Value>>,
-    effects: Vec<(&'static str, &'static str, Value)>,
-    writes: Mutex<Vec<(String, Value)>>,
+pub(super) struct Server {
+    pub(super) reads: Mutex<BTreeMap<String, Value>>,
+    pub(super) effects: Vec<(&'static str, &'static str, Value)>,
+    pub(super) writes: Mutex<Vec<(String, Value)>>,
 }
 
 impl Server {
     /// A server with one domain. A number among `reads` is a status.
-    fn new(reads: &[(&str, Value)]) -> Self {
+    pub(super) fn new(reads: &[(&str, Value)]) -> Self {
         let mut all = BTreeMap::new();
         for kind in MODEL.sections.iter().map(|section| &section.kind) {
             let path = crate::kind::without_query(kind.read).replace("{id}", "1");
@@ -37,7 +37,7 @@ impl Server {
         Self { reads: Mutex::new(all), ..Self::default() }
     }
 
-    fn written(&self) -> Vec<String> {
+    pub(super) fn written(&self) -> Vec<String> {
         self.writes.lock().unwrap().iter().map(|(line, _)| line.clone()).collect()
     }
 }
@@ -77,11 +77,11 @@ impl Api for Server {
 }
 
 /// Also shows that the future can move between threads.
-fn run<T>(future: impl Future<Output = T> + Send) -> T {
+pub(super) fn run<T>(future: impl Future<Output = T> + Send) -> T {
     future.now_or_never().unwrap()
 }
 
-fn input(text: &str, prune: bool) -> ConfigInput {
+pub(super) fn input(text: &str, prune: bool) -> ConfigInput {
     let secrets = [("env:JOIN".to_owned(), "canary".to_owned())].into();
     ConfigInput { text: text.to_owned(), prune, secrets, plan: None }
 }
@@ -182,8 +182,12 @@ fn duplicates_and_references_to_removed_accounts_survive_an_export() {
         { "id": "4", "name": "Office", "group": GONE },
         { "id": "5", "name": "office", "group": STAFF },
     ]);
-    let server = Server::new(&[("/access-rules", rules), ("/groups", staff())]);
+    let templates =
+        json!([{ "id": "6", "name": "t", "groups": [GONE, STAFF], "group_names": ["", "staff"] }]);
+    let server =
+        Server::new(&[("/access-rules", rules), ("/groups", staff()), ("/templates", templates)]);
     let exported = run(MODEL.export(&server)).unwrap();
+    assert!(exported.contains("groups = [\"staff@b.test\"]"), "{exported}");
     assert!(
         exported.contains(GONE) && exported.contains("[access_rules.\"office (2)\"]"),
         "{exported}"
@@ -193,7 +197,7 @@ fn duplicates_and_references_to_removed_accounts_survive_an_export() {
 
     let elsewhere = Server::new(&[("/groups", staff())]);
     let outcome = run(MODEL.apply(&elsewhere, &input(&exported, false))).unwrap();
-    assert!(outcome.errors[0].message.starts_with("there is no group"), "{outcome:?}");
+    assert!(outcome.errors[0].message.starts_with("this group had been removed"), "{outcome:?}");
     assert!(elsewhere.written().is_empty());
 }
 
