@@ -14,7 +14,8 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_config::api::ConfigOutcome;
 use posthouse_directory::{
-    Actor, Change, ChangeError, ChangeRefusedError, Directory, observe_writes,
+    Actor, AuditDetails, AuditEntry, Change, ChangeError, ChangeRefusedError, Directory,
+    observe_writes,
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
 
@@ -144,8 +145,14 @@ async fn write_result(directory: &Directory, change: Change) -> Result<bool, Pro
     }
 }
 
+/// Returns whether an entry only records a sign-in. Entries have no type, so the text has to tell.
+fn is_sign_in(entry: &AuditEntry) -> bool {
+    entry.details == AuditDetails::default() && entry.text.starts_with("signed in ")
+}
+
+/// Returns the number of the last audit entry that can stand for a change.
 async fn last_audit_sequence(directory: &Directory) -> Result<u64, Problem> {
-    let last = directory.search_audit_log(None, 1, |_| true).await?;
+    let last = directory.search_audit_log(None, 1, |entry| !is_sign_in(entry)).await?;
     Ok(last.first().map_or(0, |entry| entry.sequence))
 }
 

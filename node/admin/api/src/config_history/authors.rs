@@ -7,6 +7,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_config::api::{ConfigAction, ConfigStep};
 use posthouse_directory::{Actor, AuditEntry, Directory};
 
+use super::is_sign_in;
 use crate::Problem;
 
 /// A longer part of the audit log is not examined.
@@ -47,6 +48,14 @@ fn words(text: &str) -> impl Iterator<Item = String> {
     words.filter(|word| !word.is_empty()).map(str::to_lowercase)
 }
 
+/// Returns whether an entry can stand for a change of the configuration. A job that records neither
+/// an object nor a value has done its own work, such as generating a DKIM key.
+fn is_candidate(entry: &AuditEntry) -> bool {
+    let is_job = matches!(&entry.actor, Actor::System(name) if name != "command line");
+    let is_bare = entry.details.objects.is_empty() && entry.details.changes.is_empty();
+    !(is_sign_in(entry) || (is_job && is_bare))
+}
+
 /// Returns the words that only one side of a step has.
 fn changed_words(step: &ConfigStep, name: &str) -> HashSet<String> {
     let mut changed = HashSet::new();
@@ -83,6 +92,9 @@ impl Authors {
     }
 
     fn add(&mut self, entry: &AuditEntry) {
+        if !is_candidate(entry) {
+            return;
+        }
         let trace =
             |is_object| Trace { actor: Some(entry.actor.clone()), latest: entry.at, is_object };
         let details = &entry.details;
@@ -128,7 +140,7 @@ impl Authors {
 #[cfg(test)]
 mod tests {
     use posthouse_config::api::ConfigFieldChange;
-    use posthouse_directory::{AuditDetails, AuditObject};
+    use posthouse_directory::{AccountId, AuditDetails, AuditObject};
 
     use super::*;
 
@@ -139,12 +151,13 @@ mod tests {
     const RENAMED: Entry = ("carl", "renamed old@x.test to bob@x.test", Some("bob@x.test"));
     const DESCRIBED: Entry = ("carl", "changed group sales@x.test", Some("sales@x.test"));
     const UNRELATED: Entry = ("carl", "changed user eve@x.test", Some("eve@x.test"));
-    const LOGIN: Entry = ("dora", "signed in", None);
+    const LOGIN: Entry = ("dora", "signed in as an administrator", None);
+    const KEY: Entry = ("job", "replaced the secret srs", None);
     const NOTE: Entry = ("dora", "exported the members of sales@x.test", None);
 
     #[test]
     fn author_is_named_only_without_doubt() {
-        let cases: [(&[Entry], bool, Option<&str>); 10] = [
+        let cases: [(&[Entry], bool, Option<&str>); 12] = [
             (&[], false, None),
             (&[ADDED], true, Some("anna")),
             (&[ADDED, UNRELATED, LOGIN], true, Some("anna")),
@@ -152,6 +165,9 @@ mod tests {
             (&[ADDED, DESCRIBED], false, None),
             (&[ADDED, RENAMED], false, None),
             (&[LOGIN], false, None),
+            (&[KEY], false, None),
+            // The entry of an object without a name, such as the relay host, shares no word with it.
+            (&[UNRELATED, KEY, LOGIN], false, Some("carl")),
             (&[UNRELATED, NOTE], false, None),
             // A synchronisation may have renamed the member.
             (&[UNRELATED], true, None),
@@ -163,17 +179,20 @@ mod tests {
             action: ConfigAction::Change,
             fields: vec![ConfigFieldChange { field: "members".to_owned(), before: None, after }],
         };
-        let system = |name: &str| Actor::System(name.to_owned());
+        let named = |name: &str| match name {
+            "job" => Actor::System(name.to_owned()),
+            _ => Actor::ApiToken { owner: AccountId(uuid::Uuid::nil()), name: name.to_owned() },
+        };
         for (entries, has_sources, expected) in cases {
             let mut authors = Authors { has_sources, ..Authors::default() };
             for &(actor, text, object) in entries {
                 let object = object.map(|name| AuditObject { name: name.to_owned(), id: None });
                 let details =
                     AuditDetails { objects: Vec::from_iter(object), ..AuditDetails::default() };
-                let (actor, text) = (system(actor), text.to_owned());
+                let (actor, text) = (named(actor), text.to_owned());
                 authors.add(&AuditEntry { sequence: 0, at: Timestamp(0), actor, text, details });
             }
-            assert_eq!(authors.of(&step).map(|found| found.0), expected.map(system), "{entries:?}");
+            assert_eq!(authors.of(&step).map(|found| found.0), expected.map(named), "{entries:?}");
         }
     }
 }

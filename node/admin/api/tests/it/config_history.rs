@@ -86,6 +86,10 @@ async fn history_has_each_change_with_its_author_and_no_secret() {
     assert_eq!(history(&mut admin, &format!("before={}", first["next"])).await, all[2..]);
     assert_eq!(directory.documents(DocumentSpace::ConfigHistory, &[]), stored, "an idle write");
     assert_eq!(directory.search_audit_log(None, 1, |_| true).await.unwrap(), audit);
+
+    history(&mut node.login("admin").await, "").await;
+    assert_ne!(directory.search_audit_log(None, 1, |_| true).await.unwrap(), audit);
+    assert_eq!(directory.documents(DocumentSpace::ConfigHistory, &[]), stored, "a sign-in");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
