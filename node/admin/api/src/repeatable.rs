@@ -45,7 +45,19 @@ pub(crate) async fn answer_existing(
         return Ok(response);
     }
     // A simultaneous request may have created the object.
-    Ok(existing(&context, kind, &parts, &wanted).await?.unwrap_or(response))
+    if let Some(response) = existing(&context, kind, &parts, &wanted).await? {
+        return Ok(response);
+    }
+    let lookup = Lookup::new(&context, kind, &parts, &wanted);
+    if response.status() == StatusCode::CONFLICT && lookup.repeats_hold_of_former_owner().await {
+        // The usual remedy, to remove the existing object, would release mail that is held.
+        let message = "the legal hold with this address and reason does not cover the mailbox \
+            that has the address now";
+        let problem = Problem::new(StatusCode::CONFLICT, "name_taken", message);
+        let remedy = "Keep the existing hold, and place another one with a different reason.";
+        return Err(problem.remedy(remedy).field("reason"));
+    }
+    Ok(response)
 }
 
 /// Returns the answer to the request if an object has its name.

@@ -7,7 +7,7 @@ use posthouse_accounts::users;
 use posthouse_api_types::{API_PREFIX, Template};
 use posthouse_archive::Hold;
 use posthouse_config::{Api, Request, StoredSecret};
-use posthouse_directory::{Account, AccountId, AccountKind, AccountOrigin, MailingList};
+use posthouse_directory::{Account, AccountId, AccountKind, AccountOrigin, MailingList, name};
 use posthouse_net::percent;
 use posthouse_store::FolderId;
 use serde_json::{Value, json};
@@ -55,6 +55,15 @@ impl<'a> Lookup<'a> {
         if self.kind.account_defaults.is_some() {
             return Some(Found { object: self.find_account().await?, list: None });
         }
+        self.find_listed(true).await
+    }
+
+    /// Returns whether the request repeats a legal hold whose address has another owner now.
+    pub(super) async fn repeats_hold_of_former_owner(&self) -> bool {
+        self.kind.path == "/archive/holds" && self.find_listed(false).await.is_some()
+    }
+
+    async fn find_listed(&self, is_in_effect: bool) -> Option<Found> {
         let key = self.key()?;
         let (path, field) = match self.path.strip_suffix("/app-passwords") {
             Some(user) => (format!("{user}/credentials"), "app_passwords"),
@@ -66,7 +75,11 @@ impl<'a> Lookup<'a> {
             key.iter().all(|(field, wanted)| is_same_key(wanted, stored(field)))
         };
         let items = list.as_array().or_else(|| list[field].as_array())?;
-        let object = items.iter().filter(has_key).find(|item| self.is_in_effect(item))?.clone();
+        let object = items
+            .iter()
+            .filter(has_key)
+            .find(|item| self.is_in_effect(item) == is_in_effect)?
+            .clone();
         Some(Found { object, list: self.path.ends_with("/folders").then_some(list) })
     }
 
@@ -103,11 +116,17 @@ impl<'a> Lookup<'a> {
         let directory = &self.context.directory;
         let stored = uuid(&hold["id"]).and_then(|id| directory.get::<Hold>(id).ok().flatten());
         let held = stored.and_then(|hold| hold.account);
-        let owners = directory.accounts_by_address(hold["address"].as_str().unwrap_or_default());
-        let mut owners = owners.into_iter();
+        let Some(address) = hold["address"].as_str() else { return true };
+        let mut owners = directory.accounts_by_address(address).into_iter();
         let owner =
             owners.find(|one| matches!(one.kind, AccountKind::User(_) | AccountKind::Resource(_)));
-        owner.is_none_or(|owner| Some(owner.id.0) == held)
+        if let Some(owner) = owner {
+            return Some(owner.id.0) == held;
+        }
+        // The new owner may have left too.
+        let is_match = |own: &String| name::is_same(address, own);
+        let mut retained = directory.retained_mailboxes().into_iter();
+        retained.all(|(id, kept)| Some(id.0) == held || !kept.addresses.iter().any(is_match))
     }
 
     async fn find_account(&self) -> Option<Value> {

@@ -237,3 +237,17 @@ async fn unsuitable_field_is_named_without_the_parsers_position() {
         assert_eq!(problem.json()["message"], message);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hold_is_not_repeated_once_its_address_has_a_new_owner() {
+    let node = TestNode::start().await;
+    let mut client = node.command_line();
+    let hold = json!({"address": "ben@example.test", "reason": "Case"});
+    assert_eq!(repeatably(&mut client, "POST", "/archive/holds", &hold).await.status, 201);
+    node.user("ben", Rights::None, node.domain).await;
+    let refusal = repeatably(&mut client, "POST", "/archive/holds", &hold).await.json();
+    assert_eq!(refusal["status"], 409, "{refusal}");
+    assert!(refusal["remedy"].as_str().unwrap().contains("different reason"), "{refusal}");
+    let other = json!({"address": "ben@example.test", "reason": "Case, second mailbox"});
+    assert_eq!(repeatably(&mut client, "POST", "/archive/holds", &other).await.status, 201);
+}
