@@ -16,6 +16,7 @@ use tokio::{
     net::TcpListener,
     sync::mpsc::{UnboundedReceiver, unbounded_channel},
 };
+use tower::ServiceExt;
 
 use crate::support::TestNode;
 
@@ -97,6 +98,20 @@ async fn dispatch(node: &TestNode, is_leader: bool) {
     };
     dispatcher.dispatch(observation, "https://mail.example.test").await;
     dispatcher.finish().await;
+}
+
+/// Posts a SCIM resource, and returns the status.
+async fn provision(node: &TestNode, path: &str, token: &str, resource: &Value) -> u16 {
+    let router = posthouse_scim::router(posthouse_scim::ScimContext {
+        directory: node.context.directory.clone(),
+        public_url: Box::new(|| "https://mail.example.test".to_owned()),
+        client_address: |_| None,
+    });
+    let request = axum::http::Request::post(path)
+        .header("authorization", format!("Bearer {token}"))
+        .header("content-type", "application/scim+json")
+        .body(axum::body::Body::from(resource.to_string()));
+    router.oneshot(request.unwrap()).await.unwrap().status().as_u16()
 }
 
 fn backup(error: Option<&str>) -> Change {
@@ -223,5 +238,32 @@ async fn secret_is_shown_once_kept_replaced_and_signs_alerts_too() {
         channel[field] = value;
         let problem = send(&node, "POST", "alerts/channels", Some(channel), 422).await;
         assert_eq!(problem["field"], field);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn account_is_reported_whichever_route_creates_it() {
+    let node = TestNode::start().await;
+    let mut webhook = Webhook::add(&node, "all", "no such text").await;
+    let source = send(&node, "POST", "sources/scim", Some(json!({"name": "cloud"})), 201).await;
+    let table = json!({"text": "Name,FullName\neva,Eva\n", "make": [2]});
+    let schemas = ["urn:ietf:params:scim:schemas:core:2.0:User"];
+    let resource = json!({"schemas": schemas, "userName": "finn@example.test", "active": true});
+    for (path, body, status, name) in [
+        ("users", json!({"name": "dora"}), 201, "dora@example.test"),
+        ("users/import", table, 200, "eva@example.test"),
+        ("/scim/v2/Users", resource, 201, "finn@example.test"),
+    ] {
+        if path.starts_with(posthouse_scim::BASE_PATH) {
+            let token = source["token"].as_str().unwrap();
+            assert_eq!(provision(&node, path, token, &body).await, status);
+        } else {
+            send(&node, "POST", path, Some(body), status).await;
+        }
+        dispatch(&node, true).await;
+        let events = Vec::from_iter(webhook.take().iter().map(Request::json));
+        let created = events.iter().filter(|event| event["type"] == "account.created");
+        let names = Vec::from_iter(created.map(|event| event["data"]["account"]["name"].clone()));
+        assert_eq!(names, [json!(name)], "{path}");
     }
 }
