@@ -1,6 +1,8 @@
 //! Applies the configuration that the answers file included, once the node serves and has read its
 //! directory. Until then it is stored encrypted, so an interrupted run resumes at the next start.
 
+mod manual_changes;
+
 use std::{
     fs,
     path::Path,
@@ -21,7 +23,7 @@ use posthouse_provisioning::{PendingConfiguration, config_file::error_lines};
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 60);
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
-/// After this time, the file would overwrite what an administrator has configured meanwhile.
+/// Limits how long the secrets of the file are stored.
 const MAX_WAIT: Duration = Duration::from_secs(24 * 3600);
 const MAX_REPORTED_ERRORS: usize = 20;
 
@@ -66,8 +68,20 @@ async fn apply(path: &Path, layout: &DataDirectory, parts: &NodeState) -> Result
     let started = Instant::now();
     let mut job = Job::every(POLL_INTERVAL, &parts.env).start_immediately();
     let mut obstacle = "the directory was not synchronised".to_owned();
+    let mut has_waited = false;
     while started.elapsed() < MAX_WAIT && job.next_run().await {
-        match attempt(&pending, layout, parts).await {
+        let readiness = has_directory(&pending, parts);
+        let is_ready = matches!(readiness, Ok(true));
+        // The file's own writes look like manual ones, so the log is read only before the first.
+        if is_ready && has_waited {
+            manual_changes::ensure_none(&parts.directory, &pending.file.text).await?;
+        }
+        has_waited = !is_ready;
+        let result = match readiness {
+            Ok(true) => attempt(&pending, layout).await.map(Some),
+            other => other.map(|_| None),
+        };
+        match result {
             Ok(Some(outcome)) => return conclude(&pending.file.name, &outcome),
             // A source that fails has its own finding.
             Ok(None) => job.keep_last_result(),
@@ -81,23 +95,21 @@ async fn apply(path: &Path, layout: &DataDirectory, parts: &NodeState) -> Result
     bail!("gave up after 24 hours: {obstacle}")
 }
 
-/// Returns `None` while the first synchronisation is incomplete.
-async fn attempt(
-    pending: &PendingConfiguration,
-    layout: &DataDirectory,
-    parts: &NodeState,
-) -> Result<Option<ConfigOutcome>> {
-    if pending.awaits_directory {
-        let sources = parts.directory.ldap_sources();
-        ensure!(
-            !sources.is_empty(),
-            "the configuration waits for the directory, which setup could not join: join it under \
-             Authentication › Active Directory join"
-        );
-        if sources.iter().all(|source| source.watermark.is_none()) {
-            return Ok(None);
-        }
+/// Returns false while the file waits for the first synchronisation.
+fn has_directory(pending: &PendingConfiguration, parts: &NodeState) -> Result<bool> {
+    if !pending.awaits_directory {
+        return Ok(true);
     }
+    let sources = parts.directory.ldap_sources();
+    ensure!(
+        !sources.is_empty(),
+        "the configuration waits for the directory, which setup could not join: join it under \
+         Authentication › Active Directory join"
+    );
+    Ok(sources.iter().any(|source| source.watermark.is_some()))
+}
+
+async fn attempt(pending: &PendingConfiguration, layout: &DataDirectory) -> Result<ConfigOutcome> {
     client::check_ready(layout, READY_TIMEOUT).await?;
     let outcome = posthouse_cli::apply_unattended(&layout.data, &pending.file).await?;
     ensure!(
@@ -105,7 +117,7 @@ async fn attempt(
         "{}",
         error_lines(&pending.file.name, &outcome.errors)
     );
-    Ok(Some(outcome))
+    Ok(outcome)
 }
 
 /// Returns whether a run has stopped for a reason outside the file, such as a list that a
