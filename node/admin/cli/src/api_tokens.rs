@@ -5,15 +5,15 @@ use clap::{Args, Subcommand};
 use posthouse_api_types::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 use serde_json::json;
 
-use super::{CliSession, format_utc, lookup::pick, output::TableColumn, units};
+use super::{CliSession, lookup::pick, output::TableColumn, time::format_with_age, units};
 
 const COLUMNS: &[TableColumn<ApiTokenView>] = &[
     ("NAME", |token| json!(token.name)),
     ("OWNER", |token| json!(token.owner_name)),
     ("RIGHTS", |token| json!(token.effective_rights)),
     ("NETWORKS", |token| json!(token.networks)),
-    ("EXPIRES", |token| json!(format_utc(token.expires))),
-    ("LAST USED", |token| json!(token.last_used.map(format_utc))),
+    ("EXPIRES", |token| json!(format_with_age(token.expires))),
+    ("LAST USED", |token| json!(token.last_used.map(format_with_age))),
     ("FROM", |token| json!(token.last_address)),
     ("ID", |token| json!(token.id)),
 ];

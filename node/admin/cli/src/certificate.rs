@@ -249,6 +249,17 @@ async fn request(session: &CliSession, command: RequestCommand) -> Result<()> {
                 state: state.unwrap_or_default(),
                 country: country.unwrap_or_default(),
             };
+            let tls = session.get_as::<TlsView>("tls").await?;
+            if let Some(pending) = tls.request.as_ref().filter(|one| is_repeated(&input, one)) {
+                session.override_changed(false);
+                if session.json {
+                    return session.print_object(&tls.json["request"]);
+                }
+                // The output is often redirected to the file for the CA.
+                say!("{}", pending.pem.trim_end());
+                eprintln!("This request is already pending. {}", crate::output::NOTHING_CHANGED);
+                return Ok(());
+            }
             let response = session.post_as::<SigningRequestView>("tls/request", &input).await?;
             session.print_success(response.pem.trim_end(), &response.json)
         }
@@ -298,4 +309,12 @@ fn read_as_pem(path: &Path) -> Result<String> {
     }
     let encoded = STANDARD.encode(&bytes);
     Ok(format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n"))
+}
+
+/// Returns whether `input` asks for the pending request, whose subject the API does not return.
+fn is_repeated(input: &SigningRequestInput, pending: &SigningRequestView) -> bool {
+    let subject = [&input.organization, &input.locality, &input.state, &input.country];
+    subject.iter().all(|part| part.is_empty())
+        && input.key_type == pending.key_type
+        && input.names.join(" ").eq_ignore_ascii_case(&pending.names.join(" "))
 }

@@ -3,7 +3,8 @@
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use posthouse_api_types::{
-    ClusterOperation, ClusterOperationInput, ClusterOutcome, ClusterPlan, ClusterStatus,
+    ClusterOperation, ClusterOperationInput, ClusterOutcome, ClusterPlan, ClusterStatus, MoveState,
+    MoveView,
 };
 
 use super::{
@@ -59,6 +60,10 @@ impl CliSession {
         if confirm.dry_run && self.json {
             return self.print_object(&serde_json::to_value(&preview)?).map(|()| None);
         }
+        if self.is_refused_as_done(&operation, &preview.plan).await? {
+            self.override_changed(false);
+            return Ok(Some(ClusterOutcome::default()));
+        }
         if !self.json {
             for line in plan_lines(&preview.plan) {
                 say!("{line}");
@@ -98,6 +103,28 @@ impl CliSession {
             true => Ok(self.preview_as(path, &input).await?.body),
             false => Ok(self.post_as(path, &input).await?.body),
         }
+    }
+
+    /// Returns whether the only objection to an operation is that it has been carried out.
+    async fn is_refused_as_done(
+        &self,
+        operation: &ClusterOperation,
+        plan: &ClusterPlan,
+    ) -> Result<bool> {
+        let [reason] = plan.refuses.as_slice() else { return Ok(false) };
+        Ok(match operation {
+            ClusterOperation::Activate { .. } => reason.ends_with("is already active"),
+            ClusterOperation::MoveMailbox { account, store }
+                if reason.ends_with(&format!("is already in store {store}")) =>
+            {
+                // A move that is under way would take the mailbox elsewhere.
+                let moves = self.get_as::<Vec<MoveView>>("cluster/moves").await?.body;
+                moves.iter().filter(|one| one.account == *account).all(|one| {
+                    matches!(one.state, MoveState::Done | MoveState::Cancelled | MoveState::Failed)
+                })
+            }
+            _ => false,
+        })
     }
 
     /// Returns whether an operation declares what is already so.

@@ -23,6 +23,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     push_section(&mut lines, "Needs attention", warnings);
     push_section(&mut lines, "", table(&node_rows(status)));
     push_section(&mut lines, "", table(&node_detail_rows(status)));
+    lines.push("CERTIFICATE is the cluster's internal certificate, which renews itself.".into());
     push_section(&mut lines, "", stores(status));
     if status.nodes.iter().filter(|node| is_member(node)).count() > 1 {
         push_section(

@@ -35,6 +35,12 @@ pub struct StatisticsArguments {
     csv: bool,
 }
 
+/// Omits the periods before the first one with mail, such as those before the installation.
+fn since_first_mail(rows: &[MailTotals]) -> &[MailTotals] {
+    let has_mail = |row: &MailTotals| COLUMNS.iter().any(|(_, of)| of(row).as_u64() > Some(0));
+    &rows[rows.iter().position(has_mail).unwrap_or(rows.len().saturating_sub(1))..]
+}
+
 pub(super) async fn statistics(session: &CliSession, arguments: StatisticsArguments) -> Result<()> {
     let StatisticsArguments { by, days, csv } = arguments;
     let days = days.unwrap_or(if by == "month" { 365 } else { 30 });
@@ -49,10 +55,24 @@ pub(super) async fn statistics(session: &CliSession, arguments: StatisticsArgume
         let is_sum = totals.items.iter().all(|row| row.accepted == row.received + row.submitted);
         let mut columns = COLUMNS.to_vec();
         columns.retain(|(heading, _)| !is_sum || *heading != "ACCEPTED");
-        session.print_rows(&totals.json, &totals.items, None, &columns)?;
+        session.print_rows(&totals.json, since_first_mail(&totals.items), None, &columns)?;
     }
     for host in &totals.silent {
         eprintln!("{host} did not respond; its mail is not included.");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_begins_with_the_first_period_that_has_mail() {
+        for (counts, expected) in [(vec![0, 1, 0, 2], 3), (vec![0, 0], 1), (vec![], 0)] {
+            let row = |refused: u64| MailTotals { refused, ..MailTotals::default() };
+            let rows = Vec::from_iter(counts.into_iter().map(row));
+            assert_eq!(since_first_mail(&rows).len(), expected);
+        }
+    }
 }

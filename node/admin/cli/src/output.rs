@@ -4,7 +4,12 @@ use anyhow::Result;
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::{CliSession, layout::fitted, time::format_utc, units::format_value};
+use super::{
+    CliSession,
+    layout::fitted,
+    time::format_utc,
+    units::{format_value, without_unit},
+};
 
 /// A table column: its heading and a function that selects its value, such as
 /// `|user| json!(user.name)`.
@@ -221,10 +226,11 @@ pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
                 }
             }
             _ => {
-                let shown = timestamp(name, field).map(format_utc);
-                let shown =
-                    shown.or_else(|| format_value(name, field)).unwrap_or_else(|| text(field));
-                lines.push(format!("{margin}{name}: {shown}"));
+                let (amount, short) = (format_value(name, field), without_unit(name));
+                let is_short = amount.is_some() && value.get(short).is_none();
+                let label = if is_short { short } else { name.as_str() };
+                let shown = timestamp(name, field).map(format_utc).or(amount);
+                lines.push(format!("{margin}{label}: {}", shown.unwrap_or_else(|| text(field))));
             }
         }
     }
@@ -339,7 +345,7 @@ mod tests {
             bookers.as_str(),
             "domain_name: a.test",
             "manager_names: anna",
-            "window_days: 180 days",
+            "window: 180 days",
         ];
         assert_eq!(field_lines(&object, 0), expected);
     }
@@ -380,7 +386,7 @@ mod tests {
     #[test]
     fn counts_and_sizes_are_not_formatted_as_times() {
         let object = json!({ "changed": 3, "quota_bytes": 1_700_000_000_000_u64 });
-        assert_eq!(field_lines(&object, 0), ["changed: 3", "quota_bytes: 1.5 TiB"]);
+        assert_eq!(field_lines(&object, 0), ["changed: 3", "quota: 1.5 TiB"]);
     }
 
     #[test]

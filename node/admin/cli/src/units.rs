@@ -166,12 +166,18 @@ where
 /// Formats an age or uptime in one unit, rounded down.
 pub(super) fn format_duration(seconds: u64) -> String {
     let unit = match seconds {
-        0..120 => SECONDS,
-        120..7_200 => MINUTES,
+        0..60 => SECONDS,
+        60..7_200 => MINUTES,
         7_200..172_800 => HOURS,
         _ => DAYS,
     };
     unit.format(seconds / unit.scale)
+}
+
+/// Returns the name of a field without the unit that it ends with.
+pub(super) fn without_unit(name: &str) -> &str {
+    let length = Unit::of(name).map_or(0, |unit| unit.name.len() + 1);
+    name.get(..name.len() - length).unwrap_or(name)
 }
 
 /// Formats the value of the field or setting `name`, if it is a number and the name ends with a
@@ -274,7 +280,8 @@ mod tests {
     fn ages_are_rounded_down_to_one_unit() {
         for (seconds, text) in [
             (1, "1 second"),
-            (119, "119 seconds"),
+            (59, "59 seconds"),
+            (107, "1 minute"),
             (7_199, "119 minutes"),
             (172_799, "47 hours"),
             (172_800, "2 days"),

@@ -258,7 +258,7 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
         }
         UserCommand::Disable { names, because } => {
             let state = AccountStateInput { enabled: false, because };
-            set_state(session, &names, &state, "can no longer sign in").await
+            set_state(session, &names, &state, "is disabled and cannot sign in").await
         }
         UserCommand::Enable { names } => {
             let state = AccountStateInput { enabled: true, because: String::new() };
@@ -328,7 +328,7 @@ async fn set_passwords(
 async fn require_change(session: &CliSession, names: &[String], must_change: bool) -> Result<()> {
     let message = match must_change {
         true => "must change the password at the next sign-in",
-        false => "is no longer required to change the password",
+        false => "is not required to change the password",
     };
     let update = async |user: &NamedUser| {
         let path = format!("{}/must-change-password", user.path());
@@ -444,7 +444,8 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
         return session.print_object(&json!({ "user": created, "password": shown }));
     }
     if !is_new {
-        let text = format!("The user {} already exists, and keeps its password.", add.name);
+        let state = if created["enabled"] == false { ", is disabled" } else { "" };
+        let text = format!("The user {} already exists{state} and keeps its password.", add.name);
         return session.print_state(&text, &Value::Null);
     }
     report_password(session, &format!("The user {} was added.", add.name), shown)

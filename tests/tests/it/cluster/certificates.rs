@@ -129,6 +129,7 @@ fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
     let request = run_ok(&cluster, 1, &create)?;
     let shown = wait(TIMEOUT, || run_ok(&cluster, 2, &["certificate", "request", "show"]))?;
     ensure!(shown == request, "the nodes show different requests");
+    ensure!(run_ok(&cluster, 1, &create)? == request, "the repetition prints another request");
     std::fs::write(csr, request)?;
     let sign = ["x509", "-req", "-copy_extensions", "copy", "-days", "9", "-outform", "DER"];
     let files = ["-in", csr, "-CA", certificate, "-CAkey", key, "-out", issued];

@@ -21,7 +21,7 @@ use crate::{
     format_utc,
     layout::fitted,
     lookup::pick,
-    output::sanitized,
+    output::{sanitized, table},
     prompt::{at_least, confirm_erasure},
     time::format_with_age,
     units::{self, format_size},
@@ -304,7 +304,15 @@ pub(super) fn print_points(points: &[RestorePointInfo], json: bool) -> Result<()
     match points {
         _ if json => say!("{}", serde_json::to_string_pretty(&json!({ "items": points }))?),
         [] => say!("(none)"),
-        _ => points.iter().for_each(|point| say!("{}  {}", point.id, describe_point(point))),
+        _ => {
+            let heading = ["POINT", "STARTED", "CONTENTS"].map(str::to_owned).to_vec();
+            let rows = points.iter().map(|point| {
+                vec![point.id.to_string(), format_with_age(point.at.0), describe_contents(point)]
+            });
+            for line in table(&Vec::from_iter(std::iter::once(heading).chain(rows))) {
+                say!("{line}");
+            }
+        }
     }
     Ok(())
 }

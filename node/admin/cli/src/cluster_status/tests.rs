@@ -80,6 +80,7 @@ fn status_shows_leaders_lag_and_connectivity() {
         "Configuration database: quorum OK, led by node 1, voters 1, learners 2, level 2",
         "Settings: writable",
         "89 days",
+        "internal certificate, which renews itself",
         "-3 ms",
         "5.0 GiB",
         "2 hours",
