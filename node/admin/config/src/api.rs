@@ -39,6 +39,9 @@ pub struct ConfigPlan {
     pub changed: bool,
     /// The errors of the file, in the order of their lines. A file with errors is not applied.
     pub errors: Vec<ConfigError>,
+    /// What to know before approving the steps, such as that one of them deletes mail.
+    #[serde(default)]
+    pub warnings: Vec<ConfigError>,
     /// The changes, in the order in which they are made.
     pub steps: Vec<ConfigStep>,
     /// What the server has, the file does not mention, and the steps leave as it is.
@@ -47,7 +50,7 @@ pub struct ConfigPlan {
     pub missing_secrets: Vec<String>,
 }
 
-/// An error in a configuration file, or the refusal of one of its objects.
+/// An error in a configuration file, the refusal of one of its objects, or a warning about a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ConfigError {
     /// The line, counted from 1. An object that is to be removed has none.
@@ -88,9 +91,9 @@ pub struct ConfigStep {
 pub struct ConfigFieldChange {
     /// The key within the object.
     pub field: String,
-    /// The earlier value, unless it was the default.
+    /// The earlier value. It can be absent if it was the default.
     pub before: Option<String>,
-    /// The later value, unless it is the default.
+    /// The later value. It can be absent if it is the default.
     pub after: Option<String>,
 }
 
@@ -114,6 +117,9 @@ pub struct ConfigOutcome {
     pub applied: Vec<ConfigStep>,
     /// The errors of the file, or the refusal at which the run stopped.
     pub errors: Vec<ConfigError>,
+    /// The warnings of the plan with which this request began.
+    #[serde(default)]
+    pub warnings: Vec<ConfigError>,
     /// The references of the secrets without which nothing was applied.
     pub missing_secrets: Vec<String>,
     /// The number of steps that remain.

@@ -113,7 +113,8 @@ impl Application<'_> {
             result = self.make_round(&removals).await.and_then(|postponed| self.give_up(postponed));
         }
         let remaining = plan.steps().filter(|step| !self.done.contains(&step.key)).count();
-        let mut outcome = ConfigOutcome { remaining, ..ConfigOutcome::default() };
+        let warnings = plan.warnings.clone().into_list_of("warnings");
+        let mut outcome = ConfigOutcome { remaining, warnings, ..ConfigOutcome::default() };
         if matches!(result, Err(Stop::OutOfTime)) {
             result = self.next_plan(&plan).await.map(|next| {
                 outcome.remaining = next.steps().count();

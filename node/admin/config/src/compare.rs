@@ -12,9 +12,11 @@ use crate::{
     api::{ConfigError, ConfigFieldChange, ConfigInput},
     errors::{Errors, shown, suggestion},
     kind::{Context, Naming, Origin, Target},
+    kinds::adapters::is_secret_setting,
     model::{Key, Section},
     names::{AWAITED, fold_address, without_number},
     parts::without,
+    periods,
     reader::{Entry, File, Secret},
     shape::Form,
     state::{Object, State},
@@ -55,6 +57,8 @@ pub(crate) struct Comparison {
     pub(crate) missing_secrets: Vec<String>,
     /// The members of a mailing list who have left it, and are not added again.
     pub(crate) unsubscribed: Vec<String>,
+    /// The fields that pruning does not reset, because that would delete or enable something.
+    pub(crate) spared: Vec<String>,
 }
 
 impl Comparison {
@@ -342,9 +346,14 @@ impl Run<'_> {
                     let default = section.shape.field(field).and_then(|one| one.default.as_ref());
                     let is_stored = !stored.is_null() && Some(stored) != default;
                     result.mentioned[field] = value.map_or(stored.clone(), Value::from);
+                    // A setting that has lost its secret differs, whatever the secret is.
+                    let may_be_same = match section.is_settings() {
+                        true => is_secret_setting(&subject.key.name, stored),
+                        false => is_stored,
+                    };
                     (
                         is_stored,
-                        value.map_or(is_stored, |value| is_stored_as(&value.into(), stored)),
+                        value.map_or(may_be_same, |value| is_stored_as(&value.into(), stored)),
                     )
                 }
                 Some(_) if section.kind.credentials.contains(&field.as_str()) => continue,
@@ -364,7 +373,7 @@ impl Run<'_> {
                 result.missing_secrets.extend(value.is_none().then(|| reference.to_string()));
                 result.secrets.push(ConfigFieldChange {
                     field: field.clone(),
-                    before: is_stored.then(|| writer::quoted("another secret")),
+                    before: is_stored.then(|| "(the stored secret)".to_owned()),
                     after: Some(writer::inline(&reference.to_value())),
                 });
             }
@@ -389,6 +398,9 @@ impl Run<'_> {
         let id = subject.present.map_or("", |object| &object.id);
         let context = Context { name: subject.name(), id, mentioned, before: present, notes };
         let mut after = section.normalised(&wanted, &context);
+        if self.input.prune && self.scope.is_none() && subject.present.is_some() {
+            result.spared = periods::spare(subject, before, mentioned, &mut after);
+        }
         if !items(&notes["unsubscribed"]).is_empty() {
             let left = json!(without(&notes["unsubscribed"], &before["members"]));
             let stay = json!(without(&after["members"], &left));

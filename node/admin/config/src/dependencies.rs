@@ -7,7 +7,13 @@
 use std::collections::HashMap;
 
 use crate::{
-    Model, Request, Response, api::ConfigAction, compare::Run, kind::Naming, model::Key, plan::Step,
+    Model, Request, Response,
+    api::ConfigAction,
+    compare::Run,
+    kind::Naming,
+    model::Key,
+    plan::Step,
+    values::{items, text},
 };
 
 /// The words that stand for the objects of a plan, with the first two objects that have each.
@@ -21,7 +27,7 @@ fn words(text: &str) -> impl Iterator<Item = String> {
 impl Dependencies {
     pub(crate) fn new<'a>(model: &Model, steps: impl Iterator<Item = &'a Step>) -> Self {
         let mut owners = HashMap::<_, Vec<_>>::new();
-        for Step { key, shown } in steps.filter(|step| model.of(&step.key).parent.is_none()) {
+        for Step { key, shown, .. } in steps.filter(|step| model.of(&step.key).parent.is_none()) {
             let section = model.of(key);
             let is_named = match section.kind.naming {
                 Naming::Account => true,
@@ -37,6 +43,10 @@ impl Dependencies {
                 let values = [&change.before, &change.after].into_iter().flatten();
                 match change.field.as_str() {
                     "primary" | "max_users" => all.extend(["primary".into(), "users".into()]),
+                    // The last administrator can step down once there is another.
+                    "rights" if change.after.as_deref() == Some("\"full\"") => {
+                        all.push("administrator".to_owned());
+                    }
                     "aliases" => all.extend(values.flat_map(|value| words(value))),
                     "addresses" | "primary_address" => {
                         let addresses = values.flat_map(|value| value.split(','));
@@ -68,7 +78,13 @@ impl Dependencies {
         let body = request.body.as_ref();
         let rejected =
             body.map(|body| body.get(field).unwrap_or(body).to_string().replace("\\n", " "));
-        let text = format!("{field} {} {}", refusal.message(), rejected.unwrap_or_default());
+        // An address that is taken becomes free only through a step of its owner.
+        let owners = items(&refusal.body["owners"]).iter().map(|owner| text(&owner["name"]));
+        let owners: Vec<_> = owners.filter_map(|name| name.split('@').next()).collect();
+        let text = match owners.is_empty() {
+            true => format!("{field} {} {}", refusal.message(), rejected.unwrap_or_default()),
+            false => owners.join(" "),
+        };
         let is_of_other =
             |word| self.0.get(&word).is_some_and(|keys| keys.iter().any(|one| one != key));
         let awaits_address = run.awaits_accounts && text.contains('@');

@@ -28,10 +28,14 @@ impl Errors {
     }
 
     /// Returns the errors in the order of their lines.
-    pub(crate) fn into_list(mut self) -> Vec<ConfigError> {
+    pub(crate) fn into_list(self) -> Vec<ConfigError> {
+        self.into_list_of("errors")
+    }
+
+    pub(crate) fn into_list_of(mut self, noun: &str) -> Vec<ConfigError> {
         self.all.sort_by_key(|error| error.line.unwrap_or(usize::MAX));
         if self.omitted > 0 {
-            let message = format!("{} more errors are not shown", self.omitted);
+            let message = format!("{} more {noun} are not shown", self.omitted);
             self.all.push(ConfigError { line: None, key: String::new(), message, remedy: None });
         }
         self.all

@@ -7,6 +7,7 @@ use crate::{
     kind::Naming,
     model::Section,
     shape::{Form, Shape, TAG},
+    units::size_unit,
 };
 
 impl Model {
@@ -64,6 +65,15 @@ fn schema(shape: &Shape, is_whole: bool) -> Value {
     schema
 }
 
+fn field_schema(name: &str, shape: &Shape, is_whole: bool) -> Value {
+    let mut schema = schema(shape, is_whole);
+    if size_unit(name).is_some() {
+        let number = if shape.is_unset_by_false() { &mut schema["anyOf"][0] } else { &mut schema };
+        number["type"] = json!(["integer", "string"]);
+    }
+    schema
+}
+
 fn form_schema(form: &Form, is_whole: bool) -> Value {
     let secret = json!({ "$ref": "#/definitions/secret" });
     let mut result = match form {
@@ -82,7 +92,8 @@ fn form_schema(form: &Form, is_whole: bool) -> Value {
             json!({ "type": "object", "additionalProperties": schema(entry, is_whole) })
         }
         Form::Table(fields) => {
-            let properties = fields.iter().map(|(name, one)| (name.clone(), schema(one, is_whole)));
+            let properties =
+                fields.iter().map(|(name, one)| (name.clone(), field_schema(name, one, is_whole)));
             let required = fields
                 .iter()
                 .filter(|(name, one)| one.default.is_none() && (is_whole || *name == TAG));

@@ -111,7 +111,7 @@ pub(crate) struct Kind {
     pub(crate) secrets: Fields,
     /// Texts that are secrets if they look like an access token, or contain one.
     pub(crate) sensitive: Fields,
-    /// Whether its defaults can delete mail, so that pruning needs an empty table to reset it.
+    /// Whether its defaults can delete mail, so that pruning resets none of its fields.
     pub(crate) keeps_mail: bool,
     /// The secrets that only the creation uses.
     pub(crate) credentials: Fields,

@@ -36,7 +36,11 @@ const fn appearance(section: &'static str, path: &'static str) -> Kind {
 const fn retention(section: &'static str, path: &'static str) -> Kind {
     Kind {
         keeps_mail: true,
-        adapt: |view| *view = view["set"].take(),
+        adapt: |view| {
+            let inherited = view["inherited"].take();
+            *view = view["set"].take();
+            view["notes"] = inherited;
+        },
         ..Kind::single(section, path)
     }
 }

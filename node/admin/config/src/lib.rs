@@ -4,6 +4,7 @@
 //! OpenAPI document supplies their types, and every read and write is one of those operations.
 #![forbid(unsafe_code)]
 
+mod aliases;
 pub mod api;
 mod apply;
 mod claims;
@@ -21,6 +22,7 @@ mod kinds;
 mod model;
 mod names;
 mod parts;
+mod periods;
 mod plan;
 mod prune;
 mod reader;
@@ -30,7 +32,9 @@ mod state;
 mod syntax;
 #[cfg(test)]
 mod tests;
+pub mod units;
 mod values;
+mod warnings;
 mod writer;
 
 pub use interface::{Api, Error, Request, Response, StoredSecret};

@@ -1,6 +1,7 @@
 //! Translates between the names in a file and the ids of the API.
 
 use serde_json::Value;
+use unicode_normalization::UnicodeNormalization;
 
 use crate::{
     Model, SecretReference,
@@ -20,11 +21,19 @@ pub(crate) fn fold_domain(name: &str) -> String {
     if lower.is_ascii() { lower } else { idna::domain_to_ascii(&lower).unwrap_or(lower) }
 }
 
+/// Removes differences in case and Unicode form, as the server does in the names of accounts.
+fn fold_local_part(name: &str) -> String {
+    match name.is_ascii() {
+        true => name.to_ascii_lowercase(),
+        false => name.nfkc().flat_map(char::to_lowercase).nfc().collect(),
+    }
+}
+
 /// Returns an address, or a local part, as the server stores it.
 pub(crate) fn fold_address(address: &str) -> String {
     match address.trim().rsplit_once('@') {
-        Some((local, domain)) => format!("{}@{}", local.to_lowercase(), fold_domain(domain)),
-        None => address.trim().to_lowercase(),
+        Some((local, domain)) => format!("{}@{}", fold_local_part(local), fold_domain(domain)),
+        None => fold_local_part(address.trim()),
     }
 }
 

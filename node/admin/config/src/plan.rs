@@ -13,10 +13,14 @@ use crate::{
     errors::{Errors, shown},
     kind::{Context, Origin},
     model::Key,
+    periods::inherited,
+    prune::spared,
     reader::{File, Secret},
     state::State,
     syntax::key_names,
-    writer::{field_changes, leaves},
+    values::at,
+    warnings::is_administrator,
+    writer::{field_changes, inline, leaves},
 };
 
 /// The number of steps that are rehearsed, because each takes a request or two.
@@ -25,12 +29,15 @@ const MAX_REHEARSALS: usize = 200;
 pub(crate) struct Step {
     pub(crate) key: Key,
     pub(crate) shown: ConfigStep,
+    /// Whether the object makes somebody a full administrator, before and after the step.
+    pub(crate) is_administrator: [bool; 2],
 }
 
 #[derive(Default)]
 pub(crate) struct Plan {
     pub(crate) id: String,
     pub(crate) errors: Errors,
+    pub(crate) warnings: Errors,
     /// The additions and changes.
     pub(crate) writes: Vec<Step>,
     pub(crate) removals: Vec<Step>,
@@ -58,6 +65,7 @@ impl Plan {
             id: self.id,
             changed: !steps.is_empty(),
             errors: Vec::new(),
+            warnings: self.warnings.into_list_of("warnings"),
             steps,
             unmanaged: self.unmanaged,
             missing_secrets: self.missing_secrets.into_iter().collect(),
@@ -161,14 +169,19 @@ impl Run<'_> {
             }
             self.plan_entry(&subject, &mut plan).await;
         }
-        plan.claims = Claims::default();
+        let claims = std::mem::take(&mut plan.claims);
+        claims.check_unmentioned(self, &mut plan.errors);
         // The old primary domain changes by itself once there is a new one.
         let is_promotion = |step: &Step| {
-            step.shown.fields.iter().any(|one| one.field == "primary" && one.after.is_some())
+            let mut fields = step.shown.fields.iter();
+            fields.any(|one| one.field == "primary" && one.after.as_deref() == Some("true"))
         };
         plan.writes.sort_by_key(|step| (step.key.section, !is_promotion(step)));
         if plan.errors.count() == 0 {
             self.plan_unmentioned(&mut plan).await;
+            self.check_administrators(&mut plan);
+            self.check_passwords(&mut plan);
+            self.check_alias_targets(claims.into_addresses(), &mut plan).await;
         }
         plan.id = self.identify(&plan);
         plan
@@ -204,6 +217,7 @@ impl Run<'_> {
         if !fields.is_empty() {
             plan.unmanaged.push(UnmanagedConfig { object: object(), fields, protection: None });
         }
+        plan.unmanaged.extend(spared(subject, &mut comparison));
         if let Some(first) = comparison.unsubscribed.first() {
             let count = comparison.unsubscribed.len();
             let protection =
@@ -216,26 +230,43 @@ impl Run<'_> {
         }
         if comparison.differs() {
             let action = if comparison.is_new { ConfigAction::Add } else { ConfigAction::Change };
-            plan.writes.push(self.step(subject, action, comparison));
+            self.add_step(plan, subject, action, comparison);
         }
     }
 
-    pub(crate) fn step(
+    pub(crate) fn add_step(
         &self,
+        plan: &mut Plan,
         subject: &Subject<'_>,
         action: ConfigAction,
         comparison: Comparison,
-    ) -> Step {
+    ) {
+        if let Some(warning) = self.warning(subject, action, &comparison) {
+            plan.warnings.add(|| warning);
+        }
         let Comparison { before, after, secrets, .. } = comparison;
-        let [before, after] = [before, after].map(|mut fields| {
+        let sides = [before, after];
+        let is_administrator = sides.each_ref().map(|fields| is_administrator(subject, fields));
+        let [before, after] = sides.clone().map(|mut fields| {
             subject.section.shape.reduce(&mut fields);
             self.state.presented(subject.section, subject.name(), fields)
         });
         let mut fields = field_changes(&before, &after);
         fields.retain(|change| secrets.iter().all(|secret| secret.field != change.field));
+        let is_reset = subject.present.is_some_and(|object| object.is_implicit);
+        if action == ConfigAction::Change || is_reset {
+            for change in &mut fields {
+                let default = |side: usize| default_text(subject, &sides[side], &change.field);
+                change.before = change.before.take().or_else(|| default(0));
+                change.after = change.after.take().or_else(|| default(1));
+            }
+        }
         fields.extend(secrets);
         let object = subject.section.key_text(subject.name());
-        Step { key: subject.key.clone(), shown: ConfigStep { object, action, fields } }
+        let shown = ConfigStep { object, action, fields };
+        let steps =
+            if action == ConfigAction::Remove { &mut plan.removals } else { &mut plan.writes };
+        steps.push(Step { key: subject.key.clone(), shown, is_administrator });
     }
 
     /// Hashes the steps, which show no secret, and the objects that they apply to.
@@ -258,7 +289,7 @@ impl Run<'_> {
             turns.filter(|(_, step)| !plan.unready.contains(&step.key)).collect();
         turns.sort_by_key(|(turn, _)| *turn);
         let is_only_step = plan.writes.len() + plan.removals.len() == 1;
-        for (_, Step { key, shown }) in turns.into_iter().take(MAX_REHEARSALS) {
+        for (_, Step { key, shown, .. }) in turns.into_iter().take(MAX_REHEARSALS) {
             let work = self.work_for(key, &mut Errors::default()).await?;
             let Some(mut request) = work.requests.into_iter().next() else { continue };
             request.if_match = None;
@@ -284,6 +315,12 @@ impl Run<'_> {
             _ => None,
         })
     }
+}
+
+/// Returns the value of a field that is at its default in the complete `fields`, if it has one.
+fn default_text(subject: &Subject<'_>, fields: &Value, field: &str) -> Option<String> {
+    let values = [at(fields, field), inherited(subject, field)];
+    values.into_iter().find(|value| !value.is_null() && !value.is_object()).map(inline)
 }
 
 /// Returns the fields that stay as they are, although the file alone would give them other values.

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     api::{ConfigAction, UnmanagedConfig},
-    compare::{Comparison, Run},
+    compare::{Comparison, Run, Subject},
     errors::Errors,
     kind::{Naming, Removal},
     kinds::adapters::BLOCK_LIST_SETTINGS,
@@ -17,6 +17,20 @@ use crate::{
     state::Object,
     values::Packed,
 };
+
+/// Lists the fields of an object that pruning leaves alone.
+pub(crate) fn spared(
+    subject: &Subject<'_>,
+    comparison: &mut Comparison,
+) -> Option<UnmanagedConfig> {
+    let fields = std::mem::take(&mut comparison.spared);
+    let protection = match fields.first()?.as_str() {
+        "enabled" | "expires" => "pruning enables no account",
+        _ => "pruning shortens no retention period",
+    };
+    let object = subject.section.key_text(subject.name());
+    Some(UnmanagedConfig { object, fields, protection: Some(protection.to_owned()) })
+}
 
 impl Run<'_> {
     pub(crate) async fn plan_unmentioned(&self, plan: &mut Plan) {
@@ -42,19 +56,20 @@ impl Run<'_> {
                 unmanaged.push(UnmanagedConfig { object, fields: Vec::new(), protection });
                 continue;
             }
-            let comparison = match object.is_implicit {
+            let mut comparison = match object.is_implicit {
                 true => self.compare(&subject, &mut Errors::default()).await,
                 false => {
                     let before = subject.section.complete(&object.fields.unpack());
                     Comparison { before, after: json!({}), ..Comparison::default() }
                 }
             };
+            unmanaged.extend(spared(&subject, &mut comparison));
             if !object.is_implicit && subject.section.kind.naming == Naming::Account {
                 let domain = without_number(&key.name).rsplit('@').next().unwrap_or_default();
                 *removed_accounts.entry(domain).or_default() += 1;
             }
             if !object.is_implicit || comparison.differs() {
-                plan.removals.push(self.step(&subject, ConfigAction::Remove, comparison));
+                self.add_step(plan, &subject, ConfigAction::Remove, comparison);
             }
         }
         plan.unmanaged.extend(unmanaged.into_iter().rev());
@@ -73,7 +88,7 @@ impl Run<'_> {
             return Some(reason);
         }
         if model.of(key).kind.keeps_mail && self.scope.is_none() {
-            return Some("its defaults could delete mail; an empty table resets it");
+            return Some("its defaults could delete mail");
         }
         if !object.is_implicit && plan.referred.contains(key) {
             return Some("the file refers to it");

@@ -141,7 +141,7 @@ impl Reader<'_> {
             // The error's `Display` would quote the line, which can have a secret.
             let line = self.line_at(error.span().map_or(0, |span| span.start));
             if reported.replace(line) != Some(line) {
-                self.fail(line, "", || (error.message().to_owned(), None));
+                self.fail(line, "", || explain(error, text));
             }
         }
         self.needs_whole_text |= !errors.is_empty();
@@ -182,10 +182,16 @@ impl Reader<'_> {
 
     fn finish(&mut self, section: usize, line: usize, fields: Value) {
         let key = self.model.key(section, &self.entry.name);
-        if let Some(other) = self.file.entries.get(&key).and_then(|other| other.line) {
+        if let Some(Entry { name, line: Some(other), .. }) = self.file.entries.get(&key) {
+            // A table is read in the order of its keys, not of its lines.
+            let (first, second) = (line.min(*other), line.max(*other));
+            if second != line {
+                self.object = self.model.sections[section].key_text(name);
+            }
             self.needs_whole_text = true;
-            return self
-                .fail(line, "", || (format!("this is the same object as in line {other}"), None));
+            return self.fail(second, "", || {
+                (format!("this is the same object as in line {first}"), None)
+            });
         }
         let mut entry = Entry { fields: Packed::new(fields), ..std::mem::take(&mut self.entry) };
         entry.lines.shrink_to_fit();
@@ -230,6 +236,28 @@ impl Reader<'_> {
             }
         }
     }
+}
+
+/// Returns the message of a syntax error, and the remedy if the mistake is a usual one.
+fn explain(error: &toml::de::Error, text: &str) -> (String, Option<String>) {
+    let (message, span) = (error.message(), error.span().unwrap_or_default());
+    let (head, tail) = text.split_at_checked(span.start).unwrap_or_default();
+    let line = [head.rsplit('\n').next(), tail.lines().next()].map(Option::unwrap_or_default);
+    let has = |wanted: &[char]| line.iter().any(|part| part.contains(wanted));
+    let remedy = if message.starts_with("duplicate key") {
+        let name = shown(text.get(span).unwrap_or_default().trim_matches(['"', '\'']));
+        let remedy = "Write each table and each field once, and merge what they contain.";
+        return (format!("{name} is defined twice"), Some(remedy.to_owned()));
+    } else if has(&['\u{a0}', '\u{202f}']) {
+        Some("This line has a non-breaking space. Replace it with an ordinary one.")
+    } else if message.contains("unquoted key") && has(&['@']) {
+        Some("Put a name with @ or a dot in quotes, as in [users.\"name@example.com\"].")
+    } else if has(&['\\']) {
+        Some("Put a text with backslashes in single quotes, as in 'C:\\folder', or double them.")
+    } else {
+        None
+    };
+    (message.to_owned(), remedy.map(str::to_owned))
 }
 
 /// Returns the form that a name should have, unless it has it.

@@ -230,8 +230,17 @@ impl Run<'_> {
         };
         let remedy = response.body["remedy"].as_str().filter(|remedy| !remedy.is_empty());
         let field = response.body["field"].as_str().unwrap_or_default();
-        subject.error(field, without_secrets(&response.message()), remedy.map(without_secrets))
+        let remedy = remedy.map(|remedy| without_secrets(&without_option(remedy)));
+        subject.error(field, without_secrets(&response.message()), remedy)
     }
+}
+
+/// Removes an alternative such as ", or take it over (--take-over)", which only the single command has.
+fn without_option(remedy: &str) -> String {
+    let parts = remedy.split_once(" (--").and_then(|(head, tail)| {
+        Some([head.rsplit_once(", or ")?.0, tail.split_once(')')?.1].concat())
+    });
+    parts.unwrap_or_else(|| remedy.to_owned())
 }
 
 /// Leaves out what the request does not have, and moves the inline fields into their table.

@@ -1,6 +1,7 @@
 //! Tests against the OpenAPI document. The API's own tests apply files to its handlers.
 
 mod coverage;
+mod plans;
 mod reader;
 mod runs;
 mod safety;

@@ -69,7 +69,10 @@ impl Request {
             self.body["plan"] = json!(plan);
             let response = call(client, Method::POST, &self.apply_path, Some(&self.body)).await;
             let mut part: ConfigOutcome = match response {
-                Err(error) if total.changed => return Err(error.context(stopped(&total))),
+                Err(error) if total.changed => {
+                    let advice = format!("{}; repeat the command to continue", stopped(&total));
+                    return Err(error.context(advice));
+                }
                 response => response?,
             };
             total.applied.append(&mut part.applied);
@@ -108,10 +111,7 @@ impl Request {
 /// Says how far an application got before it failed.
 fn stopped(outcome: &ConfigOutcome) -> String {
     match outcome.changed {
-        true => format!(
-            "stopped after {}; repeat the command to continue",
-            render::count(outcome.applied.len(), "change")
-        ),
+        true => format!("stopped after {}", render::count(outcome.applied.len(), "change")),
         false => "nothing was changed".to_owned(),
     }
 }
@@ -143,7 +143,7 @@ pub(super) async fn apply(
     if !session.json {
         request.print_plan(&plan).context("nothing was changed")?;
     }
-    let ConfigPlan { id, changed, errors, missing_secrets, .. } = plan;
+    let ConfigPlan { id, changed, errors, warnings, missing_secrets, .. } = plan;
     let mut outcome = ConfigOutcome { errors, missing_secrets, ..ConfigOutcome::default() };
     if changed && outcome.errors.is_empty() && outcome.missing_secrets.is_empty() {
         approve(&id, approval, session.json)?;
@@ -155,6 +155,7 @@ pub(super) async fn apply(
         outcome = request.apply(&session.client, Some(id), progress).await?;
     }
     if session.json {
+        outcome.warnings = warnings;
         request.print_report(&outcome)?;
     }
     refuse_errors(&request.name, &outcome.errors)

@@ -57,9 +57,10 @@ fn differences(pin: &ConfigPin) -> Vec<String> {
     lines.extend((!pin.steps.is_empty()).then(|| format!("Applying it{option} would change:")));
     lines.extend(pin.steps.iter().flat_map(render::step));
     lines.extend(render::unmanaged(&pin.unmanaged));
-    let mut fields = pin.steps.iter().flat_map(|step| &step.fields);
-    if pin.prune && pin.errors.is_empty() && fields.all(|field| field.after.is_none()) {
-        lines.push("If the file is only a part of the configuration, add --partial.".to_owned());
+    if pin.prune && pin.errors.is_empty() {
+        let scope =
+            "What the file does not mention counts too, unless it is pinned with --partial.";
+        lines.push(scope.to_owned());
     }
     lines
 }

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use posthouse_config::api::{
-    ConfigAction, ConfigFieldChange, ConfigOutcome, ConfigPlan, ConfigStep, UnmanagedConfig,
+    ConfigAction, ConfigError, ConfigFieldChange, ConfigOutcome, ConfigPlan, ConfigStep,
+    UnmanagedConfig,
 };
 use posthouse_provisioning::config_file::escape_controls;
 
@@ -13,16 +14,18 @@ use super::input::Unavailable;
 const MAX_INLINE_BYTES: usize = 70;
 /// The length of the lists that accompany a plan. Its steps are always shown in full.
 const MAX_LISTED: usize = 10;
+const UNMANAGED: &str = "Only on the server, and left as it is:";
 
 pub(super) fn plan(plan: &ConfigPlan, unavailable: &Unavailable) -> Vec<String> {
     let mut lines: Vec<_> = plan.steps.iter().flat_map(step).collect();
-    lines.extend(unmanaged(&plan.unmanaged));
+    lines.extend(unmanaged_summary(&plan.unmanaged));
     let mut missing: Vec<_> = plan.missing_secrets.iter().collect();
     missing.sort();
     let optional = unavailable.keys().filter(|key| missing.binary_search(key).is_err());
     lines.extend(section("Secrets that were not compared:", secrets(optional, unavailable)));
     let required = secrets(missing.iter().copied(), unavailable);
     lines.extend(section("Secrets that these changes require:", required));
+    lines.extend(plan.warnings.iter().map(warning));
     if !lines.is_empty() {
         lines.push(String::new());
     }
@@ -31,6 +34,28 @@ pub(super) fn plan(plan: &ConfigPlan, unavailable: &Unavailable) -> Vec<String> 
         true => format!("Plan {}: {add} to add, {change} to change, {remove} to remove.", plan.id),
         false => "No changes.".to_owned(),
     });
+    lines
+}
+
+fn warning(ConfigError { key, message, remedy, .. }: &ConfigError) -> String {
+    let separator = if key.is_empty() { "" } else { ": " };
+    let remedy = remedy.as_deref().unwrap_or_default();
+    escape_controls(format!("Warning: {key}{separator}{message}. {remedy}").trim_end())
+}
+
+/// Lists only the fields that keep their values against the file or pruning, and counts the rest,
+/// which for a partial file is most of the server.
+fn unmanaged_summary(objects: &[UnmanagedConfig]) -> Vec<String> {
+    let is_notable = |one: &&UnmanagedConfig| {
+        one.protection.is_some() && (objects.len() == 1 || !one.fields.is_empty())
+    };
+    let notable: Vec<_> = objects.iter().filter(is_notable).cloned().collect();
+    let mut lines = unmanaged(&notable);
+    let others = objects.len() - notable.len();
+    if others > 0 {
+        let start = if notable.is_empty() { UNMANAGED } else { "  and" };
+        lines.push(format!("{start} values of {}, which --json lists", count(others, "object")));
+    }
     lines
 }
 
@@ -70,8 +95,8 @@ fn field(change: &ConfigFieldChange, action: ConfigAction) -> Vec<String> {
     let [old, new] = [before, after].map(|value| value.unwrap_or("(default)"));
     vec![match action {
         ConfigAction::Add => format!("    {name} = {new}"),
-        ConfigAction::Change => format!("    {name}: {old} -> {new}"),
-        ConfigAction::Remove => format!("    {name} = {old}"),
+        ConfigAction::Remove if after.is_none() => format!("    {name} = {old}"),
+        ConfigAction::Change | ConfigAction::Remove => format!("    {name}: {old} -> {new}"),
     }]
 }
 
@@ -97,7 +122,7 @@ fn items(value: Option<&str>) -> Option<Vec<String>> {
     let mut table: toml::Table = toml::from_str(&format!("value = {value}")).ok()?;
     match table.remove("value")? {
         toml::Value::Array(items) => Some(items.iter().map(ToString::to_string).collect()),
-        toml::Value::String(text) if text.contains('\n') => {
+        toml::Value::String(text) if text.is_empty() || text.contains('\n') => {
             Some(text.lines().map(str::to_owned).collect())
         }
         _ => None,
@@ -130,7 +155,7 @@ pub(super) fn unmanaged(objects: &[UnmanagedConfig]) -> Vec<String> {
         line.extend(protection.as_ref().map(|reason| format!(" ({reason})")));
         line
     };
-    section("Only on the server, and left as it is:", abridged(objects.iter().map(describe)))
+    section(UNMANAGED, abridged(objects.iter().map(describe)))
 }
 
 /// Lists secrets, each with the reason why it has no value.
@@ -192,19 +217,26 @@ mod tests {
             id: "1a".into(),
             changed: true,
             steps: vec![changed(None, Some("1"))],
+            warnings: vec![ConfigError {
+                line: None,
+                key: "o".into(),
+                message: "it deletes".into(),
+                remedy: None,
+            }],
             unmanaged: vec![object; 10_000],
             missing_secrets: vec!["env:B".into()],
             ..ConfigPlan::default()
         };
         let unavailable = ["env:A", "env:B"].map(|key| (key.to_owned(), "unset".to_owned()));
         assert_eq!(
-            plan(&example, &unavailable.into())[3 + MAX_LISTED..],
+            plan(&example, &unavailable.into())[2..],
             [
-                "  and 9990 more, which --json lists",
+                "Only on the server, and left as it is: values of 10000 objects, which --json lists",
                 "Secrets that were not compared:",
                 "  env:A: unset",
                 "Secrets that these changes require:",
                 "  env:B: unset",
+                "Warning: o: it deletes.",
                 "",
                 "Plan 1a: 0 to add, 1 to change, 0 to remove.",
             ]

@@ -89,7 +89,7 @@ const RESOURCES: Kind = Kind {
     references: &[("managers", Target::Account), ("bookers", Target::Account)],
     defaults: r#"{"published": true, "primary_address": "", "site": "", "managers": [],
         "bookers": [], "open_to_all": true, "ask_managers": false, "window_days": 180,
-        "max_conflicts": 0, "unavailable": false, "unavailable_reason": ""}"#,
+        "room": true, "max_conflicts": 0, "unavailable": false, "unavailable_reason": ""}"#,
     normalise: |fields, context| {
         put_primary_address_first(fields, context);
         relate_bookers(fields, context);

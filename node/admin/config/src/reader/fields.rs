@@ -9,7 +9,9 @@ use crate::{
     SecretReference,
     errors::{shown, suggestion},
     shape::{Form, Shape, TAG},
-    syntax, writer,
+    syntax,
+    units::size_unit,
+    writer,
 };
 
 fn child_path(path: &str, name: &str) -> String {
@@ -101,7 +103,18 @@ impl Reader<'_> {
                 self.read_value(variant, path, node, is_whole)
             }
             (form, value) => {
-                let value = syntax::to_json(value);
+                let mut value = syntax::to_json(value);
+                let name = if path.is_empty() { self.entry.name.as_str() } else { path };
+                if let (Some(unit), Value::String(size)) = (size_unit(name), &value) {
+                    let Ok(bytes) = unit.parse(size) else {
+                        let remedy = "Write a number of bytes, or a size such as \"5GB\".";
+                        self.fail(line, path, || {
+                            ("a size is expected".into(), Some(remedy.into()))
+                        });
+                        return None;
+                    };
+                    value = bytes.into();
+                }
                 let Some(problem) = form.problem_with(&value) else { return Some(value) };
                 self.fail(line, path, || problem);
                 None

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::api::{ConfigInput, ConfigPlan};
 
-fn plan(server: &Server, text: &str, prune: bool) -> ConfigPlan {
+pub(super) fn plan(server: &Server, text: &str, prune: bool) -> ConfigPlan {
     run(MODEL.plan(server, &input(text, prune))).unwrap()
 }
 
@@ -79,22 +79,6 @@ fn protocol_that_a_rule_turns_off_is_neither_exported_nor_pruned() {
         assert_eq!(outcome.unwrap().errors, []);
         let writes = server.writes.lock().unwrap();
         assert_eq!(writes.first().map_or(&Value::Null, |(_, body)| &body["protocols"]), &sent);
-    }
-}
-
-#[test]
-fn pruning_resets_a_retention_period_only_if_the_file_has_its_table() {
-    let periods = json!({ "set": { "trash": 3650 } });
-    let cases = [
-        ("/retention", periods.clone(), "[retention]"),
-        ("/domains/1/retention", periods, "[domains.'b.test'.retention]"),
-        ("/archive/rules", json!({ "retention": [{ "days": 3650 }] }), "[archive_rules]"),
-    ];
-    for (path, view, table) in cases {
-        let server = Server::new(&[(path, view)]);
-        let unmentioned = plan(&server, "[domains.'b.test']", true);
-        assert_eq!((unmentioned.steps.len(), unmentioned.unmanaged.len()), (0, 1), "{path}");
-        assert_eq!(plan(&server, table, true).steps.len(), 1, "{path}");
     }
 }
 

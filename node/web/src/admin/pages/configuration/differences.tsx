@@ -79,13 +79,13 @@ export function Fields({ step: { action, fields } }: { step: Step }): ReactEleme
         <Text key={field} size="sm" className="pre">
           {field && `${field}: `}
           {action !== "add" && <Value text={before} other={after} />}
-          {action === "change" && (
+          {(action === "change" || (action === "remove" && after != null)) && (
             <>
               <span aria-hidden> → </span>
               <VisuallyHidden>{` ${t("changes to")} `}</VisuallyHidden>
             </>
           )}
-          {action !== "remove" && <Value text={after} other={before} />}
+          {(action !== "remove" || after != null) && <Value text={after} other={before} />}
         </Text>
       ))}
     </>
@@ -138,10 +138,10 @@ export function Unmanaged({ objects }: { objects: Schemas["UnmanagedConfig"][] }
   );
 }
 
-export function Errors({ errors }: { errors: FileError[] }): ReactElement {
+export function Errors({ errors, title }: { errors: FileError[]; title?: string }): ReactElement {
   return (
     <TitledList
-      title={plural(errors.length, "{n} error", "{n} errors")}
+      title={title ?? plural(errors.length, "{n} error", "{n} errors")}
       rows={errors}
       columns={[
         {

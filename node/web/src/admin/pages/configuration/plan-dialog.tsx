@@ -29,6 +29,11 @@ function PlanView({ plan }: { plan: Plan }): ReactElement {
       <Text role="status" fw={600}>
         {plan.changed ? countSteps(plan.steps) : t("There is nothing to change.")}
       </Text>
+      {plan.warnings?.length ? (
+        <Alert color="yellow" variant="light">
+          <Errors title={t("Warnings")} errors={plan.warnings} />
+        </Alert>
+      ) : null}
       <Steps steps={plan.steps} />
       <Unmanaged objects={plan.unmanaged} />
     </>
