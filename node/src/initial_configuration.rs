@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_cluster::Backoff;
-use posthouse_config::api::{ConfigError, ConfigOutcome};
+use posthouse_config::api::ConfigOutcome;
 use posthouse_datadir::{
     DataDirectory, client, erase,
     notice::{ANSWERS_FILE, CONFIGURATION_ERROR_FILE, PENDING_CONFIGURATION_FILE},
@@ -112,18 +112,8 @@ fn has_directory(pending: &PendingConfiguration, parts: &NodeState) -> Result<bo
 async fn attempt(pending: &PendingConfiguration, layout: &DataDirectory) -> Result<ConfigOutcome> {
     client::check_ready(layout, READY_TIMEOUT).await?;
     let outcome = posthouse_cli::apply_unattended(&layout.data, &pending.file).await?;
-    ensure!(
-        !is_interrupted(&outcome.errors),
-        "{}",
-        error_lines(&pending.file.name, &outcome.errors)
-    );
+    ensure!(!outcome.interrupted, "{}", error_lines(&pending.file.name, &outcome.errors));
     Ok(outcome)
-}
-
-/// Returns whether a run has stopped for a reason outside the file, such as a list that a
-/// synchronisation changed while it was read. Such errors name neither a line nor an object.
-fn is_interrupted(errors: &[ConfigError]) -> bool {
-    !errors.is_empty() && errors.iter().all(|error| error.line.is_none() && error.key.is_empty())
 }
 
 fn conclude(name: &str, outcome: &ConfigOutcome) -> Result<()> {
@@ -155,29 +145,5 @@ fn discard(path: &Path) {
         && let Err(error) = erase(path)
     {
         tracing::error!(target: "error", "{error:#}");
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn interrupted_run_is_repeated_and_a_refused_one_is_not() {
-        let error = |line, key: &str| ConfigError {
-            line,
-            key: key.to_owned(),
-            message: String::new(),
-            remedy: None,
-        };
-        for (errors, expected) in [
-            (vec![], false),
-            (vec![error(None, "")], true),
-            (vec![error(Some(1), "")], false),
-            (vec![error(None, "relay")], false),
-            (vec![error(Some(1), "relay"), error(None, "")], false),
-        ] {
-            assert_eq!(is_interrupted(&errors), expected, "{errors:?}");
-        }
     }
 }

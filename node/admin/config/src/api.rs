@@ -120,6 +120,9 @@ pub struct ConfigOutcome {
     /// The warnings of the plan with which this request began.
     #[serde(default)]
     pub warnings: Vec<ConfigError>,
+    /// Whether the run stopped for a reason outside the file, such as a lost quorum, so that
+    /// repeating it can help.
+    pub interrupted: bool,
     /// The references of the secrets without which nothing was applied.
     pub missing_secrets: Vec<String>,
     /// The number of steps that remain.

@@ -66,17 +66,19 @@ impl Model {
 enum Stop {
     OutOfTime,
     Failed(Vec<ConfigError>),
+    /// The fault is not in the file.
+    Interrupted(ConfigError),
 }
 
 impl From<Error> for Stop {
     fn from(error: Error) -> Self {
         let remedy = Some("Apply the file again.".to_owned());
-        Self::Failed(vec![ConfigError {
+        Self::Interrupted(ConfigError {
             line: None,
             key: String::new(),
             message: error.to_string(),
             remedy,
-        }])
+        })
     }
 }
 
@@ -121,8 +123,13 @@ impl Application<'_> {
                 outcome.next_plan = (outcome.remaining > 0).then_some(next.id);
             });
         }
-        if let Err(Stop::Failed(errors)) = result {
-            outcome.errors = errors;
+        match result {
+            Err(Stop::Failed(errors)) => outcome.errors = errors,
+            Err(Stop::Interrupted(error)) => {
+                outcome.errors = vec![error];
+                outcome.interrupted = true;
+            }
+            Ok(()) | Err(Stop::OutOfTime) => {}
         }
         let steps = plan.writes.into_iter().chain(plan.removals);
         let is_made = |key: &Key| self.changed.contains(key) || self.unverified.contains_key(key);
@@ -219,6 +226,9 @@ impl Application<'_> {
                 continue;
             }
             let refusal = self.run.refusal(key, &response);
+            if response.status == 503 {
+                return Err(Stop::Interrupted(refusal));
+            }
             // A second attempt with a wrong password would count towards a lockout in the domain.
             let has_credentials = !self.run.state.model.of(key).required_credentials().is_empty();
             return match !has_credentials

@@ -160,7 +160,10 @@ pub(super) async fn apply(
     }
     refuse_errors(&request.name, &outcome.errors)
         .and_then(|()| request.require_secrets(&outcome.missing_secrets))
-        .with_context(|| stopped(&outcome))?;
+        .with_context(|| match outcome.interrupted {
+            true => format!("{}; repeat the command to continue", stopped(&outcome)),
+            false => stopped(&outcome),
+        })?;
     if changed && !session.json {
         print_lines([render::outcome(&outcome)])?;
     }

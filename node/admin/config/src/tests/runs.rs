@@ -20,7 +20,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// A server with one domain. A number among `reads` is a status.
+    /// A server with one domain. A number among `reads` is a status, also that of a write.
     pub(super) fn new(reads: &[(&str, Value)]) -> Self {
         let mut all = BTreeMap::new();
         for kind in MODEL.sections.iter().map(|section| &section.kind) {
@@ -53,6 +53,7 @@ impl Api for Server {
             for (_, path, body) in self.effects.iter().filter(|(write, ..)| *write == line) {
                 reads.insert((*path).to_owned(), body.clone());
             }
+            body = reads.get(&line).cloned().unwrap_or(body);
             self.writes.lock().unwrap().push((line, request.body.unwrap_or_default()));
         }
         let status = body.as_u64().map_or(200, |status| status.try_into().unwrap());
@@ -152,6 +153,15 @@ fn join_comes_first_and_is_synchronised_for_the_rules_that_name_its_groups() {
         misspelt.unwrap().errors[0].remedy.as_deref(),
         Some("Did you mean \"staff@b.test\"?")
     );
+}
+
+#[test]
+fn unavailable_server_interrupts_a_run_and_a_refusal_ends_it() {
+    for (status, interrupted) in [(503, true), (422, false)] {
+        let server = Server::new(&[("POST /domains", json!(status))]);
+        let outcome = run(MODEL.apply(&server, &input("[domains.\"c.test\"]", false))).unwrap();
+        assert_eq!((outcome.errors.len(), outcome.interrupted), (1, interrupted), "{status}");
+    }
 }
 
 #[test]
