@@ -27,7 +27,11 @@ fn words(text: &str) -> impl Iterator<Item = String> {
 impl Dependencies {
     pub(crate) fn new<'a>(model: &Model, steps: impl Iterator<Item = &'a Step>) -> Self {
         let mut owners = HashMap::<_, Vec<_>>::new();
-        for Step { key, shown, .. } in steps.filter(|step| model.of(&step.key).parent.is_none()) {
+        let can_help = |step: &&Step| {
+            let section = model.of(&step.key);
+            section.parent.is_none() || section.name() == "leaver_mail"
+        };
+        for Step { key, shown, .. } in steps.filter(can_help) {
             let section = model.of(key);
             let is_named = match section.kind.naming {
                 Naming::Account => true,
@@ -47,6 +51,8 @@ impl Dependencies {
                     "rights" if change.after.as_deref() == Some("\"full\"") => {
                         all.push("administrator".to_owned());
                     }
+                    // Until then, a leaver's target is refused as "not in a local domain".
+                    "outside" => all.push("local".to_owned()),
                     "aliases" => all.extend(values.flat_map(|value| words(value))),
                     "addresses" | "primary_address" => {
                         let addresses = values.flat_map(|value| value.split(','));

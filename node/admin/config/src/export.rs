@@ -11,18 +11,22 @@ use crate::{
     writer,
 };
 
+const PREAMBLE: &str = "\
+# This file does not replace a backup. It has no mail, credentials, devices or nodes, no public
+# folders (nor their newsgroups and groups' links to them), and no shares or delegates of users.
+";
+
 const SETTINGS_HEADER: &str = "[settings]\n";
 
 impl Model {
     /// Returns the whole configuration.
     pub async fn export(&self, api: &dyn Api) -> Result<String, Error> {
         let state = self.read_all(api).await?;
-        let (mut out, mut has_settings) = (String::new(), false);
+        let (mut out, mut has_settings) = (PREAMBLE.to_owned(), false);
         for key in state.ordered_keys() {
             let Some(text) = state.text_of(&key).await else { continue };
             match text.strip_prefix(SETTINGS_HEADER) {
                 Some(line) if std::mem::replace(&mut has_settings, true) => out.push_str(line),
-                _ if out.is_empty() => out.push_str(&text),
                 _ => out.extend(["\n", &text]),
             }
         }

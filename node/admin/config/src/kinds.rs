@@ -144,9 +144,7 @@ const ACCESS: &[Kind] = &[
 const MAIL: &[Kind] = &[
     relay("relay", "/relay"),
     Kind {
-        read: "/deliverability?days=1",
-        items: "/providers",
-        select: |view| view["id"].is_string(),
+        read: "/deliverability/providers",
         details: &["/deliverability/routes/{provider}"],
         naming: Naming::Label("id"),
         removal: Removal::Delete(("DELETE", "/deliverability/routes/{provider}")),
@@ -205,7 +203,6 @@ const MAIL: &[Kind] = &[
         finish: |body, _, _| body["lists"] = vec![body["lists"].take()].into(),
         ..Kind::present("block_lists", "/spam-filter", "/spam-filter")
     },
-    Kind { items: "/items", ..Kind::present("newsgroups", "/newsgroups", "/newsgroups/{name}") },
     Kind { sets: &["scopes"], ..Kind::single("journaling", "/journaling") },
     retention("retention", "/retention"),
     Kind {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::{
-    kind::{Context, Kind, Naming, Operation, Target, without_query},
+    kind::{Context, Kind, Naming, Operation, Origin, Target, without_query},
     kinds::{DOMAINS, KINDS, SETTINGS},
     parts::Part,
     shape::{Form, Shape},
@@ -69,8 +69,9 @@ fn request_shape(openapi: &Value, (method, path): Operation) -> Shape {
 fn part_shape(openapi: &Value, part: Part) -> Option<Shape> {
     let mut shape = match part.schema() {
         (operation, Some(field)) => request_shape(openapi, operation).remove(field)?,
-        (operation, None) => Shape { is_nullable: true, ..request_shape(openapi, operation) },
+        (operation, None) => request_shape(openapi, operation),
     };
+    part.adjust(&mut shape);
     if let Form::List { max_items, .. } = &mut shape.form {
         *max_items = None;
     }
@@ -91,7 +92,7 @@ impl Section {
             fields.values_mut().for_each(Shape::make_optional);
         }
         let parent = kind.section.split_once('.').map(|(parent, _)| parent);
-        let parameters = openapi["paths"][kind.read]["get"]["parameters"].as_array();
+        let parameters = openapi["paths"][without_query(kind.read)]["get"]["parameters"].as_array();
         let reads_one = |(_, path): Operation| {
             path.ends_with('}') && openapi["paths"][path].get("get").is_some()
         };
@@ -146,6 +147,12 @@ impl Section {
             self.edit(&path, |shape| {
                 shape.is_nullable = default.is_null();
                 shape.default = Some(default);
+            });
+        }
+        // Null stands for what the directory says.
+        if kind.origin == Origin::Synchronised {
+            self.edit("published", |shape| {
+                (shape.is_nullable, shape.default) = (true, Some(Value::Null));
             });
         }
     }

@@ -8,6 +8,7 @@ use crate::{
     Request,
     interface::fill_path,
     kind::Operation,
+    shape::Shape,
     values::{items, text},
 };
 
@@ -20,6 +21,11 @@ pub(crate) enum Part {
     Forwarding,
     Delegates,
     Subscribers,
+    Retention,
+    LeaverMail,
+    LeaverExemption,
+    RuleExemptions,
+    ActiveSync,
 }
 
 impl Part {
@@ -29,6 +35,11 @@ impl Part {
             Self::State => "enabled",
             Self::Forwarding => "forwarding",
             Self::Delegates | Self::Subscribers => "members",
+            Self::Retention => "retention",
+            Self::LeaverMail => "leaver_mail",
+            Self::LeaverExemption => "leaver_exempt",
+            Self::RuleExemptions => "rule_exemptions",
+            Self::ActiveSync => "activesync",
         }
     }
 
@@ -40,16 +51,39 @@ impl Part {
                 &[("POST", "/users/{id}/delegates"), ("DELETE", "/users/{id}/delegates/{who}")]
             }
             Self::Subscribers => &[("POST", "/mailing-lists/{id}/members")],
+            Self::Retention => &[("PUT", "/users/{id}/retention")],
+            Self::LeaverMail => &[("PUT", "/users/{id}/leaver-mail")],
+            Self::LeaverExemption => &[("PUT", "/users/{id}/leaver-exemption")],
+            Self::RuleExemptions => &[("PUT", "/users/{id}/exceptions")],
+            Self::ActiveSync => &[("PUT", "/users/{id}/activesync")],
         }
     }
 
     /// Returns the request, and the field in it, that has the part's type.
     pub(crate) fn schema(self) -> (Operation, Option<&'static str>) {
         match self {
-            Self::State => (self.operations()[0], Some("enabled")),
-            Self::Forwarding => (self.operations()[0], None),
+            Self::State | Self::ActiveSync => (self.operations()[0], Some("enabled")),
+            Self::Forwarding | Self::Retention | Self::LeaverMail => (self.operations()[0], None),
+            Self::LeaverExemption | Self::RuleExemptions => (self.operations()[0], Some("exempt")),
             Self::Delegates => (("POST", "/shared-mailboxes"), Some("members")),
             Self::Subscribers => (self.operations()[0], Some("add")),
+        }
+    }
+
+    /// Declares what the schema lacks, and removes the fields that only a domain has.
+    pub(crate) fn adjust(self, shape: &mut Shape) {
+        match self {
+            Self::Forwarding => shape.is_nullable = true,
+            Self::Retention => _ = shape.remove("bin"),
+            Self::LeaverMail => {
+                shape.remove("outside");
+                if let Some(mail) = shape.at_mut("mail") {
+                    mail.default = Some("domain".into());
+                }
+            }
+            Self::RuleExemptions => shape.is_set = true,
+            Self::ActiveSync => shape.default = Some(true.into()),
+            Self::State | Self::Delegates | Self::Subscribers | Self::LeaverExemption => {}
         }
     }
 
@@ -64,9 +98,10 @@ impl Part {
         };
         let (removed, added) = (without(before, after), without(after, before));
         match self {
-            Self::State => vec![send(json!({ "enabled": after }))],
+            Self::State | Self::ActiveSync => vec![send(json!({ "enabled": after }))],
+            Self::LeaverExemption | Self::RuleExemptions => vec![send(json!({ "exempt": after }))],
             Self::Forwarding if after.is_null() => vec![send(json!({ "to": [] }))],
-            Self::Forwarding => vec![send(after.clone())],
+            Self::Forwarding | Self::Retention | Self::LeaverMail => vec![send(after.clone())],
             Self::Delegates => {
                 let (method, path) = self.operations()[1];
                 let remove = |who: &&str| {

@@ -14,6 +14,14 @@ const LIMITS: [&str; 3] = ["activesync.inactive_days", "log.max_bytes", "queue.l
 /// The steps of the leaver policy that delete something.
 const DELETING_STEPS: [&str; 3] = ["cancel_meetings", "wipe_devices", "remove"];
 
+/// The fields of an account that override a policy, which could delete its mail or admit devices.
+pub(crate) const OVERRIDES: [&str; 5] =
+    ["activesync", "leaver_exempt", "leaver_mail", "retention", "rule_exemptions"];
+
+fn has_overrides(subject: &Subject<'_>) -> bool {
+    subject.section.shape.field("leaver_exempt").is_some()
+}
+
 /// Returns a period in which 0, like no value, means forever.
 fn period(value: &Value) -> u64 {
     value.as_u64().filter(|period| *period > 0).unwrap_or(u64::MAX)
@@ -84,8 +92,21 @@ pub(crate) fn shortened(
             };
             (those(&["steps"], &is_sooner), "the accounts, meetings or device data of leavers")
         }
+        _ if has_overrides(subject) && subject.present.is_some() => {
+            let is_sooner = |field: &str| may_expire_sooner(&before[field], &after[field]);
+            (those(&["retention"], &is_sooner), "mail")
+        }
         _ => Default::default(),
     }
+}
+
+/// Compares an account's own periods. What it inherits is not known, and may be shorter.
+fn may_expire_sooner(before: &Value, after: &Value) -> bool {
+    if before.is_object() {
+        let mut names = entries(before).into_iter().chain(entries(after));
+        return names.any(|(name, _)| may_expire_sooner(&before[name], &after[name]));
+    }
+    before != after && (after.is_null() || period(after) < period(before))
 }
 
 /// A folder without a period of its own has that of `all`.
@@ -133,6 +154,10 @@ pub(crate) fn spare(
         fields = entries(before).into_iter().map(|(name, _)| name.as_str()).collect();
     } else if subject.section.name().ends_with("users") {
         fields.extend(["enabled", "expires"]);
+    }
+    if has_overrides(subject) {
+        fields.retain(|field| !OVERRIDES.contains(field));
+        fields.extend(OVERRIDES);
     }
     let mut spared = Vec::new();
     for field in fields {

@@ -12,6 +12,7 @@ use crate::{
     kinds::adapters::BLOCK_LIST_SETTINGS,
     model::Key,
     names::without_number,
+    periods::OVERRIDES,
     plan::Plan,
     reader::Entry,
     state::Object,
@@ -26,6 +27,9 @@ pub(crate) fn spared(
     let fields = std::mem::take(&mut comparison.spared);
     let protection = match fields.first()?.as_str() {
         "enabled" | "expires" => "pruning enables no account",
+        field if OVERRIDES.contains(&field) && subject.section.kind.naming == Naming::Account => {
+            "pruning ends no exception from a policy"
+        }
         _ => "pruning shortens no retention period",
     };
     let object = subject.section.key_text(subject.name());

@@ -243,10 +243,12 @@ impl<'a> State<'a> {
     async fn read_pages(&self, sections: &[usize]) -> Result<Option<Vec<(usize, Object)>>, Error> {
         let first = &self.model.sections[sections[0]];
         let (mut found, mut seen, mut total) = (Vec::new(), HashSet::new(), None);
+        let list = first.kind.read;
+        let separator = if list.contains('?') { '&' } else { '?' };
         loop {
             let path = match first.is_paged {
-                true => format!("{}?limit={PAGE_ITEMS}&offset={}", first.kind.read, seen.len()),
-                false => first.kind.read.to_owned(),
+                true => format!("{list}{separator}limit={PAGE_ITEMS}&offset={}", seen.len()),
+                false => list.to_owned(),
             };
             let mut response = get(self.api, path.clone()).await?;
             let items = first.take_items(&path, &mut response)?;

@@ -80,6 +80,10 @@ pub struct AccountView {
     pub disabled_because: String,
     /// Whether the account appears in the address book.
     pub published: bool,
+    /// Whether the external directory hides the account, which `published` follows unless an
+    /// administrator has changed it. The field is omitted if it is false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hidden_by_directory: bool,
     /// Description for administrators.
     pub description: String,
     /// The creation time, in milliseconds since the Unix epoch.

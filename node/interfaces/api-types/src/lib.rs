@@ -276,7 +276,7 @@ pub use updates::{
 };
 pub use users::{
     AccountStateInput, DirectoryState, MailboxPurpose, MailboxTransferView, MustChange,
-    NewPassword, PendingAccessChange, RemovalView, UserInput, UserPage, UserView,
+    NewPassword, PendingAccessChange, RemovalView, UserInput, UserOverrides, UserPage, UserView,
 };
 pub use validate::InvalidField;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use posthouse_directory::RuleValue;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -132,6 +133,24 @@ pub struct UserView {
     /// each with the reason. The field is omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_restored: Vec<String>,
+    /// Present only if the request has `configuration=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overrides: Option<UserOverrides>,
+}
+
+/// What is set for one user in place of a policy for many.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct UserOverrides {
+    /// The user's own retention periods; null if there are none.
+    pub retention: Option<crate::RuleRetention>,
+    /// How mail is handled once the user has left; null if the domain decides.
+    pub leaver_mail: Option<crate::LeaverMailInput>,
+    /// Whether the user is exempt from the leaver policy.
+    pub leaver_exempt: bool,
+    /// The values that no account rule sets for the user.
+    pub rule_exemptions: Vec<RuleValue>,
+    /// Whether the user's ActiveSync devices may synchronise.
+    pub activesync: bool,
 }
 
 /// A page of users.

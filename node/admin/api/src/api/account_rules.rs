@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_accounts::{rule_exceptions, rules};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AccountRulesView, SavedAccountRules, UserRulesView};
+use posthouse_api_types::{
+    AccountRulesView, RuleExemptionsInput, SavedAccountRules, UserRulesView,
+};
 use posthouse_directory::RuleValue;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -73,6 +75,17 @@ async fn get_applied_rules(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserRulesView>, Problem> {
     Ok(Json(rules::explain(&context.admin(&caller), id)?))
+}
+
+/// Replaces a user's exemptions from the account rules. The user's own settings stay.
+#[operation(PUT "/users/{id}/exceptions", Full, tag = "users")]
+async fn set_rule_exemptions(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<RuleExemptionsInput>,
+) -> Result<Json<UserRulesView>, Problem> {
+    Ok(Json(rules::set_exemptions(&context.admin(&caller), id, &input).await?))
 }
 
 /// Exempts a user from the account rules for one value, such as `device_policy`. For `site`, assign

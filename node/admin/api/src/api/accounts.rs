@@ -74,6 +74,7 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         enabled: state == AccountState::Enabled,
         disabled_because: state.reason().unwrap_or_default().to_owned(),
         published: account.published,
+        hidden_by_directory: mapped && context.directory.source_attributes(account.id).hidden,
         description: account.description.clone(),
         created: account.created.0,
         changed: account.changed.0,
@@ -130,6 +131,16 @@ pub(super) fn list_with_usage(
         Some(sort) => sort.list(context, &listing, usage, page.descending),
         None => context.directory.list(&listing),
     }
+}
+
+/// Counts the users of one domain or of all, without the accounts that hold public folders.
+pub(super) fn count_users(context: &HttpContext, domain: Option<DomainId>) -> usize {
+    let count = |state| {
+        let all =
+            AccountFilter { domain, kind: Some("user"), limit: 1, ..AccountFilter::default() };
+        context.directory.list(&AccountFilter { state, ..all }).1
+    };
+    count(None).saturating_sub(count(Some(AccountState::PublicFolders)))
 }
 
 /// Returns the name of a domain, or an empty string if the domain was removed.

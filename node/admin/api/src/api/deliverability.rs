@@ -9,8 +9,8 @@ use posthouse_api_types::{Deliverability, RelayInput, RelayView, SenderRequireme
 use posthouse_directory::Relay;
 use posthouse_health::deliverability;
 use posthouse_mta::deliverability::{Provider, pauses};
-use serde::Deserialize;
-use utoipa::IntoParams;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use super::{
     mail_statistics::check_days,
@@ -50,6 +50,22 @@ async fn get_sender_requirements(
     State(context): State<Arc<HttpContext>>,
 ) -> Json<SenderRequirements> {
     Json(deliverability::requirements(&context.health).await)
+}
+
+/// A large provider, whose mail can have a route of its own.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct RoutableProvider {
+    /// The keyword in paths.
+    id: String,
+    /// The name for display.
+    name: String,
+}
+
+/// Lists the providers that can have a route. It asks no other node.
+#[operation(GET "/deliverability/providers", Read, tag = "mail")]
+async fn list_routable_providers() -> Json<Vec<RoutableProvider>> {
+    let view = |one: Provider| RoutableProvider { id: one.id().into(), name: one.name().into() };
+    Json(Provider::ALL.into_iter().map(view).collect())
 }
 
 pub(super) fn find_provider(id: &str) -> Result<Provider, Problem> {

@@ -34,16 +34,22 @@ pub(crate) struct LeaverListParams {
     offset: usize,
 }
 
-fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMailView {
-    let (choice, to, copy) = match chosen {
+/// Returns the request that makes this choice.
+pub(super) fn mail_input(chosen: Option<&LeaverMail>) -> LeaverMailInput {
+    let (mail, to, copy) = match chosen {
         None => (LeaverChoice::Domain, String::new(), false),
         Some(LeaverMail::Keep) => (LeaverChoice::Keep, String::new(), false),
         Some(LeaverMail::Forward { to, copy }) => (LeaverChoice::Forward, to.clone(), *copy),
         Some(LeaverMail::Reject) => (LeaverChoice::Reject, String::new(), false),
     };
+    LeaverMailInput { mail, to, copy, outside: None }
+}
+
+fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMailView {
+    let LeaverMailInput { mail, to, copy, .. } = mail_input(chosen);
     let holds = leavers::describe(chosen.unwrap_or(&domain.mail));
     LeaverMailView {
-        mail: choice,
+        mail,
         to,
         copy,
         outside: domain.outside,

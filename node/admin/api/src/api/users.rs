@@ -19,18 +19,24 @@ use posthouse_accounts::{
 };
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    MailboxPurpose, Memberships, PersonView, RemovalView, UserForwarding, UserInput, UserPage,
-    UserView,
+    MailboxPurpose, Memberships, PersonView, RemovalView, UserForwarding, UserInput, UserOverrides,
+    UserPage, UserView,
 };
 use posthouse_archive::MailboxHolds;
 use posthouse_auth::Service;
-use posthouse_directory::{Account, AccountId, MailLimits, User};
+use posthouse_directory::{
+    Account, AccountId, LeaverExemption, MailLimits, RetentionPolicy, RetentionScope, Rights,
+    RuleExceptions, User,
+};
 use posthouse_filter::rules::sending_lock;
 use posthouse_store::{MailboxId, QuotaUsage};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{
     accounts::{self, Page},
+    leavers,
     user_filter::UserFilter,
 };
 use crate::{
@@ -39,6 +45,15 @@ use crate::{
     help_desk,
     problem::{Params, PathParams},
 };
+
+/// Selects what is returned with a user.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct UserParams {
+    /// Returns `overrides` in place of the usage, and so does not wait for a mailbox store.
+    #[serde(default)]
+    configuration: bool,
+}
 
 pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
     let none = User::default();
@@ -89,6 +104,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         sending_locked: sending_lock::is_locked(&context.directory, account.id),
         on_hold: None,
         not_restored: Vec::new(),
+        overrides: None,
         rights: user.rights.into(),
         effective_rights: context.directory.rights(account.id).into(),
         quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
@@ -109,6 +125,27 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         removable: !removal::exists_in_source(&context.directory, account),
         successor: removal::ongoing_transfer(&context.directory, account.id),
     }
+}
+
+/// Fails for an unreadable document, because omitting it would let the general policy apply.
+fn overrides(
+    context: &HttpContext,
+    caller: &Caller,
+    id: AccountId,
+) -> Result<UserOverrides, Problem> {
+    if caller.rights == Rights::HelpDesk {
+        return Err(Problem::forbidden("the help desk cannot read a user's overrides"));
+    }
+    let directory = &context.directory;
+    let retention = directory.configured_retention(RetentionScope::User(id))?;
+    let exceptions = directory.get::<RuleExceptions>(id)?.unwrap_or_default();
+    Ok(UserOverrides {
+        retention: (retention != RetentionPolicy::default()).then(|| retention.into()),
+        leaver_mail: directory.leaver_mail(id)?.map(|mail| leavers::mail_input(Some(&mail))),
+        leaver_exempt: directory.contains::<LeaverExemption>(id),
+        rule_exemptions: exceptions.exempt.into_iter().collect(),
+        activesync: !context.devices.user_options(id).disabled,
+    })
 }
 
 async fn user_view_with_usage(context: &HttpContext, account: &Account) -> UserView {
@@ -136,12 +173,13 @@ async fn usage_of_visible_users(context: &HttpContext, caller: &Caller) -> Usage
 
 /// Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
 /// can be up to a minute old.
-#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, UserFilter))]
+#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, UserFilter, UserParams))]
 async fn list_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
     Params(filter): Params<UserFilter>,
+    Params(UserParams { configuration }): Params<UserParams>,
 ) -> Result<Json<UserPage>, Problem> {
     let filter = filter.to_account_filter(&context, &caller)?;
     let mut usage = UsageByAccount::new();
@@ -150,22 +188,25 @@ async fn list_users(
     }
     let (found, total) =
         accounts::list_with_usage(&context, &caller, "user", &page, filter, &usage);
-    if !page.is_sorted_by_usage() {
+    if !page.is_sorted_by_usage() && !configuration {
         let ids: Vec<AccountId> = found.iter().map(|account| account.id).collect();
         usage = context.mailbox_usage(&ids).await;
     }
     let admin = context.admin(&caller);
-    let items = found.iter().map(|account| {
+    let items = found.iter().map(|account| -> Result<UserView, Problem> {
         let used = usage.get(&account.id);
         let view = UserView {
             changeable: Some(permissions::may_change(&admin, account)),
             used_bytes: used.map(|used| used.bytes),
             used_items: used.map(|used| used.items),
+            overrides: configuration
+                .then(|| overrides(&context, &caller, account.id))
+                .transpose()?,
             ..user_view(&context, account)
         };
-        help_desk::redact(&caller, view)
+        Ok(help_desk::redact(&caller, view))
     });
-    Ok(Json(UserPage { items: items.collect(), total }))
+    Ok(Json(UserPage { items: items.collect::<Result<_, _>>()?, total }))
 }
 
 /// Returns a user with the mailbox usage.
@@ -174,8 +215,13 @@ async fn get_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
+    Params(params): Params<UserParams>,
 ) -> Result<Json<UserView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
+    if params.configuration {
+        let overrides = Some(overrides(&context, &caller, account.id)?);
+        return Ok(Json(UserView { overrides, ..user_view(&context, &account) }));
+    }
     Ok(Json(help_desk::redact(&caller, user_view_with_usage(&context, &account).await)))
 }
 

@@ -3,12 +3,12 @@
 
 use serde_json::{Value, json};
 
-use super::adapters::ids;
+use super::adapters::{hoist, ids};
 use crate::{
     kind::{Context, Fields, Kind, Naming, Origin, Removal, Target},
     names::fold_address,
     parts::{Part, without},
-    values::{items, sort, text},
+    values::{items, set_at, sort, text},
 };
 
 const HAS_MAILBOX: Removal = Removal::Never("it has a mailbox");
@@ -36,7 +36,7 @@ const fn synchronised(section: &'static str, only: Fields, local: Kind) -> Kind 
         removal: Removal::Reset,
         credentials: &[],
         parameters: &[],
-        // The directory may have hidden the account, which a response does not tell.
+        // Pruning reveals no account that was hidden here.
         kept: &["published"],
         adapt: keep_added_addresses,
         normalise: spell_added_addresses,
@@ -46,11 +46,21 @@ const fn synchronised(section: &'static str, only: Fields, local: Kind) -> Kind 
 }
 
 const USERS: Kind = Kind {
+    read: "/users?configuration=true",
     select: |view| view["mapped"] != true && view["purpose"] == "person",
     removal: HAS_MAILBOX,
-    parts: &[Part::State, Part::Forwarding],
+    // The overrides that keep mail come first, because disabling starts the leaver policy.
+    parts: &[
+        Part::RuleExemptions,
+        Part::Retention,
+        Part::LeaverExemption,
+        Part::ActiveSync,
+        Part::State,
+        Part::Forwarding,
+        Part::LeaverMail,
+    ],
     // The values of a template would be reset by the next pruning.
-    ignored: &["changed", "take_over", "template"],
+    ignored: &["changed", "take_over", "template", "rule_exemptions"],
     credentials: &["password"],
     parameters: &["must_change_password"],
     defaults: r#"{"published": true, "primary_address": "", "enabled": true, "expires": 0,
@@ -64,9 +74,17 @@ const SHARED_MAILBOXES: Kind = Kind {
     section: "shared_mailboxes",
     read: "/shared-mailboxes",
     select: |view| view["mapped"] != true,
-    details: &["/users/{id}"],
+    details: &["/users/{id}?configuration=true"],
     origin: Origin::Created(("POST", "/shared-mailboxes")),
-    parts: &[Part::Delegates, Part::Forwarding],
+    parts: &[
+        Part::RuleExemptions,
+        Part::Retention,
+        Part::LeaverExemption,
+        Part::ActiveSync,
+        Part::Delegates,
+        Part::Forwarding,
+        Part::LeaverMail,
+    ],
     ignored: &[
         "changed",
         "take_over",
@@ -75,6 +93,7 @@ const SHARED_MAILBOXES: Kind = Kind {
         "must_change_password",
         "enabled",
         "expires",
+        "rule_exemptions",
     ],
     references: &[("members", Target::Account)],
     credentials: &[],
@@ -135,6 +154,11 @@ const SET_ON_USERS: Fields = &[
     "site",
     "forwarding",
     "members",
+    "retention",
+    "leaver_mail",
+    "leaver_exempt",
+    "rule_exemptions",
+    "activesync",
 ];
 
 const SET_ON_GROUPS: Fields = &[
@@ -169,14 +193,15 @@ pub(super) const KINDS: &[Kind] = &[
     USERS,
     Kind {
         select: |view| view["mapped"] == true && view["purpose"] == "person",
+        ignored: &[],
         adapt: directory_user,
         ..synchronised("directory_users", SET_ON_USERS, USERS)
     },
     CONTACTS,
     Kind {
-        adapt: |_| {},
-        normalise: |_, _| {},
-        finish: |_, _, _| {},
+        adapt: note_hidden,
+        normalise: omit_directory_visibility,
+        finish: restore_directory_visibility,
         ..synchronised("directory_contacts", &["description", "published"], CONTACTS)
     },
     GROUPS,
@@ -193,6 +218,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     SHARED_MAILBOXES,
     Kind {
+        ignored: &["enabled"],
         adapt: directory_user,
         ..synchronised("directory_shared_mailboxes", SET_ON_USERS, SHARED_MAILBOXES)
     },
@@ -226,6 +252,7 @@ pub(super) const KINDS: &[Kind] = &[
 ];
 
 fn user(view: &mut Value) {
+    hoist(view, "overrides");
     view["enabled"] = view["enabled_locally"].clone();
     view["must_change_password"] = false.into();
     let off_by_rule = view["protocols_off_by_rule"].take();
@@ -316,6 +343,7 @@ fn spell_user(fields: &mut Value, context: &Context<'_>) {
     fields["primary_address"] = if primary == name { "" } else { &primary }.into();
     spell_addresses(fields, context, &[name, primary]);
     spell_forwarding(fields, context);
+    spell_leaver_mail(fields);
     omit_protocols(fields, &context.notes["off_by_rule"]);
     // The server does not store "unlimited" while nothing else would set a limit.
     let has_no_quota = *context.notes.get("is_unlimited").unwrap_or(context.notes) == true;
@@ -343,20 +371,48 @@ fn spell_forwarding(fields: &mut Value, context: &Context<'_>) {
     }
 }
 
+/// The server stores a target only while mail is forwarded.
+fn spell_leaver_mail(fields: &mut Value) {
+    if let Some(choice) = fields.get_mut("leaver_mail").filter(|one| one["mail"] != "forward") {
+        (choice["to"], choice["copy"]) = ("".into(), false.into());
+    }
+}
+
+fn note_hidden(view: &mut Value) {
+    if view["hidden_by_directory"] == true {
+        set_at(view, "notes.is_hidden", true.into());
+    }
+}
+
+fn omit_directory_visibility(fields: &mut Value, context: &Context<'_>) {
+    if fields["published"] == (context.notes["is_hidden"] != true) {
+        fields["published"] = Value::Null;
+    }
+}
+
+fn restore_directory_visibility(body: &mut Value, wanted: &Value, view: &Value) {
+    let of_directory = view["hidden_by_directory"] != true;
+    body["published"] = wanted["published"].as_bool().unwrap_or(of_directory).into();
+}
+
 fn keep_added_addresses(view: &mut Value) {
+    note_hidden(view);
     view["directory_addresses"] = without(&view["addresses"], &view["added_addresses"]).into();
     view["addresses"] = items(&view["added_addresses"]).into();
 }
 
 fn spell_added_addresses(fields: &mut Value, context: &Context<'_>) {
+    omit_directory_visibility(fields, context);
     let primary = short_address(&fields["primary_address"], context);
     fields["primary_address"] = primary.as_str().into();
     spell_addresses(fields, context, &[primary]);
     omit_protocols(fields, &context.notes["off_by_rule"]);
     spell_forwarding(fields, context);
+    spell_leaver_mail(fields);
 }
 
 fn restore_directory_addresses(body: &mut Value, wanted: &Value, view: &Value) {
+    restore_directory_visibility(body, wanted, view);
     let added = without(&wanted["addresses"], &view["directory_addresses"]).into_iter();
     let own = items(&view["directory_addresses"]).iter().cloned();
     body["addresses"] = own.chain(added.map(Value::from)).collect();

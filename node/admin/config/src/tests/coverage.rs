@@ -43,7 +43,7 @@ const EXCLUSIONS: &[(&str, &str)] = &[
     ),
     (
         "mail, or another content of a mailbox",
-        "/domains/{id}/public-folders, /groups/{id}/public-folder,
+        "/domains/{id}/public-folders, /groups/{id}/public-folder, /newsgroups/{name},
         /mailing-lists/{id}/posts/{post}, /message-removals, /message-removals/*, /messages/*,
         /quarantine/*, /queue/batch, /queue/flush, /queue/retry, /queue/scheduled/cancel,
         /queue/{id}, /queue/{id}/retry, /retained-mailboxes/*, /users/{id}/calendars,
@@ -67,11 +67,6 @@ const EXCLUSIONS: &[(&str, &str)] = &[
         "/appearance/logo, /domains/{id}/appearance/logo, /notice-languages/{language}",
     ),
     (
-        "an exception for one user, which only a request for each user could read",
-        "/users/{id}/exceptions/{value}, /users/{id}/leaver-exemption, /users/{id}/leaver-mail,
-        /users/{id}/retention",
-    ),
-    (
         "it loses mail or accounts, so it is done only by hand",
         "DELETE /archive/holds/{id}, /directories/{id}/leave, DELETE /resources/{id},
         DELETE /sources/{id}, DELETE /users/{id}",
@@ -79,7 +74,8 @@ const EXCLUSIONS: &[(&str, &str)] = &[
     (
         "another operation, or a setting, writes the same",
         "/client-certificates/cas, /groups/{id}/members, /resources/{id}/managers,
-        /sources/{id}/chosen, /sources/{id}/sites, PATCH /users/{id}, /users/{id}/activesync",
+        /sources/{id}/chosen, /sources/{id}/sites, PATCH /users/{id},
+        /users/{id}/exceptions/{value}",
     ),
 ];
 

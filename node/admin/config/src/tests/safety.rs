@@ -84,31 +84,88 @@ fn protocol_that_a_rule_turns_off_is_neither_exported_nor_pruned() {
 
 #[test]
 fn sections_that_need_other_servers_survive_a_round_trip() {
-    let news = |anonymous| json!({ "items": [{ "name": "b.news", "anonymous": anonymous }] });
     let settings =
         json!({ "issuer": "https://id.b.test", "client_id": "mail", "scopes": "openid" });
     let floating = json!([{ "site": "main", "addresses": ["192.0.2.10"], "holder": 1 }]);
     let effects = vec![
         ("PUT /oidc", "/oidc", json!({ "configured": true, "settings": settings })),
-        ("PUT /newsgroups/b.news", "/newsgroups", news(true)),
         ("PUT /floating-addresses?site=main", "/floating-addresses", floating),
     ];
     let reads = Vec::from_iter(effects.iter().map(|(_, path, view)| (*path, view.clone())));
     let exported = run(MODEL.export(&Server::new(&reads))).unwrap();
 
-    let server = Server { effects, ..Server::new(&[("/newsgroups", news(false))]) };
+    let server = Server { effects, ..Server::new(&[]) };
     let outcome = run(MODEL.apply(&server, &input(&exported, true))).unwrap();
-    assert_eq!((outcome.errors, outcome.applied.len()), (Vec::new(), 3), "{exported}");
+    assert_eq!((outcome.errors, outcome.applied.len()), (Vec::new(), 2), "{exported}");
     let writes = server.writes.lock().unwrap().clone();
     for (name, value) in settings.as_object().unwrap() {
         assert_eq!(&writes[0].1["settings"][name], value);
     }
-    assert_eq!(writes[1].1, json!({ "anonymous": true }));
-    assert_eq!(writes[2].1, json!({ "addresses": ["192.0.2.10"] }));
+    assert_eq!(writes[1].1, json!({ "addresses": ["192.0.2.10"] }));
     assert_eq!(run(MODEL.export(&server)).unwrap(), exported);
 
     run(MODEL.apply(&server, &input("", true))).unwrap();
-    let removals =
-        ["DELETE /floating-addresses?site=main", "PUT /newsgroups/b.news", "DELETE /oidc"];
-    assert_eq!(server.written()[3..], removals);
+    let removals = ["DELETE /floating-addresses?site=main", "DELETE /oidc"];
+    assert_eq!(server.written()[2..], removals);
+}
+
+#[test]
+fn overrides_of_a_user_are_exported_and_applied_and_survive_pruning() {
+    let reads = |mapped: bool, overrides: Value| {
+        let user = json!({ "id": "7", "name": "a", "domain_name": "b.test", "purpose": "person",
+            "mapped": mapped, "enabled_locally": true });
+        let mut listed = user.clone();
+        listed["overrides"] = overrides;
+        Server::new(&[("/users", json!({ "items": [listed], "total": 1 })), ("/users/7", user)])
+    };
+    let periods = json!({ "all": null, "junk": null, "sent": null, "trash": 0, "folders": {} });
+    let keep = json!({ "mail": "keep", "to": "", "copy": false });
+    let cases = [
+        ("retention", periods.clone(), "retention", periods),
+        ("leaver_mail", keep.clone(), "leaver-mail", keep),
+        ("leaver_exempt", json!(true), "leaver-exemption", json!({ "exempt": true })),
+        ("activesync", json!(false), "activesync", json!({ "enabled": false })),
+        ("rule_exemptions", json!(["retention"]), "exceptions", json!({ "exempt": ["retention"] })),
+    ];
+    for (field, value, path, body) in cases {
+        for (section, mapped) in [("directory_users", true), ("users", false)] {
+            if field == "rule_exemptions" && !mapped {
+                continue;
+            }
+            let original = reads(mapped, json!({ field: value }));
+            let exported = run(MODEL.export(&original)).unwrap();
+            let rebuilt = reads(mapped, json!({}));
+            assert_eq!(run(MODEL.apply(&rebuilt, &input(&exported, false))).unwrap().errors, []);
+            let expected = [(format!("PUT /users/7/{path}"), body.clone())];
+            assert_eq!(*rebuilt.writes.lock().unwrap(), expected, "{exported}");
+            for text in [exported, format!("[{section}.'a@b.test']"), String::new()] {
+                let found = plan(&original, &text, true);
+                assert_eq!((found.errors.len(), found.steps.len()), (0, 0), "{found:?}");
+            }
+        }
+    }
+    let server = reads(false, json!({ "retention": { "trash": 90 } }));
+    for (days, warnings) in [("7", 1), ("false", 1), ("0", 0), ("100", 0)] {
+        let found = plan(&server, &format!("[users.'a@b.test']\nretention.trash = {days}"), false);
+        assert_eq!((found.steps.len(), found.warnings.len()), (1, warnings), "{found:?}");
+    }
+}
+
+#[test]
+fn visibility_is_exported_only_if_it_differs_from_that_of_the_directory() {
+    for (section, list) in [("directory_users", "/users"), ("directory_contacts", "/contacts")] {
+        for (is_hidden, published) in [(true, false), (true, true), (false, false), (false, true)] {
+            let view = json!({ "id": "7", "name": "a", "domain_name": "b.test", "mapped": true,
+                "purpose": "person", "published": published, "hidden_by_directory": is_hidden });
+            let page = json!({ "items": [view], "total": 1 });
+            let server = Server::new(&[(list, page), (&format!("{list}/7"), view)]);
+            let (exported, line) =
+                (run(MODEL.export(&server)).unwrap(), format!("published = {published}"));
+            assert_eq!(exported.contains(&line), is_hidden == published, "{exported}");
+            let header = format!("[{section}.'a@b.test']\n");
+            assert_eq!(plan(&server, &format!("{header}{line}"), true).steps, []);
+            run(MODEL.apply(&server, &input(&format!("{header}description = 'x'"), true))).unwrap();
+            assert_eq!(server.writes.lock().unwrap()[0].1["published"], published);
+        }
+    }
 }
