@@ -15,6 +15,8 @@ use crate::{
 /// The longest list that a request may have.
 const MAX_ADDRESSES: usize = 500;
 
+pub(crate) const GROUP_UPDATE: Operation = ("PUT", "/groups/{id}");
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Part {
     State,
@@ -26,6 +28,8 @@ pub(crate) enum Part {
     LeaverExemption,
     RuleExemptions,
     ActiveSync,
+    /// A field that a mailing list has as a group. One request writes all of them.
+    OfGroup(&'static str),
 }
 
 impl Part {
@@ -40,6 +44,7 @@ impl Part {
             Self::LeaverExemption => "leaver_exempt",
             Self::RuleExemptions => "rule_exemptions",
             Self::ActiveSync => "activesync",
+            Self::OfGroup(field) => field,
         }
     }
 
@@ -56,6 +61,7 @@ impl Part {
             Self::LeaverExemption => &[("PUT", "/users/{id}/leaver-exemption")],
             Self::RuleExemptions => &[("PUT", "/users/{id}/exceptions")],
             Self::ActiveSync => &[("PUT", "/users/{id}/activesync")],
+            Self::OfGroup(_) => &[GROUP_UPDATE],
         }
     }
 
@@ -67,6 +73,7 @@ impl Part {
             Self::LeaverExemption | Self::RuleExemptions => (self.operations()[0], Some("exempt")),
             Self::Delegates => (("POST", "/shared-mailboxes"), Some("members")),
             Self::Subscribers => (self.operations()[0], Some("add")),
+            Self::OfGroup(field) => (GROUP_UPDATE, Some(field)),
         }
     }
 
@@ -83,7 +90,11 @@ impl Part {
             }
             Self::RuleExemptions => shape.is_set = true,
             Self::ActiveSync => shape.default = Some(true.into()),
-            Self::State | Self::Delegates | Self::Subscribers | Self::LeaverExemption => {}
+            Self::State
+            | Self::Delegates
+            | Self::Subscribers
+            | Self::LeaverExemption
+            | Self::OfGroup(_) => {}
         }
     }
 
@@ -116,6 +127,8 @@ impl Part {
                 let add = added.chunks(MAX_ADDRESSES).map(|all| json!({ "add": all }));
                 remove.chain(add).map(send).collect()
             }
+            // Its request needs the whole group: see `Run::group_update`.
+            Self::OfGroup(_) => Vec::new(),
         }
     }
 }

@@ -9,13 +9,27 @@ use crate::{
     errors::Errors,
     interface::{fill_path, get},
     kind::{Naming, Removal},
+    kinds::adapters::ids,
     model::{Body, Key},
     names::without_number,
+    parts::{GROUP_UPDATE, Part},
     reader::Secret,
     shape::Form,
     state::{Object, get_table},
     values::{at, entries, set_at},
 };
+
+/// The fields that the update of a group resets if it omits them, except for the members.
+const REPLACED_IN_GROUP: [&str; 8] = [
+    "domain",
+    "name",
+    "display_name",
+    "addresses",
+    "published",
+    "description",
+    "rights",
+    "own_domain_only",
+];
 
 /// What can be done for an object now.
 #[derive(Default)]
@@ -159,10 +173,46 @@ impl Run<'_> {
                 if_match,
             });
         }
+        // A list is restricted before it gets subscribers.
+        if comparison.changed_fields().any(|name| is_of_group(kind.parts, name)) {
+            requests.push(
+                self.group_update(kind.parts, &object.id, &comparison, requests.is_empty()).await?,
+            );
+        }
         for part in kind.parts.iter().filter(|part| before[part.field()] != after[part.field()]) {
             requests.extend(part.requests(&object.id, &before[part.field()], &after[part.field()]));
         }
         Ok(Work { requests, is_partial: false })
+    }
+
+    /// Writes a mailing list as a group, whose members stay. Its present version holds only for the
+    /// first request.
+    async fn group_update(
+        &self,
+        parts: &[Part],
+        id: &str,
+        comparison: &Comparison,
+        is_first: bool,
+    ) -> Result<Request, Error> {
+        let (method, path) = (GROUP_UPDATE.0, fill_path(GROUP_UPDATE.1, id));
+        let Response { body: group, version, .. } = get_table(self.state.api, path.clone()).await?;
+        let mut body = json!({ "members": ids(&group["members"]) });
+        for name in REPLACED_IN_GROUP {
+            body[name] = group[name].clone();
+        }
+        for name in comparison.changed_fields() {
+            if REPLACED_IN_GROUP.contains(&name) || is_of_group(parts, name) {
+                body[name] = comparison.after[name].clone();
+            }
+        }
+        // The server takes the senders and their names only together.
+        let senders = ["senders", "named_senders"];
+        if senders.iter().any(|name| body.get(name).is_some()) {
+            for name in senders {
+                body[name] = comparison.after[name].clone();
+            }
+        }
+        Ok(Request { method, path, body: Some(body), if_match: version.filter(|_| is_first) })
     }
 
     fn update_body(
@@ -233,6 +283,10 @@ impl Run<'_> {
         let remedy = remedy.map(|remedy| without_secrets(&without_option(remedy)));
         subject.error(field, without_secrets(&response.message()), remedy)
     }
+}
+
+fn is_of_group(parts: &[Part], name: &str) -> bool {
+    parts.iter().any(|part| matches!(part, Part::OfGroup(field) if *field == name))
 }
 
 /// Removes an alternative such as ", or take it over (--take-over)", which only the single command has.

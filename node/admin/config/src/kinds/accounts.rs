@@ -235,17 +235,34 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         details: &["/groups/{id}", "/mailing-lists/{id}/members?limit=1000000"],
         removal: Removal::Delete(("DELETE", "/groups/{id}")),
-        parts: &[Part::Subscribers],
+        parts: &[
+            Part::OfGroup("senders"),
+            Part::OfGroup("named_senders"),
+            Part::OfGroup("rights"),
+            Part::OfGroup("own_domain_only"),
+            Part::OfGroup("members_may_send_as"),
+            Part::Subscribers,
+        ],
+        references: &[("named_senders.accounts", Target::Account)],
         targets: GROUPS.targets,
         ignored: &["changed", "take_over", "primary_address"],
         fixed: &["addresses"],
         // People subscribe by themselves.
         kept: &["members"],
-        sets: &["members", "options.moderators"],
-        caseless: &["members", "options.moderators", "options.reply_address"],
-        defaults: r#"{"published": true}"#,
+        sets: &["members", "options.moderators", "named_senders.external"],
+        caseless: &[
+            "members",
+            "options.moderators",
+            "options.reply_address",
+            "named_senders.external",
+        ],
+        defaults: r#"{"published": true, "members_may_send_as": false, "senders": "anyone",
+            "named_senders": {}}"#,
         adapt: mailing_list,
-        normalise: |fields, context| spell_addresses(fields, context, &[local_part(context)]),
+        normalise: |fields, context| {
+            spell_addresses(fields, context, &[local_part(context)]);
+            relate_senders(fields, context);
+        },
         ..local("mailing_lists", "/mailing-lists", "/mailing-lists/{id}")
     },
     Kind { targets: &[], caseless: &["targets"], ..local("aliases", "/aliases", "/aliases/{id}") },

@@ -14,7 +14,7 @@ pub(crate) const BLOCK_LIST_SETTINGS: [&str; 2] = ["filter.dnsbl", "filter.uribl
 const MIN_KEY_CHARS: usize = 24;
 
 /// Returns the ids of a list of objects.
-pub(super) fn ids(objects: &Value) -> Value {
+pub(crate) fn ids(objects: &Value) -> Value {
     items(objects).iter().map(|one| one["id"].clone()).collect()
 }
 

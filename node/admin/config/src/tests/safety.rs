@@ -169,3 +169,46 @@ fn visibility_is_exported_only_if_it_differs_from_that_of_the_directory() {
         }
     }
 }
+
+#[test]
+fn mailing_list_keeps_what_it_has_as_a_group() {
+    let server = |set: &Value, subscribers: Value| {
+        let list = json!({ "id": "7", "name": "news", "domain": "1", "domain_name": "b.test",
+            "display_name": "", "description": "", "addresses": ["news"], "published": true });
+        let mut group = list.clone();
+        group["members"] = json!([{ "id": "8", "mail": "a@b.test" }]);
+        group.as_object_mut().unwrap().extend(set.as_object().unwrap().clone());
+        let user = json!({ "id": "8", "name": "a", "domain_name": "b.test", "purpose": "person" });
+        Server::new(&[
+            ("/users", json!({ "items": [user], "total": 1 })),
+            ("/mailing-lists", json!({ "items": [list], "total": 1 })),
+            ("/mailing-lists/7", list),
+            ("/mailing-lists/7/members", json!({ "items": subscribers })),
+            ("/groups/7", group),
+        ])
+    };
+    let named = json!({ "accounts": ["8"], "external": ["c.test"] });
+    let cases = [
+        json!({ "senders": "inside" }),
+        json!({ "senders": "members" }),
+        json!({ "senders": "some", "named_senders": named }),
+        json!({ "rights": "read_only" }),
+        json!({ "own_domain_only": true }),
+        json!({ "members_may_send_as": true }),
+    ];
+    for set in cases {
+        let original = server(&set, json!([{ "address": "x@c.test", "status": "subscribed" }]));
+        let exported = run(MODEL.export(&original)).unwrap();
+        let again = plan(&original, &exported, true);
+        assert_eq!((again.errors, again.steps), (Vec::new(), Vec::new()));
+
+        let rebuilt = server(&json!({}), json!([]));
+        assert_eq!(run(MODEL.apply(&rebuilt, &input(&exported, false))).unwrap().errors, []);
+        assert_eq!(rebuilt.written(), ["PUT /groups/7", "POST /mailing-lists/7/members"]);
+        let body = rebuilt.writes.lock().unwrap()[0].1.clone();
+        assert_eq!((&body["members"], &body["addresses"]), (&json!(["8"]), &json!(["news"])));
+        for (name, value) in set.as_object().unwrap() {
+            assert_eq!(&body[name], value, "{exported}");
+        }
+    }
+}
