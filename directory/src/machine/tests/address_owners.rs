@@ -147,11 +147,7 @@ fn earlier_conflicts_keep_their_delivery_and_are_listed() {
     let edited = edited.map(|one| Account { display_name: "Edited".into(), ..one });
     assert_eq!(fixture.sync(edited.into(), &[]).collisions, []);
     let shared = fixture.shared.index.read().shared_addresses();
-    let expected = [
-        ("anna", ["anna", "ben"]),
-        ("desk", ["ben", "eva"]),
-        ("dora", ["ben", "dora"]),
-    ];
+    let expected = [("anna", ["anna", "ben"]), ("desk", ["ben", "eva"]), ("dora", ["ben", "dora"])];
     assert_eq!(shared.len(), expected.len());
     for (owners, (local, targets)) in shared.iter().zip(expected) {
         assert_eq!((owners.len(), &owners[0].address), (2, &hosted(local)));

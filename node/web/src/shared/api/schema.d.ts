@@ -1590,6 +1590,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/deliverability/providers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the providers that can have a route. It asks no other node. */
+        get: operations["list_routable_providers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/deliverability/requirements": {
         parameters: {
             query?: never;
@@ -7152,6 +7169,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/exceptions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Replaces a user's exemptions from the account rules. The user's own settings stay. */
+        put: operations["set_rule_exemptions"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/exceptions/{value}": {
         parameters: {
             query?: never;
@@ -8136,6 +8170,11 @@ export interface components {
             domain_name: string;
             /** @description Whether the account is enabled. */
             enabled: boolean;
+            /**
+             * @description Whether the external directory hides the account, which `published` follows unless an
+             *     administrator has changed it. The field is omitted if it is false.
+             */
+            hidden_by_directory?: boolean;
             /**
              * Format: uuid
              * @description The account ID.
@@ -10140,7 +10179,7 @@ export interface components {
             /** @description Who made it, if the audit log leaves no doubt. */
             who?: string | null;
         };
-        /** @description An error in a configuration file, or the refusal of one of its objects. */
+        /** @description An error in a configuration file, the refusal of one of its objects, or a warning about a step. */
         ConfigError: {
             /** @description The TOML key, such as `users."alice@example.com".quota_bytes`. Empty for a syntax error. */
             key: string;
@@ -10158,9 +10197,9 @@ export interface components {
         };
         /** @description The change of one field. Values are TOML text, and a secret appears only as its reference. */
         ConfigFieldChange: {
-            /** @description The later value, unless it is the default. */
+            /** @description The later value. It can be absent if it is the default. */
             after?: string | null;
-            /** @description The earlier value, unless it was the default. */
+            /** @description The earlier value. It can be absent if it was the default. */
             before?: string | null;
             /** @description The key within the object. */
             field: string;
@@ -10201,12 +10240,19 @@ export interface components {
             changed: boolean;
             /** @description The errors of the file, or the refusal at which the run stopped. */
             errors: components["schemas"]["ConfigError"][];
+            /**
+             * @description Whether the run stopped for a reason outside the file, such as a lost quorum, so that
+             *     repeating it can help.
+             */
+            interrupted: boolean;
             /** @description The references of the secrets without which nothing was applied. */
             missing_secrets: string[];
             /** @description If the request ran out of time: the id of the plan with which the next one continues. */
             next_plan?: string | null;
             /** @description The number of steps that remain. */
             remaining: number;
+            /** @description The warnings of the plan with which this request began. */
+            warnings?: components["schemas"]["ConfigError"][];
         };
         /** @description The pinned file, and how the configuration differs from it now. */
         ConfigPin: {
@@ -10262,6 +10308,8 @@ export interface components {
             steps: components["schemas"]["ConfigStep"][];
             /** @description What the server has, the file does not mention, and the steps leave as it is. */
             unmanaged: components["schemas"]["UnmanagedConfig"][];
+            /** @description What to know before approving the steps, such as that one of them deletes mail. */
+            warnings?: components["schemas"]["ConfigError"][];
         };
         /** @description The state of an object to put back. It does not implement `Debug`, because it has secrets. */
         ConfigRestoreInput: {
@@ -11701,7 +11749,7 @@ export interface components {
             condition?: components["schemas"]["GroupCondition"] | null;
             /** @description How the members are maintained. */
             kind: components["schemas"]["GroupKind"];
-            /** @description Number of direct members. */
+            /** @description The number of direct members, or of the subscribers of a mailing list. */
             member_count: number;
             /** @description Whether members may send mail from the group's addresses. */
             members_may_send_as: boolean;
@@ -16210,6 +16258,13 @@ export interface components {
          * @enum {string}
          */
         RollingUpdateState: "running" | "done" | "stopped";
+        /** @description A large provider, whose mail can have a route of its own. */
+        RoutableProvider: {
+            /** @description The keyword in paths. */
+            id: string;
+            /** @description The name for display. */
+            name: string;
+        };
         /**
          * @description The kind of account in a row.
          * @enum {string}
@@ -16270,6 +16325,15 @@ export interface components {
              * @default
              */
             text: string;
+        };
+        /** @description The exemptions of a user from the account rules. */
+        RuleExemptionsInput: {
+            /**
+             * @description The values that no rule sets for this user, so that the user's own setting or the default
+             *     applies. `domain` and `addresses` stay as they are. `site` is not allowed: assign a site to
+             *     the user instead.
+             */
+            exempt: components["schemas"]["RuleValue"][];
         };
         RuleFolder: {
             /** @description The name, with `/` as the hierarchy separator. */
@@ -18104,6 +18168,17 @@ export interface components {
              */
             template?: string | null;
         };
+        /** @description What is set for one user in place of a policy for many. */
+        UserOverrides: {
+            /** @description Whether the user's ActiveSync devices may synchronise. */
+            activesync: boolean;
+            /** @description Whether the user is exempt from the leaver policy. */
+            leaver_exempt: boolean;
+            leaver_mail?: components["schemas"]["LeaverMailInput"] | null;
+            retention?: components["schemas"]["RuleRetention"] | null;
+            /** @description The values that no account rule sets for the user. */
+            rule_exemptions: components["schemas"]["RuleValue"][];
+        };
         /** @description A page of users. */
         UserPage: {
             /** @description The users on this page. */
@@ -18430,6 +18505,7 @@ export interface components {
             not_restored?: string[];
             /** @description Whether a legal hold covers the mailbox. Present only when a single user is requested. */
             on_hold?: boolean | null;
+            overrides?: components["schemas"]["UserOverrides"] | null;
             /** @description Whether the user can exchange mail only within the user's own domain. */
             own_domain_only: boolean;
             /**
@@ -18453,6 +18529,8 @@ export interface components {
             protocols?: {
                 [key: string]: boolean;
             };
+            /** @description Those of `protocols` that only an account rule turns off. */
+            protocols_off_by_rule?: string[];
             /** @description The purpose of the mailbox. */
             purpose: components["schemas"]["MailboxPurpose"];
             /**
@@ -22053,6 +22131,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Deliverability"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_routable_providers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RoutableProvider"][];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -33606,6 +33712,8 @@ export interface operations {
                 site?: string;
                 /** @description Lets `search` also match the department and the job title. */
                 search_job?: boolean;
+                /** @description Returns `overrides` in place of the usage, and so does not wait for a mailbox store. */
+                configuration?: boolean;
             };
             header?: never;
             path?: never;
@@ -33815,7 +33923,10 @@ export interface operations {
     };
     get_user: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Returns `overrides` in place of the usage, and so does not wait for a mailbox store. */
+                configuration?: boolean;
+            };
             header?: never;
             path: {
                 id: string;
@@ -34853,6 +34964,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MobileDeviceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_rule_exemptions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RuleExemptionsInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppliedRulesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
