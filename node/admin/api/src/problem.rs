@@ -384,6 +384,12 @@ impl From<JsonRejection> for Problem {
     }
 }
 
+/// Removes the value of the wrong type that the parser quotes, which may be a password of digits.
+fn without_value(reason: &str) -> &str {
+    let expected = reason.rfind(", expected ").filter(|_| reason.starts_with("invalid type"));
+    expected.map_or(reason, |comma| &reason[comma + 2..])
+}
+
 /// Rewords the parser's report of valid JSON that does not fit the operation. The report has the form
 /// `introduction: field: reason at line 1 column 2`, in which the field is optional.
 fn unsuitable_json(report: &str) -> Problem {
@@ -391,7 +397,7 @@ fn unsuitable_json(report: &str) -> Problem {
     let detail = detail.rsplit_once(" at line ").map_or(detail, |(detail, _)| detail);
     let located = detail.split_once(": ").filter(|(field, _)| !field.contains(' '));
     let (field, reason) = located.unwrap_or(("", detail));
-    let reason = reason.replace('`', "\"");
+    let reason = without_value(reason).replace('`', "\"");
     let (message, remedy) = match reason.split_once(", expected ") {
         Some((start, known)) if start.starts_with("unknown field") => {
             (format!("{start} in this operation"), format!("Remove it, or use {known}."))

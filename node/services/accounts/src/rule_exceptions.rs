@@ -8,6 +8,7 @@ use posthouse_auth::DisabledServices;
 use posthouse_directory::{
     Account, AccountKind, AccountOrigin, AffectedAccounts, Change, Disclaimer, MailLimits,
     ManualAddressing, RetentionPolicy, RetentionScope, Rights, RuleExceptions, RuleValue, User,
+    Writes, note_write,
 };
 use uuid::Uuid;
 
@@ -36,7 +37,9 @@ pub async fn remove(
 ) -> Result<UserRulesView, AccountError> {
     let user = find(context, id)?;
     let mut changes = discard_own_value(context, &user, value)?;
-    if !changes.is_empty() {
+    if changes.is_empty() {
+        note_write(Writes::Unchanged);
+    } else {
         let name = account::qualified_name(&context.directory, &user);
         changes.push(Change::Audit(format!("removed the exception of {name}: {}", value.label())));
         context.directory.change(context.caller.actor.clone(), Change::All(changes)).await?;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use posthouse_api_types::UserForwarding;
-use posthouse_directory::{Account, AccountId, Change, Directory, Forwarding, name};
+use posthouse_directory::{Account, AccountId, Change, Directory, Forwarding, Writes, name, note_write};
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, account, aliases};
@@ -92,7 +92,9 @@ pub async fn store(
     wanted: UserForwarding,
 ) -> Result<(), AccountError> {
     let changes = changes(&context.directory, user, wanted);
-    if !changes.is_empty() {
+    if changes.is_empty() {
+        note_write(Writes::Unchanged);
+    } else {
         context.directory.change(context.caller.actor.clone(), Change::All(changes)).await?;
     }
     Ok(())

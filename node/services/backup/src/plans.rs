@@ -170,9 +170,10 @@ impl BackupPlans {
                 .await?
             }
         };
-        let continued = previous
-            .as_ref()
-            .filter(|previous| !previous.paused && previous.timetable == input.timetable);
+        let continued = previous.as_ref().filter(|previous| {
+            let is_resumed = previous.paused && !input.paused;
+            !is_resumed && previous.timetable == input.timetable
+        });
         let plan = BackupPlan {
             id,
             name: input.name.trim().to_owned(),

@@ -41,7 +41,12 @@ async fn add_accounts(lab: &AdLab) -> Result<()> {
     for (name, recipient_type) in [("dora", "1"), ("support", "4"), ("canteen", "16")] {
         let mut attributes = mail(name);
         attributes["msExchRecipientTypeDetails"] = recipient_type.into();
+        if name == "canteen" {
+            attributes["msExchRecipientDisplayType"] = "7".into();
+        }
         operations.push(AdminOp::AddUser { name: name.into(), password: None, attributes });
+        // Exchange disables the accounts of shared mailboxes and rooms.
+        operations.extend((name != "dora").then(|| AdminOp::Disable { name: name.into() }));
     }
     let attributes = json!({ "mail": "auditor@partner.test" });
     operations.push(AdminOp::AddContact { name: "auditor".into(), attributes });

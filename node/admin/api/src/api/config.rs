@@ -34,19 +34,8 @@ pub(crate) struct ConfigPlanPurpose {
 }
 
 /// Waits for the memory to work on the file.
-async fn accept(input: Result<Input<ConfigInput>, Problem>) -> Result<ConfigInput, Problem> {
-    match input {
-        Ok(Input(input)) => {
-            posthouse_memory::charge(input.text.len() * PARSED_FACTOR).await;
-            Ok(input)
-        }
-        // The JSON parser quotes a value of the wrong type, such as a password of digits.
-        Err(problem) if problem.message.contains(": secrets") => Err(Problem::invalid(
-            "secrets",
-            "the secrets must be an object whose values are strings",
-        )),
-        Err(problem) => Err(problem),
-    }
+async fn reserve_memory(input: &ConfigInput) {
+    posthouse_memory::charge(input.text.len() * PARSED_FACTOR).await;
 }
 
 /// Returns the configuration as a TOML file. Secrets appear only as references. It needs full
@@ -77,9 +66,9 @@ async fn plan_config(
     Params(purpose): Params<ConfigPlanPurpose>,
     _turn: Turn,
     parts: Parts,
-    input: Result<Input<ConfigInput>, Problem>,
+    Input(input): Input<ConfigInput>,
 ) -> Result<Json<ConfigPlan>, Problem> {
-    let input = accept(input).await?;
+    reserve_memory(&input).await;
     let operations = Operations::for_request(context.clone(), &parts);
     let plan = model().plan(&operations, &input).await?;
     if purpose.applying && !plan.changed && plan.errors.is_empty() {
@@ -97,8 +86,8 @@ async fn apply_config(
     State(context): State<Arc<HttpContext>>,
     _turn: Turn,
     parts: Parts,
-    input: Result<Input<ConfigInput>, Problem>,
+    Input(input): Input<ConfigInput>,
 ) -> Result<Json<ConfigOutcome>, Problem> {
-    let input = accept(input).await?;
+    reserve_memory(&input).await;
     configuration::apply(&context, &parts, None, &input).await.map(Json)
 }

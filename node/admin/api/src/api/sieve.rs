@@ -29,7 +29,8 @@ async fn write(
     if !is_empty {
         SieveScript::compile(&text).map_err(|error| Problem::invalid("text", &error))?;
     }
-    let others = admin_scripts(&context.directory, owner).into_iter();
+    let stored = admin_scripts(&context.directory, owner).into_iter();
+    let others = stored.filter(|script| is_empty || script.name != WEB_UI_SCRIPT);
     let mut changes: Vec<Change> = others.map(|script| script.remove(owner)).collect();
     if !is_empty {
         changes

@@ -54,7 +54,7 @@ async fn history_has_each_change_with_its_author_and_no_secret() {
     assert!(history(&mut admin, "").await.is_empty(), "the first recording is a baseline");
 
     send(&mut admin, "POST", "groups", json!({"name": "sales", "members": [bob.0]}), 201).await;
-    send(&mut command, "PATCH", "users/admin", json!({"display_name": "Ada"}), 200).await;
+    send(&mut command, "PATCH", "users/admin", json!({"description": "Ada"}), 200).await;
     let changes = history(&mut admin, "").await;
     let summary =
         |change: &Value| json!([change["step"]["object"], change["step"]["action"], change["who"]]);

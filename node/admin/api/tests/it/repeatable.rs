@@ -147,8 +147,8 @@ async fn same_object_again_changes_nothing_and_a_different_one_is_refused() {
             assert_eq!(refusal["code"], "name_taken", "{template}: {refusal}");
             assert!(refusal["message"].as_str().unwrap().contains(field), "{template}: {refusal}");
         }
-        // Users may give two of their calendars or app passwords the same name.
-        if !template.starts_with("/users/") {
+        // Two contacts, calendars or app passwords may have the same name.
+        if !template.starts_with("/users/") && template != "/contacts" {
             let plain = client.send("POST", &format!("/api/v1{path}"), Some(body)).await;
             assert!(plain.status.is_client_error(), "{template}: {}", plain.text());
         }
@@ -210,6 +210,7 @@ async fn repeated_write_changes_nothing_and_is_not_audited() {
             "/domains/example.test",
             json!({"name": "example.test", "primary": true, "description": "Main"}),
         ),
+        ("PUT", "/script", json!({"text": "keep;"})),
         ("PUT", "/relay", relay("one")),
         ("PUT", "/relay", relay("two")),
     ] {
@@ -230,7 +231,7 @@ async fn unsuitable_field_is_named_without_the_parsers_position() {
         (json!({"name": "b"}), r#"unknown field "name" in this operation"#),
         (
             json!({"published": 1}),
-            r#"the field "published" is invalid: invalid type: integer "1", expected a boolean"#,
+            r#"the field "published" is invalid: expected a boolean"#,
         ),
     ] {
         let problem = node.command_line().send("PATCH", "/api/v1/users/ben", Some(body)).await;
