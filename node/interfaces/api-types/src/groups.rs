@@ -108,7 +108,7 @@ pub struct GroupView {
     pub kind: GroupKind,
     /// The condition of a dynamic group.
     pub condition: Option<GroupCondition>,
-    /// The number of direct members, or of the subscribers of a mailing list.
+    /// Number of direct members.
     pub member_count: usize,
     /// The rights that members receive.
     pub rights: AdminRole,

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use posthouse_api_types::UserForwarding;
-use posthouse_directory::{Account, AccountId, Change, Directory, Forwarding, Writes, name, note_write};
+use posthouse_directory::{
+    Account, AccountId, Change, Directory, Forwarding, Writes, name, note_write,
+};
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, account, aliases};

@@ -133,16 +133,6 @@ pub(super) fn list_with_usage(
     }
 }
 
-/// Counts the users of one domain or of all, without the accounts that hold public folders.
-pub(super) fn count_users(context: &HttpContext, domain: Option<DomainId>) -> usize {
-    let count = |state| {
-        let all =
-            AccountFilter { domain, kind: Some("user"), limit: 1, ..AccountFilter::default() };
-        context.directory.list(&AccountFilter { state, ..all }).1
-    };
-    count(None).saturating_sub(count(Some(AccountState::PublicFolders)))
-}
-
 /// Returns the name of a domain, or an empty string if the domain was removed.
 pub(super) fn domain_name(context: &HttpContext, id: DomainId) -> String {
     account::domain_name(&context.directory, id)

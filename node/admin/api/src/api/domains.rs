@@ -38,7 +38,7 @@ fn domain_view(context: &HttpContext, domain: &Domain) -> DomainView {
         primary: domain.primary,
         description: domain.description.clone(),
         accounts: context.directory.list(&listing).1,
-        users: super::accounts::count_users(context, Some(domain.id)),
+        users: context.directory.list(&AccountFilter { kind: Some("user"), ..listing }).1,
         max_users: limits.max_users,
         max_message_bytes: limits.message_bytes,
     }

@@ -12,15 +12,11 @@ use posthouse_api_types::{
 use posthouse_directory::{
     Account, AccountFilter, AccountId, AccountOrigin, Directory, MailLimits, MailingList,
 };
-use posthouse_mta::List;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::{
-    accounts::{self, Page},
-    mailing_lists::count_subscribers,
-};
+use super::accounts::{self, Page};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -81,14 +77,11 @@ fn member_views(
 
 fn group_view(context: &HttpContext, caller: &Caller, account: &Account) -> GroupView {
     let info = groups::info(account);
-    let kind = kind_of(&context.directory, account);
-    let list = (kind == GroupKind::MailingList).then(|| List::load(&context.directory, account.id));
-    let subscribers = list.and_then(|list| count_subscribers(&list.ok()?).ok());
     GroupView {
         account: accounts::account_view(context, account),
-        kind,
+        kind: kind_of(&context.directory, account),
         condition: dynamic_groups::view(&context.directory, account.id),
-        member_count: subscribers.unwrap_or(info.members.len()),
+        member_count: info.members.len(),
         rights: info.rights.into(),
         own_domain_only: context
             .directory

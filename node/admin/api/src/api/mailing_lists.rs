@@ -52,15 +52,12 @@ fn find_modifiable(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<L
     find(context, caller, id)
 }
 
-pub(super) fn count_subscribers(list: &List) -> Result<usize, ListError> {
-    Ok(list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed).count())
-}
-
 fn view(context: &HttpContext, group: &Account) -> Result<MailingListView, Problem> {
     let list = List::load(&context.directory, group.id)?;
+    let members = list.members()?;
     Ok(MailingListView {
         account: accounts::account_view(context, group),
-        member_count: count_subscribers(&list)?,
+        member_count: members.iter().filter(|one| one.status == MemberStatus::Subscribed).count(),
         subscription_url: format!("{}/list-link#{}", context.public_url(), list.address),
         options: list.options,
     })

@@ -57,7 +57,7 @@ fn counts(context: &HttpContext, queue: usize) -> Counts {
     };
     Counts {
         domains: context.directory.domains().len(),
-        users: super::accounts::count_users(context, None),
+        users: count("user"),
         groups: count("group"),
         aliases: count("alias"),
         contacts: count("contact"),

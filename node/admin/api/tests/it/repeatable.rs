@@ -229,10 +229,7 @@ async fn unsuitable_field_is_named_without_the_parsers_position() {
     node.user("ben", Rights::None, node.domain).await;
     for (body, message) in [
         (json!({"name": "b"}), r#"unknown field "name" in this operation"#),
-        (
-            json!({"published": 1}),
-            r#"the field "published" is invalid: expected a boolean"#,
-        ),
+        (json!({"published": 1}), r#"the field "published" is invalid: expected a boolean"#),
     ] {
         let problem = node.command_line().send("PATCH", "/api/v1/users/ben", Some(body)).await;
         assert_eq!(problem.json()["message"], message);

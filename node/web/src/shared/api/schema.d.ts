@@ -11749,7 +11749,7 @@ export interface components {
             condition?: components["schemas"]["GroupCondition"] | null;
             /** @description How the members are maintained. */
             kind: components["schemas"]["GroupKind"];
-            /** @description The number of direct members, or of the subscribers of a mailing list. */
+            /** @description Number of direct members. */
             member_count: number;
             /** @description Whether members may send mail from the group's addresses. */
             members_may_send_as: boolean;

@@ -3,10 +3,9 @@
 mod generator;
 
 use posthouse_config::{api::ConfigInput, secret_references};
-use serde_json::Value;
 
 use super::{apply_all, export, file, plan};
-use crate::{calendars::send, support::TestNode};
+use crate::support::TestNode;
 
 /// The sections that need another server or a network interface.
 const UNSUPPORTED: &[&str] = &["directories", "directory_", "floating_addresses", "oidc"];
@@ -82,24 +81,4 @@ async fn every_kind_survives_a_round_trip() {
         assert!(first.contains(part), "{part}:\n{first}");
     }
     assert_eq!(apply_and_export(&first).await, first);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn counts_include_external_subscribers_and_omit_public_folders() {
-    let node = TestNode::start().await;
-    let mut admin = node.command_line();
-    let list = "[mailing_lists.'news@example.test']\nmembers = ['a@example.org', 'b@example.org']";
-    apply_all(&mut admin, &file(list)).await;
-    let groups = send(&mut admin, "GET", "groups", Value::Null, 200).await;
-    assert_eq!(groups["items"][0]["member_count"], 2);
-
-    let path = format!("domains/{}/public-folders", node.domain.0);
-    let mut counts = Vec::new();
-    for method in ["GET", "POST"] {
-        send(&mut admin, method, &path, Value::Null, 200).await;
-        let mut domains = send(&mut admin, "GET", "domains", Value::Null, 200).await;
-        let mut status = send(&mut admin, "GET", "status", Value::Null, 200).await;
-        counts.push([domains[0]["users"].take(), status["counts"]["users"].take()]);
-    }
-    assert!(counts[0].iter().all(Value::is_number) && counts[0] == counts[1], "{counts:?}");
 }
