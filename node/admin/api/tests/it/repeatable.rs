@@ -147,8 +147,8 @@ async fn same_object_again_changes_nothing_and_a_different_one_is_refused() {
             assert_eq!(refusal["code"], "name_taken", "{template}: {refusal}");
             assert!(refusal["message"].as_str().unwrap().contains(field), "{template}: {refusal}");
         }
-        // Two contacts, calendars or app passwords may have the same name.
-        if !template.starts_with("/users/") && template != "/contacts" {
+        // Two contacts, rooms, calendars or app passwords may have the same name.
+        if !template.starts_with("/users/") && !matches!(template, "/contacts" | "/resources") {
             let plain = client.send("POST", &format!("/api/v1{path}"), Some(body)).await;
             assert!(plain.status.is_client_error(), "{template}: {}", plain.text());
         }

@@ -43,7 +43,7 @@ const SOURCES: Kind = Kind {
     kept: &["domain"],
     caseless: &["directory_domain"],
     defaults: r#"{"enabled": true, "removal_threshold_percent": 10}"#,
-    adapt: note_state,
+    adapt: source,
     ..Kind::posted("sources", "/sources", "/sources/{id}")
 };
 
@@ -97,13 +97,15 @@ pub(super) const KINDS: &[Kind] = &[
     Kind { brings_accounts: false, ..account_rules("scim_sources.account_rules") },
 ];
 
-fn note_state(view: &mut Value) {
+fn source(view: &mut Value) {
+    // Setup stores the final line break of a certificate, and the API does not.
+    view["ca"] = text(&view["ca"]).trim().into();
     view["notes"] = json!({ "is_enabled": view["enabled"], "is_read": view["read"] });
 }
 
 /// The response is that of the source, on top of that of the membership if it has been read.
 fn membership(view: &mut Value) {
-    note_state(view);
+    source(view);
     view["mail_domain"] = view["domain"].take();
     view["domain"] = view["directory_domain"].clone();
     if let Some(account) = view["account"].as_str() {
