@@ -80,7 +80,7 @@ fn model_that_one_node_has_trained_decides_at_every_node() -> Result<()> {
     };
     assert!(!is_linear(first)?);
     let trained = first.json(["spam", "train", "example.test"])?;
-    assert_eq!(trained, serde_json::json!({ "ham": 2000, "spam": 1000 }));
+    assert_eq!(trained, serde_json::json!({ "changed": true, "ham": 2000, "spam": 1000 }));
 
     for number in 1..=3 {
         let node = cluster.node(number);
